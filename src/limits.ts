@@ -111,6 +111,8 @@ export const limits = {
   respBlockedInputBytesMax: 1 * MiB,
   /** Replies that a client has not read. Above this, no more requests are read. */
   respOutputBytesMax: 1 * MiB,
+  /** Unread bytes above which a subscriber or monitor is disconnected, as the hard limit of Redis. */
+  respPushBytesMax: 32 * MiB,
   /** Size of the commands between `MULTI` and `EXEC`, with {@link limits.respArgumentBytes} for each argument. */
   respTransactionBytesMax: 64 * MiB,
   /** Estimated overhead of a queued argument. */

@@ -23,6 +23,7 @@ import {
 } from './options.js';
 import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
+import type { StoreServices } from './resp/client.js';
 import { type Settings, settingsOf } from './resp/config.js';
 import type { RespAddress, RespServer } from './resp/server.js';
 
@@ -225,8 +226,16 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       executor: engine.encodedExecutor(),
       status: () => engine.status(),
       keyspaces: engine.keyspaces,
+      store: this.#services(),
       settings,
     });
+  }
+
+  /** Returns the functions that commands of Redis clients can call. */
+  #services(): StoreServices {
+    return {
+      status: () => this.#engine.status(),
+    };
   }
 
   /** @internal Starts scheduled backups. */

@@ -38,7 +38,7 @@ export class BlockedRequest {
       run: (attempt) => executor.execute(attempt, protocol, 'quickest'),
       isNothing: (reply) => NOTHING.includes(reply),
       valueOf: decoded,
-      hasGone: () => client.hasGone(),
+      hasGone: () => client.connection.hasGone(),
     };
     const { signal } = this.#controller;
     const waited = executor.blockedClients.wait(request, strategy, { timeoutMs, signal });

@@ -1,11 +1,33 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
 import type { StoreStatus } from '../cluster/engine.js';
-import type { ReplyEncoding } from '../native/addon.js';
+import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Settings } from './config.js';
+import type { SharedCounters } from './shared-counters.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';
+
+/** What commands can do with the connection of a client. */
+export interface ClientConnection {
+  /** Bytes that the client has not read yet. */
+  readonly outputBytes: number;
+  /**
+   * Sends a message that is not a reply. It follows the replies of all accepted requests, except that of a
+   * blocking command. A client with more than `respPushBytesMax` unread bytes is disconnected.
+   */
+  push(message: Encoded): void;
+  /** Dispatches a deferred request again. */
+  resume(): void;
+  /** Accepts no further requests, and closes the connection after the last reply. */
+  end(): void;
+  /** Closes the connection at once. */
+  destroy(): void;
+  /** Calls `listener` when the connection is closed. */
+  onClose(listener: () => void): void;
+  /** Returns whether the client has disconnected, even before the event loop notices. If so, its wait ends. */
+  hasGone(): boolean;
+}
 
 /** A connected Redis client. */
 export class Client {
@@ -25,8 +47,8 @@ export class Client {
   queued = -1;
   /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */
   unblock: ((kind: UnblockKind) => void) | undefined;
-  /** Returns whether the client has disconnected, even if the event loop has not noticed it yet. If so, its wait ends. */
-  hasGone: () => boolean = () => false;
+  /** The server sets it before the first request. */
+  connection!: ClientConnection;
 
   constructor(id: number, address: string, localAddress: string, nowMs: number) {
     this.id = id;
@@ -43,6 +65,14 @@ export class Client {
   }
 }
 
+/**
+ * Functions of the store. They run on the application's thread, and wait while it is busy. Arguments and results
+ * are structured clones.
+ */
+export interface StoreServices {
+  status(): Promise<StoreStatus>;
+}
+
 /** What commands such as `INFO` and `CLIENT` read from the server and its store. */
 export interface ServerContext {
   /** A monotonic clock in milliseconds. */
@@ -50,13 +80,16 @@ export interface ServerContext {
   status(): Promise<StoreStatus>;
   /** The ids of the keyspaces, in the order of the shards. */
   readonly keyspaces: readonly number[];
+  readonly store: StoreServices;
+  readonly counters: SharedCounters;
+  /** Runs a task of `onEveryThread` on the other thread, if the store has a port. */
+  readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
+  /** The clients of this thread. */
   readonly clients: ReadonlyMap<number, Client>;
   /** The reply of `CONFIG GET`. */
   readonly settings: Settings;
   readonly port: number;
   readonly startedAtMs: number;
-  /** Totals since the start. */
-  counts(): { readonly commandsProcessed: number; readonly connectionsReceived: number };
 }
 
 /** The error for a name that {@link clientName} refuses. */

@@ -1,10 +1,11 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
 import { type CommandFact, native } from '../native/addon.js';
-import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from './client.js';
+import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from './client.js';
 import { settingsLike } from './config.js';
 import * as encode from './encode.js';
 import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
+import { onEveryThread } from './threads.js';
 
 /** Runs a command. */
 type Run = (argv: readonly Buffer[], client: Client, server: ServerContext) => string | Promise<string>;
@@ -112,11 +113,15 @@ function describe(client: Client, nowMs: number): string {
 /** Replicas and subscribers do not connect to the endpoint. */
 const CLIENT_TYPES: readonly string[] = ['NORMAL', 'MASTER', 'REPLICA', 'SLAVE', 'PUBSUB'];
 
-/** The clients that `CLIENT LIST [TYPE type] [ID id ...]` selects, or an error reply. */
+const describeClients = onEveryThread('describeClients', ({ clients, nowMs }) =>
+  [...clients.values()].map((client) => [client.id, `${describe(client, nowMs())}\n`] as const),
+);
+
+/** The lines of the clients that `CLIENT LIST [TYPE type] [ID id ...]` selects, or an error reply. */
 function selectedClients(
   [, , filter, ...values]: readonly Buffer[],
-  clients: ReadonlyMap<number, Client>,
-): readonly (Client | undefined)[] | string {
+  clients: ReadonlyMap<number, string>,
+): readonly (string | undefined)[] | string {
   const kind = nameOf(filter);
   const [value] = values;
   if (kind === 'ID' && value !== undefined) {
@@ -133,23 +138,27 @@ function selectedClients(
   return filter === undefined ? [...clients.values()] : encode.error('ERR syntax error');
 }
 
-function listClients(
+async function listClients(
   argv: readonly Buffer[],
   { protocol }: Client,
-  { clients, nowMs }: ServerContext,
-): string {
-  const selected = selectedClients(argv, clients);
-  if (typeof selected === 'string') return selected;
-  const now = nowMs();
-  const lines = selected.map((client) => (client === undefined ? '' : `${describe(client, now)}\n`));
-  return encode.verbatim(lines.join(''), protocol);
+  server: ServerContext,
+): Promise<string> {
+  const lines = (await describeClients(server)).flat().sort(([a], [b]) => a - b);
+  const selected = selectedClients(argv, new Map(lines));
+  return typeof selected === 'string' ? selected : encode.verbatim(selected.join(''), protocol);
 }
 
-function unblock(
+const unblockClient = onEveryThread('unblockClient', ({ clients }, id: number, kind: UnblockKind) => {
+  const waiting = clients.get(id)?.unblock;
+  waiting?.(kind);
+  return waiting !== undefined;
+});
+
+async function unblock(
   [, name, id, kind, ...others]: readonly Buffer[],
   _: Client,
-  { clients }: ServerContext,
-): string {
+  server: ServerContext,
+): Promise<string> {
   if (others.length > 0) {
     const problem = `unknown subcommand or wrong number of arguments for '${name}'`;
     return encode.error(`ERR ${problem}. Try CLIENT HELP.`);
@@ -160,9 +169,8 @@ function unblock(
   }
   const number = integerOf(id);
   if (number === undefined) return encode.error(NOT_INTEGER);
-  const waiting = clients.get(Number(number))?.unblock;
-  waiting?.(how);
-  return encode.integer(waiting === undefined ? 0 : 1);
+  const found = await unblockClient(server, Number(number), how);
+  return encode.integer(found.includes(true) ? 1 : 0);
 }
 
 const CLIENT: Readonly<Record<string, ConnectionCommand>> = {

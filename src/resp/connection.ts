@@ -2,10 +2,11 @@
  * The connection of a Redis client. Requests run as they arrive, and replies are sent in the order of the requests. If a
  * client has too many pending requests or does not read its replies, nothing more is read from it.
  */
-import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
+import type { ClientConnection } from './client.js';
 import type { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
 import { ProtocolError } from './protocol-error.js';
@@ -27,8 +28,8 @@ export interface ConnectionEvents {
 }
 
 /** Reads the requests of a client, and sends the replies. */
-export class Connection {
-  readonly #socket: Socket;
+export class Connection implements ClientConnection {
+  readonly #socket: Duplex;
   readonly #dispatcher: Dispatcher;
   readonly #events: ConnectionEvents;
   readonly #parser = new RequestParser();
@@ -49,10 +50,10 @@ export class Connection {
   #advancing = false;
   /** Bytes received while the client was blocked. */
   #blockedInputBytes = 0;
-  #onGone: (() => void) | undefined;
+  readonly #closeListeners: (() => void)[] = [];
   #linger: NodeJS.Timeout | undefined;
 
-  constructor(socket: Socket, dispatcher: Dispatcher, events: ConnectionEvents) {
+  constructor(socket: Duplex, dispatcher: Dispatcher, events: ConnectionEvents) {
     this.#socket = socket;
     this.#dispatcher = dispatcher;
     this.#events = events;
@@ -62,18 +63,14 @@ export class Connection {
     socket.on('end', () => this.#inputEnded());
     socket.on('finish', () => this.#finished());
     // 'close' follows later. Until then, a blocked client could still be served.
-    socket.on('error', () => {
-      this.#dispatcher.leave();
-      socket.destroy();
-    });
+    socket.on('error', () => this.destroy());
     socket.on('close', () => this.#closed());
   }
 
   /** Accepts no further requests. Resolves when the replies are sent and the socket is closed. */
   finish(error: HoldfastError): Promise<void> {
     return new Promise((resolve) => {
-      this.#onGone = resolve;
-      if (this.#socket.closed) resolve();
+      this.onClose(resolve);
       this.#deferred = undefined;
       this.#ended = true;
       this.#dispatcher.stopWaiting(error);
@@ -81,17 +78,44 @@ export class Connection {
     });
   }
 
-  /** Returns whether the client has disconnected, even if the event loop has not noticed it yet. If so, its wait ends. */
+  get outputBytes(): number {
+    return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
+  }
+
+  push(message: Encoded): void {
+    if (this.#ended) return;
+    if (this.outputBytes > limits.respPushBytesMax) this.destroy();
+    else if (this.#dispatcher.blocked && this.#pendingCount === 1) this.#send(message);
+    else this.#addReply(message, []);
+    this.#advanceSoon();
+  }
+
+  resume(): void {
+    this.#advanceSoon();
+  }
+
+  end(): void {
+    this.#deferred = undefined;
+    this.#ended = true;
+    this.#dispatcher.leave();
+    this.#advanceSoon();
+  }
+
+  onClose(listener: () => void): void {
+    if (this.#socket.closed) listener();
+    else this.#closeListeners.push(listener);
+  }
+
   hasGone(): boolean {
-    const { _handle: handle } = this.#socket as Socket & { _handle?: { fd: number } | null };
-    if (handle && !native.isDisconnected(handle.fd)) return false;
+    const { _handle: handle, readable } = this.#socket as Duplex & { _handle?: { fd: number } | null };
+    if (handle ? !native.isDisconnected(handle.fd) : readable) return false;
     this.#inputEnd = true;
     this.#leaveIfGone();
     return true;
   }
 
-  /** Closes the socket at once. */
   destroy(): void {
+    this.end();
     this.#socket.destroy();
   }
 
@@ -104,12 +128,11 @@ export class Connection {
   }
 
   get #mayAccept(): boolean {
-    const output = this.#socket.writableLength + this.#output.length + this.#waitingBytes;
     return (
       !this.#ended &&
       this.#pendingCount < limits.respPendingMax &&
       this.#requestBytes < limits.respPendingBytesMax &&
-      output < limits.respOutputBytesMax
+      this.outputBytes < limits.respOutputBytesMax
     );
   }
 
@@ -150,10 +173,7 @@ export class Connection {
   }
 
   #leaveIfGone(): void {
-    if (!this.#inputEnd || !(this.#dispatcher.blocked || this.#hasWaits)) return;
-    this.#deferred = undefined;
-    this.#ended = true;
-    this.#dispatcher.leave();
+    if (this.#inputEnd && (this.#dispatcher.blocked || this.#hasWaits)) this.end();
   }
 
   #acceptAll(): void {
@@ -276,7 +296,7 @@ export class Connection {
     this.#first = 0;
     this.#deferred = undefined;
     this.#dispatcher.leave();
-    this.#onGone?.();
+    for (const listener of this.#closeListeners.splice(0)) listener();
     this.#events.onClosed();
   }
 }

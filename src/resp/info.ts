@@ -96,12 +96,11 @@ function persistence({ settings }: ServerContext, { shards }: StoreStatus): Fiel
   ];
 }
 
-function stats({ counts, keyspaces }: ServerContext): Field[] {
-  const { commandsProcessed, connectionsReceived } = counts();
+function stats({ counters, keyspaces }: ServerContext): Field[] {
   const all = keyspaces.map((id) => native.statistics(id));
   return [
-    ['total_connections_received', connectionsReceived],
-    ['total_commands_processed', commandsProcessed],
+    ['total_connections_received', counters.get('lastClientId')],
+    ['total_commands_processed', counters.get('commandsProcessed')],
     ['expired_keys', sum(all.map(({ expiredKeys }) => expiredKeys))],
     ['evicted_keys', sum(all.map(({ evictedKeys }) => evictedKeys))],
   ];
@@ -145,10 +144,10 @@ function keyspace({ keyspaces }: ServerContext): Field[] {
   return keys === 0 ? [] : [['db0', `keys=${keys},expires=${expires},avg_ttl=0`]];
 }
 
-function clientCounts({ clients }: ServerContext): readonly Field[] {
+function clientCounts({ clients, counters }: ServerContext): readonly Field[] {
   const blocked = [...clients.values()].filter(({ unblock }) => unblock !== undefined);
   return [
-    ['connected_clients', clients.size],
+    ['connected_clients', counters.get('connectedClients')],
     ['blocked_clients', blocked.length],
   ];
 }

@@ -1,17 +1,19 @@
 /** The server for Redis clients. It supports RESP2 and RESP3. */
 import type { Server, Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import type { StoreStatus } from '../cluster/engine.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { CheckedRespOptions } from '../options.js';
-import { Client, type ServerContext } from './client.js';
+import { Client, type ServerContext, type StoreServices } from './client.js';
 import type { Settings } from './config.js';
 import { Connection } from './connection.js';
 import { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
 import { listenOnPath, listenOnPort } from './listen.js';
+import { SharedCounters } from './shared-counters.js';
 
 const KEEP_ALIVE_MS = 300_000;
 
@@ -27,6 +29,7 @@ export interface RespAddress {
 export interface RespDependencies {
   readonly executor: EncodedExecutor;
   status(): Promise<StoreStatus>;
+  readonly store: StoreServices;
   /** The ids of the keyspaces, in the order of the shards. */
   readonly keyspaces: readonly number[];
   /** The reply of `CONFIG GET`. */
@@ -41,8 +44,7 @@ export class RespServer {
   readonly #clients = new Map<number, Client>();
   readonly #connections = new Map<number, Connection>();
   #address: RespAddress | undefined;
-  #lastId = 0;
-  #commandsProcessed = 0;
+  readonly #counters = new SharedCounters();
 
   private constructor(dependencies: RespDependencies) {
     this.#dependencies = dependencies;
@@ -91,23 +93,32 @@ export class RespServer {
     this.#servers.push(server);
     const address = server.address();
     const isPath = typeof address === 'string' || address === null;
-    if (!isPath) this.#address = { host: address.address, port: address.port };
-    server.on('connection', (socket) => this.#accept(socket, isPath ? `${address}:0` : undefined));
+    if (!isPath) {
+      this.#address = { host: address.address, port: address.port };
+      this.#counters.set('port', address.port);
+    }
+    server.on('connection', (socket) => this.#acceptSocket(socket, isPath ? `${address}:0` : undefined));
     // A connection could not be accepted. The server continues, and the client can try again.
     server.on('error', () => {});
   }
 
   /** `path`: the address in `CLIENT LIST`, if the socket has no port. */
-  #accept(socket: Socket, path: string | undefined): void {
-    if (this.#connections.size >= limits.respConnectionsMax) {
+  #acceptSocket(socket: Socket, path: string | undefined): void {
+    socket.setKeepAlive(true, KEEP_ALIVE_MS);
+    const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
+    this.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`);
+  }
+
+  /** Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. */
+  accept(socket: Duplex, remote: string, local: string): void {
+    const counters = this.#counters;
+    if (counters.get('connectedClients') >= limits.respConnectionsMax) {
       socket.on('error', () => socket.destroy());
       socket.end(encode.error('ERR max number of clients reached'), () => socket.destroy());
       return;
     }
-    socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const id = ++this.#lastId;
-    const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
-    const local = path ?? `${socket.localAddress}:${socket.localPort}`;
+    counters.add('connectedClients', 1);
+    const id = counters.add('lastClientId', 1);
     const client = new Client(id, remote, local, native.boottimeMs());
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.#context());
     const events = {
@@ -115,16 +126,17 @@ export class RespServer {
         client.lastCommandAtMs = native.boottimeMs();
       },
       onRequests: (count: number) => {
-        this.#commandsProcessed += count;
+        counters.add('commandsProcessed', count);
       },
       onClosed: () => {
         this.#connections.delete(id);
         this.#clients.delete(id);
+        counters.add('connectedClients', -1);
       },
     };
     this.#clients.set(id, client);
     const connection = new Connection(socket, dispatcher, events);
-    client.hasGone = () => connection.hasGone();
+    client.connection = connection;
     this.#connections.set(id, connection);
   }
 
@@ -132,11 +144,12 @@ export class RespServer {
     return {
       nowMs: () => native.boottimeMs(),
       status: () => this.#dependencies.status(),
-      counts: () => ({ commandsProcessed: this.#commandsProcessed, connectionsReceived: this.#lastId }),
+      store: this.#dependencies.store,
+      counters: this.#counters,
       keyspaces: this.#dependencies.keyspaces,
       settings: this.#dependencies.settings,
       clients: this.#clients,
-      port: this.#address?.port ?? 0,
+      port: this.#counters.get('port'),
       startedAtMs: this.#startedAtMs,
     };
   }

@@ -1,5 +1,4 @@
 /** Input and output of a connection while a request takes long. */
-import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
 import { limits } from '../../src/limits.js';
@@ -25,8 +24,10 @@ function setUp(...replies: readonly Dispatched[]) {
   const dispatch = () => replies[Math.min(taken++, replies.length - 1)];
   const dispatcher = { dispatch, leave() {}, waits: new Waits() };
   const events = { onInput() {}, onRequests() {}, onClosed() {} };
-  new Connection(socket as Socket, dispatcher as unknown as Dispatcher, events);
+  const connection = new Connection(socket, dispatcher as unknown as Dispatcher, events);
   return {
+    connection,
+    socket,
     written,
     taken: () => taken,
     ask: (count: number) => socket.push('PING\r\n'.repeat(count)),
@@ -70,4 +71,20 @@ test('texts that come together leave in pieces of a bounded length', async () =>
   first.answer('+OK\r\n');
   await turn();
   expect(written).toEqual([5 + 900 * KB, 900 * KB, 900 * KB]);
+});
+
+test('a pushed message follows the pending replies, and too many end the connection', async () => {
+  const first = later();
+  const { connection, socket, written, ask, turn } = setUp(first.reply, later().reply);
+  ask(1);
+  await turn();
+  connection.push(Buffer.alloc(7));
+  first.answer('+OK\r\n');
+  ask(1);
+  await turn();
+  expect(written).toEqual([5, 7]);
+  connection.push(Buffer.allocUnsafe(limits.respPushBytesMax + 1));
+  expect(socket.destroyed).toBe(false);
+  connection.push('x');
+  expect(socket.destroyed).toBe(true);
 });

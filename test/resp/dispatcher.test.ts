@@ -6,9 +6,10 @@ import { HoldfastError } from '../../src/errors.js';
 import { limits } from '../../src/limits.js';
 import { type Encoded, native } from '../../src/native/addon.js';
 import { decodeReply } from '../../src/native/reply.js';
-import { Client } from '../../src/resp/client.js';
+import { Client, type StoreServices } from '../../src/resp/client.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
 import { failure, thrownBy } from '../../src/resp/encode.js';
+import { SharedCounters } from '../../src/resp/shared-counters.js';
 
 /** Records requests with their strategies, and replies when the test requests it. */
 class HeldExecutor implements EncodedExecutor {
@@ -47,7 +48,8 @@ function connection() {
   const around = {
     nowMs: () => 0,
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
-    counts: () => ({ commandsProcessed: 0, connectionsReceived: 1 }),
+    store: {} as StoreServices,
+    counters: new SharedCounters(),
     ...{ keyspaces: [], clients: new Map(), settings: new Map(), port: 0, startedAtMs: 0 },
   };
   const dispatcher = new Dispatcher(executor, client, around);

@@ -1,0 +1,28 @@
+/**
+ * Work on the clients of both threads. The worker of the port has the clients with sockets, and the
+ * application's thread has the in-process clients.
+ */
+import type { ServerContext } from './client.js';
+
+const TASKS = new Map<string, (server: ServerContext, ...args: never) => unknown>();
+
+/**
+ * Defines a task with a unique name. Must be called while a module is loaded, so that both threads know it.
+ *
+ * The returned function runs the task on this thread at once, and on the other thread if that has clients. It
+ * resolves to the results. Arguments and results of the other thread are structured clones.
+ */
+export function onEveryThread<A extends readonly unknown[], R>(
+  name: string,
+  task: (server: ServerContext, ...args: A) => R,
+): (server: ServerContext, ...args: A) => Promise<Awaited<R>[]> {
+  TASKS.set(name, task);
+  return async (server, ...args) => {
+    const { counters, clients, otherThread } = server;
+    const results = [task(server, ...args)];
+    if (otherThread !== undefined && counters.get('connectedClients') > clients.size) {
+      results.push(otherThread(name, args) as R);
+    }
+    return Promise.all(results);
+  };
+}
