@@ -73,9 +73,23 @@ export class Leadership {
     const { index: changedAt, configuration } = log.configurations.newest;
     if (!rules.mayChange(commit, this.lease.noopIndex, changedAt)) return 'busy';
     checkChange(configuration, next);
+    return this.#appendConfiguration(next);
+  }
+
+  #appendConfiguration(next: Configuration): LogIndex {
     const index = this.#append('configuration', encodeConfiguration(next));
     this.replication.update();
     return index;
+  }
+
+  /** C11: returns to the previous voters if a change has cost this leader the support of a quorum. */
+  #abortChange(): void {
+    const { log, commit, now } = this.#core;
+    const { index, configuration } = log.configurations.newest;
+    const isOwnChange = configuration.outgoing.length > 0 && index > Math.max(commit, this.lease.noopIndex);
+    if (!isOwnChange || this.lease.relinquished || this.lease.supportedUntil > now) return;
+    this.#appendConfiguration(log.configurations.at(index - 1));
+    this.extendLease();
   }
 
   /** C6: whether the group has committed a configuration without this leader. */
@@ -107,6 +121,7 @@ export class Leadership {
   tick(): TickResult {
     const { now, log, commit } = this.#core;
     this.extendLease();
+    this.#abortChange();
     this.commit();
     this.replication.tick();
     if (log.lastIndex === commit) this.#commitMovedAt = now;

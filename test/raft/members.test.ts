@@ -64,6 +64,30 @@ describe('a change of the voters', () => {
     expect(votersAt(cluster, 1)).toMatchObject({ voters: [1, 4, 5], outgoing: [], committed: true });
   });
 
+  it('is aborted if the new voters lose their majority before it commits (C11)', () => {
+    const cluster = new Cluster();
+    cluster.elect(1);
+    cluster.crash(2);
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
+    cluster.propose(1, 'written');
+    cluster.run(1_000);
+    expect(votersAt(cluster, 3)).toMatchObject({ voters: [1, 2, 3], outgoing: [], committed: true });
+    expect(cluster.member(3).applied).toEqual(['written']);
+  });
+
+  it('is not aborted by a later leader, because its second entry may exist (C11)', () => {
+    const cluster = new Cluster({ peers: 3, replicas: 2 });
+    cluster.elect(1);
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 4, 5], [1, 2, 3])));
+    cluster.deliver(from(1));
+    cluster.do(2, (raft) => raft.campaign(cluster.now));
+    cluster.deliver(ofType('vote', 'voteReply'));
+    expect(cluster.raft(2).status().role).toBe('leader');
+    for (const id of [1, 4, 5]) cluster.crash(id);
+    cluster.run(2_000);
+    expect(votersAt(cluster, 2)).toMatchObject({ outgoing: [1, 2, 3], committed: false });
+  });
+
   it('elects only a leader that both sets support (C1)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 2 });
     cluster.elect(1);
