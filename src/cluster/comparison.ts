@@ -34,8 +34,8 @@ export class DivergenceError extends Error {
 /** Returns the error of a peer that has lost an entry which it had acknowledged (rule I4). */
 export function lostEntryError(shard: number, index: LogIndex): HoldfastError {
   const message =
-    `this peer acknowledged entry ${index} of shard ${shard} and has lost it. Perhaps an older copy of its directory was ` +
-    'restored. Start this peer with its latest directory';
+    `this peer acknowledged entry ${index} of shard ${shard} and has lost it. The cause can be a power failure ` +
+    "with fsync: 'everysec', or an older copy of its directory. When it is opened again, it copies the data from the others";
   return new HoldfastError('LOST_STATE', message);
 }
 

@@ -30,6 +30,8 @@ export interface ShardDeps {
   readonly restarted: boolean;
   /** Rule D3: whether the system has not restarted since the last run. */
   readonly isSameBoot: boolean;
+  /** Rule P2: whether the logs may lack their last second. */
+  readonly incomplete: boolean;
   readonly network: Network;
   readonly platform: Platform;
   readonly post: (message: FromWorker) => void;
@@ -81,6 +83,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     time: () => encodeTime(version(), groupClock.read()),
     now: clock.now(),
     ...{ hardState, snapshot: mark, entries, restarted: deps.restarted },
+    ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
   };
   const raft = new Raft(options, platform.raft.rules);
   const transport = new ShardTransport(shard, deps.network);

@@ -148,6 +148,7 @@ export class Peer {
       this.#startWorker(i, workers, sockets, relays[i - 1]?.port2);
     }
     await this.#ready.promise;
+    this.#workers[0]?.postMessage({ type: 'caughtUp' } satisfies ToWorker);
     // Files that cannot be removed now do no harm. The next start tries again.
     if (this.#options.dir !== undefined) await removeLeftBackups(this.#options.dir).catch(() => {});
   }

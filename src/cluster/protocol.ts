@@ -65,6 +65,8 @@ export type ToWorker =
   | { readonly type: 'members'; readonly id: number; readonly request: MemberRequest }
   | Founded
   | { readonly type: 'drain' }
+  /** This peer has caught up in all shards. */
+  | { readonly type: 'caughtUp' }
   /** Another thread has failed, so the store is faulted. */
   | { readonly type: 'fault'; readonly failure: Failure }
   /** `clean`: the logs of all threads that ended before contain everything that was acknowledged. */
@@ -80,6 +82,8 @@ export interface Founded {
   readonly restarted: boolean;
   /** Rule D3: whether the system has not restarted since the last run. */
   readonly isSameBoot: boolean;
+  /** Rule P2: whether the logs may lack their last second. */
+  readonly incomplete: boolean;
 }
 
 /** The state of one shard. */

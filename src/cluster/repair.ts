@@ -10,6 +10,11 @@ import type { CheckedOptions } from '../options.js';
 /** Errors of a peer that may have lost acknowledged data. */
 const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
 
+/** The message of a peer that has applied an entry which the leader lacks (rule P4). */
+export const LOST_COMMIT =
+  "this peer has writes that a majority has lost, as after a power failure with fsync: 'everysec'. " +
+  'When it is opened again, it copies the data from the others';
+
 /** Whether `open()` failed because data of this peer is lost, and other peers may have it. */
 export function canRepair({ self, peers, dir }: CheckedOptions, error: unknown): error is HoldfastError {
   return dir !== undefined && LOST_CODES.has(codeOf(error)) && peers.some(({ name }) => name !== self.name);

@@ -9,6 +9,7 @@
  * Requests have two numbers. The *request id* counts all requests of this process to the shard, from 1. The
  * *sequence number* is used in the log. It is `request id - base`, and starts again at 1 in a new session.
  */
+import { LostCommitError } from '../raft/invariant.js';
 import {
   encodeControl,
   encodeRun,
@@ -257,6 +258,7 @@ export class Session {
 
   /** All requests after the missing one are gaps as well, so they are sent again only once. */
   #onGap(seq: number): void {
+    if (seq < this.firstPendingSeq) throw new LostCommitError('P4: a snapshot contains all applied requests');
     if (seq === this.#gapSeq) return;
     this.resend();
     this.#gapSeq = seq;

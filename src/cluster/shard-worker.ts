@@ -2,10 +2,12 @@
  * The shards of one worker thread. Opens them when the cluster exists, calls their ticks, and passes on
  * messages from the application, the peers and the disk.
  */
+
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
 import { FrameKind } from '../net/frame.js';
 import { electorateOf, type Member } from '../raft/configuration.js';
+import { LostCommitError } from '../raft/invariant.js';
 import type { MemberId, Message } from '../raft/types.js';
 import { decodeDigestReport } from './comparison.js';
 import { decodeProposal } from './entry-payload.js';
@@ -15,6 +17,7 @@ import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
 import { type Platform, processPlatform } from './platform.js';
 import type { Failure, Founded, FromWorker, HostStatus, ShardId, ToShard, WorkerSetup } from './protocol.js';
+import { LOST_COMMIT } from './repair.js';
 import type { ShardHost } from './shard-host.js';
 import type { Network } from './transport.js';
 
@@ -66,12 +69,12 @@ export class ShardWorker {
     return this.#starting;
   }
 
-  async #begin({ founding, self, restarted, isSameBoot }: Founded): Promise<void> {
+  async #begin({ founding, self, restarted, isSameBoot, incomplete }: Founded): Promise<void> {
     const { shards } = this.#setup;
     for (const { shard, replica, disk } of shards) {
       if (this.#stopping) return;
       const opened = await openShard({
-        ...{ shard, replica, disk, founding, self, restarted, isSameBoot },
+        ...{ shard, replica, disk, founding, self, restarted, isSameBoot, incomplete },
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,
@@ -277,6 +280,7 @@ const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTE
 /** Converts an error so that it can be sent to another thread. */
 export function failureOf(error: unknown): Failure {
   if (error instanceof HoldfastError) return { code: error.code, message: error.message };
+  if (error instanceof LostCommitError) return { code: 'LOST_STATE', message: LOST_COMMIT };
   if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
   const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
   return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };

@@ -61,6 +61,9 @@ function receive(message: ToWorker): void {
     case 'data':
       thread.data(message);
       break;
+    case 'caughtUp':
+      identity?.caughtUp();
+      break;
     case 'drain':
       thread.leave();
       void thread.worker.drain().then(() => post({ type: 'drained' }));
@@ -95,7 +98,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const limits: FoundingLimits = { ...setup.limits };
   identity = sockets.lostData ? undefined : openIdentity(limits);
   const restarted = identity?.founding !== undefined;
-  const isSameBoot = identity?.isSameBoot ?? false;
+  const { isSameBoot = false, incomplete = false } = identity ?? {};
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const membership = new Membership({
@@ -130,7 +133,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   });
   const started = (founding: FoundingRecord): void => {
     checkTimers(founding, setup.givenTimers);
-    const founded = { type: 'founded', founding, self: id, restarted, isSameBoot } as const;
+    const founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete } as const;
     network.announce();
     post(founded);
     void worker.begin(founded);

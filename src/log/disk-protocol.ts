@@ -35,7 +35,7 @@ export type DiskRequest =
       readonly clusterId: string;
       readonly versions: VersionRange | undefined;
     }
-  | { readonly type: 'append'; readonly seq: number; readonly records: Uint8Array }
+  | { readonly type: 'append'; readonly seq: number; readonly records: Uint8Array; readonly sync: boolean }
   | { readonly type: 'mark'; readonly seq: number; readonly mark: SnapshotMark }
   | { readonly type: 'compact'; readonly index: LogIndex }
   | { readonly type: 'close' };

@@ -59,6 +59,8 @@ class ShardHandler {
   #written = 0;
   #reported = 0;
   #dirty = false;
+  /** The number of the newest request that is synced before its acknowledgement in every mode. */
+  #mustSync = 0;
   /** Whether anything was written since the last {@link tick}. */
   #busy = false;
 
@@ -86,7 +88,7 @@ class ShardHandler {
 
   /** Makes the written records durable and acknowledges them. */
   acknowledge(): void {
-    if (fsync === 'always') this.sync();
+    if (fsync === 'always' || this.#mustSync > this.#reported) this.sync();
     if (this.#failed || this.#written === this.#reported) return;
     this.#reported = this.#written;
     this.#reply({ type: 'durable', seq: this.#written, logBytes: this.#log?.bytes ?? 0 });
@@ -140,6 +142,7 @@ class ShardHandler {
       this.#records.push(request.records);
       this.#recordBytes += request.records.length;
       this.#queued = request.seq;
+      if (request.sync) this.#mustSync = request.seq;
       return;
     }
     this.#flush();

@@ -1,6 +1,7 @@
 /**
  * The identity of a peer in its data directory (sections 2.2 and 2.11). A peer may only vote if its directory
- * still contains all data that it has acknowledged. A directory that cannot prove this is refused.
+ * still contains all data that it has acknowledged. A directory that cannot prove this is refused, or
+ * after a power failure marked as incomplete (rule P2).
  */
 
 import { createHash, randomBytes } from 'node:crypto';
@@ -47,7 +48,7 @@ export interface IdentityOptions {
   };
   /** The id of this system start. Default: {@link readBootId}. */
   readonly bootId?: string;
-  /** Accepts that the last second is lost. Only for a recovery from a lost majority. */
+  /** Accepts that acknowledged data is lost. Only for a recovery from a lost majority. */
   readonly isLossy?: boolean;
 }
 
@@ -74,6 +75,8 @@ interface IdentityRecord {
   readonly bootId: string;
   /** Why the directory must not be used any more: acknowledged data is missing. */
   readonly lost?: string;
+  /** See {@link Identity.incomplete}. */
+  readonly incomplete?: boolean;
 }
 
 const FORMAT = 1;
@@ -117,7 +120,7 @@ export class Identity {
     if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
     else {
       refuseForeign(dir, found, options);
-      checkLogs(dir, found, { bootId, isLossy: options.isLossy ?? isOnlyVoter(found) });
+      checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
     const { name } = options;
     const made = {
@@ -127,7 +130,8 @@ export class Identity {
       members: [],
       ends: [],
     };
-    const record: IdentityRecord = { ...(found ?? made), bootId };
+    const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
+    const record: IdentityRecord = { ...(found ?? made), bootId, incomplete };
     try {
       writeRecord(path, record);
     } catch (error) {
@@ -181,8 +185,23 @@ export class Identity {
 
   /** Stores the members when they have changed. If the disk is full, the previous ones remain. */
   setMembers(members: readonly Member[]): void {
-    if (this.#closed || JSON.stringify(members) === JSON.stringify(this.#record.members)) return;
-    const record = { ...this.#record, members };
+    if (JSON.stringify(members) !== JSON.stringify(this.#record.members)) this.#update({ members });
+  }
+
+  /** Rule P2: whether the logs may lack their last second, and this peer has not caught up since. */
+  get incomplete(): boolean {
+    return this.#record.incomplete === true;
+  }
+
+  /** This peer has caught up in all shards. */
+  caughtUp(): void {
+    if (this.incomplete) this.#update({ incomplete: false });
+  }
+
+  /** Stores a change that may be omitted if the disk is full. */
+  #update(change: Partial<IdentityRecord>): void {
+    if (this.#closed) return;
+    const record = { ...this.#record, ...change };
     try {
       writeRecord(this.#path, record);
       this.#record = record;
@@ -330,18 +349,14 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
   if (log !== undefined) throw corrupt(join(dir, fileName), 0, `${reason}, but ${log} exists`);
 }
 
-/**
- * Compares the watermarks of all logs with the identity. Recovery then compares each log with its watermark.
- *
- * With `fsync: 'everysec'`, the last second can be lost if the system has restarted. A store without peers
- * continues without it. A peer of a cluster is refused, because it could vote against a write that it has
- * acknowledged.
- */
-function checkLogs(
-  dir: string,
-  { name, founding, ends, lost }: IdentityRecord,
-  { bootId, isLossy }: { readonly bootId: string; readonly isLossy: boolean },
-): void {
+/** With `fsync: 'everysec'`, the last second can be lost if the system has restarted. */
+function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, bootId: string): boolean {
+  const bootOf = (shard: number) => readWatermark(shardDirectory(dir, shard)).unsyncedBoot ?? bootId;
+  return incomplete || (founding !== null && shardsOf(founding).some((shard) => bootOf(shard) !== bootId));
+}
+
+/** Compares the watermarks of all logs with the identity. Recovery then compares each log with its watermark. */
+function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLossy: boolean): void {
   if (lost !== undefined && !isLossy) throw new HoldfastError('LOST_STATE', lost);
   if (founding === null) {
     // A crash during the first start can leave logs that were never used.
@@ -350,14 +365,12 @@ function checkLogs(
   }
   for (const shard of shardsOf(founding)) {
     const log = shardDirectory(dir, shard);
-    const { position, unsyncedBoot } = readWatermark(log);
+    const { position } = readWatermark(log);
     const end = ends[shard];
     if (end !== undefined && !reaches(position, end)) {
       const text = `the log ended at byte ${end.bytes} of file ${end.sequence} when it was closed, but now it is different`;
       throw corrupt(log, 0, text);
     }
-    if (unsyncedBoot === undefined || unsyncedBoot === bootId || isLossy) continue;
-    throw new HoldfastError('LOST_STATE', lostLastSecond(dir, name));
   }
 }
 
@@ -369,14 +382,6 @@ function isOnlyVoter({ members }: IdentityRecord): boolean {
 function reaches(position: LogPosition, end: LogPosition): boolean {
   if (position.sequence !== end.sequence) return position.sequence > end.sequence;
   return position.bytes > end.bytes || (position.bytes === end.bytes && position.crc === end.crc);
-}
-
-function lostLastSecond(dir: string, name: string): string {
-  return (
-    `peer ${name} may have lost acknowledged writes: the system restarted before the last second of ` +
-    `fsync: 'everysec' was on disk. The peer cannot use ${dir} any more. A majority of other peers continues without ` +
-    'it. Without a majority, create a new cluster and load the latest backup'
-  );
 }
 
 function otherCluster(dir: string, before: FoundingRecord, { clusterId }: FoundingRecord): HoldfastError {

@@ -97,7 +97,9 @@ export class LogWriter {
     this.#accept(seq);
     const encoded = encodeRecords(records);
     this.#queued(seq, encoded.length);
-    this.#send({ type: 'append', seq, records: encoded }, [encoded.buffer as ArrayBuffer]);
+    // P1: a power failure may remove commands, but no vote, start of a term or change of the members.
+    const sync = records.some((record) => record.type !== 'entry' || record.entry.kind !== 'normal');
+    this.#send({ type: 'append', seq, records: encoded, sync }, [encoded.buffer as ArrayBuffer]);
   }
 
   /** Queues the mark of the newest snapshot. Its file must already be durable. See `LogFile.setMark`. */

@@ -28,6 +28,8 @@ export class Core {
   readonly random: () => number;
   readonly time: () => Uint8Array;
   readonly leaseReads: boolean;
+  /** P1: whether a power failure can remove acknowledged entries. */
+  readonly unsynced: boolean;
   readonly log: Log;
   readonly output: Output;
   /** The latest time passed by the host. Never decreases. */
@@ -58,6 +60,7 @@ export class Core {
     this.random = options.random;
     this.time = options.time ?? (() => NO_TIME);
     this.leaseReads = options.leaseReads ?? true;
+    this.unsynced = options.unsynced === true || options.incomplete === true;
     this.log = new Log(options.snapshot, options.configuration, options.entries, rules);
     this.connected = new Set(this.peers);
     this.output = new Output(this.log);

@@ -1,6 +1,7 @@
 import type { Core } from './core.js';
 import type { Promises } from './lease.js';
 import { CAMPAIGN_DELAY_MS } from './limits.js';
+import type { Recovery } from './recovery.js';
 import type {
   MemberId,
   Milliseconds,
@@ -21,6 +22,7 @@ const [REFUSED, PENDING, GRANTED] = [0, 1, 2];
 export class Election {
   readonly #core: Core;
   readonly #promises: Promises;
+  readonly #recovery: Recovery;
   #phase: 'none' | 'preVote' | 'vote' = 'none';
   /** E1: the number of the pre-vote round. Late replies to an earlier round are ignored. */
   #round = 0;
@@ -35,9 +37,10 @@ export class Election {
   #attempts = 0;
   #deadline: Milliseconds;
 
-  constructor(core: Core, promises: Promises) {
+  constructor(core: Core, promises: Promises, recovery: Recovery) {
     this.#core = core;
     this.#promises = promises;
+    this.#recovery = recovery;
     this.#deadline = core.votes && core.peers.length === 0 ? core.now : this.#timeout();
   }
 
@@ -55,15 +58,15 @@ export class Election {
   /** E11: whether this peer may campaign. */
   get electable(): boolean {
     const { votes, installing, log } = this.#core;
-    return votes && installing === undefined && this.#isComplete(log.last);
+    return votes && installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
 
   /**
-   * E2, I4: whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
+   * E2, I4, P2: whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
    */
   #isComplete(last: SnapshotMark): boolean {
     const { rules, log, reportedCommit } = this.#core;
-    return rules.upToDate(last, log.last) && last.index >= reportedCommit;
+    return this.#recovery.mayVote && rules.upToDate(last, log.last) && last.index >= reportedCommit;
   }
 
   /** Called for each accepted message of this term's leader. */

@@ -47,16 +47,18 @@ export class Follower {
 
   onAppend(message: Append): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { log, output, installing } = this.#core;
+    const { log, output, installing, commit, unsynced } = this.#core;
     // The snapshot determines where the log starts. The leader will probe again.
     if (installing !== undefined) return;
+    log.checkCommitted(message.prevIndex, message.prevTerm, commit);
     if (!this.#matches(message.prevIndex, message.prevTerm)) {
       const hint = log.findConflictByTerm(message.prevIndex, message.prevTerm);
       output.send(this.#reply(message, false, message.prevIndex, hint));
       return;
     }
-    log.merge(message.entries, this.#core.commit);
-    const last = Math.max(message.prevIndex + message.entries.length, log.base.index);
+    log.merge(message.entries, commit);
+    // P4: a snapshot can contain entries that the leader has lost, so only compared entries count.
+    const last = Math.max(message.prevIndex + message.entries.length, unsynced ? 0 : log.base.index);
     this.#matched = Math.max(this.#matched, last);
     this.#raiseCommit(message.commit);
     output.sendWhenDurable(last, this.#reply(message, true, last, { index: 0, term: 0 }));
@@ -124,8 +126,9 @@ export class Follower {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
     if (mark.index <= core.commit) {
+      core.log.checkCommitted(mark.index, mark.term, core.commit);
       // The committed part of the log matches the leader's. Only its durable part is acknowledged.
-      this.#replySnapshot(false, Math.min(core.commit, core.log.durable));
+      this.#replySnapshot(false, Math.min(core.unsynced ? mark.index : core.commit, core.log.durable));
       return 'refused';
     }
     core.installing = mark;

@@ -35,6 +35,9 @@ export const MIN_BYTES_PER_MS = 16 * 1024;
  */
 export const CAMPAIGN_DELAY_MS = { min: 5, max: 60 } as const;
 
+/** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
+export const RECOVERY_TIMEOUTS = { vote: 5, campaign: 10 } as const;
+
 /** Throws if the timers contradict each other. */
 export function checkTimers(timers: Timers): void {
   invariant(timers.drift >= 0 && timers.drift < 0.5, 'timers: drift is at least 0 and less than 0.5');

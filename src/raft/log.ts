@@ -1,5 +1,5 @@
 import { type Configuration, ConfigurationHistory, decodeConfiguration } from './configuration.js';
-import { invariant } from './invariant.js';
+import { invariant, LostCommitError } from './invariant.js';
 import type { Rules } from './rules.js';
 import type { Entry, LogIndex, SnapshotMark, Term } from './types.js';
 
@@ -101,6 +101,7 @@ export class Log {
    */
   merge(entries: readonly Entry[], commit: LogIndex): void {
     for (const entry of entries) {
+      this.checkCommitted(entry.index, entry.term, commit);
       if (entry.index <= this.#base.index) continue;
       if (entry.index <= this.lastIndex) {
         if (this.#rules.sameEntry(this.term(entry.index), entry.term)) continue;
@@ -109,6 +110,13 @@ export class Log {
       }
       this.append(entry);
     }
+  }
+
+  /** P4: throws if an entry of the leader's log contradicts the committed part of this log. */
+  checkCommitted(index: LogIndex, term: Term, commit: LogIndex): void {
+    if (index > commit) return;
+    const agrees = index < this.#base.index ? term <= this.#base.term : term === this.term(index);
+    if (!agrees) throw new LostCommitError('R1: a committed entry is never replaced');
   }
 
   #truncate(from: LogIndex): void {

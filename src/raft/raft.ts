@@ -7,6 +7,7 @@ import { Leadership } from './leadership.js';
 import { Promises } from './lease.js';
 import { checkTimers } from './limits.js';
 import { Reads } from './reads.js';
+import { Recovery } from './recovery.js';
 import { Rules } from './rules.js';
 import type {
   Entry,
@@ -49,6 +50,7 @@ function adoptsTerm(message: Message): boolean {
 export class Raft {
   readonly #core: Core;
   readonly #promises: Promises;
+  readonly #recovery: Recovery;
   readonly #election: Election;
   readonly #follower: Follower;
   readonly #reads: Reads;
@@ -66,7 +68,8 @@ export class Raft {
     checkTimers(options.timers);
     this.#core = new Core(options, rules);
     this.#promises = new Promises(this.#core, options.restarted);
-    this.#election = new Election(this.#core, this.#promises);
+    this.#recovery = new Recovery(this.#core, options.incomplete ?? false);
+    this.#election = new Election(this.#core, this.#promises, this.#recovery);
     this.#follower = new Follower(this.#core);
     this.#reads = new Reads(this.#core);
     this.#tickedAt = options.now;
@@ -78,6 +81,7 @@ export class Raft {
     const { timers } = this.#core;
     if (this.#core.now - this.#tickedAt > 2 * timers.heartbeatMs) this.#election.stalled();
     this.#tickedAt = this.#core.now;
+    this.#recovery.tick();
     const result = this.#leadership?.tick();
     if (result === 'stepDown') this.#becomeFollower(this.#core.term, 0);
     else if (result === 'reelect') this.#campaign(true);

@@ -230,6 +230,10 @@ export interface RaftOptions {
   readonly entries: readonly Entry[];
   /** E5: whether this incarnation ran before. It may have made promises that are no longer known. */
   readonly restarted: boolean;
+  /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
+  readonly unsynced?: boolean;
+  /** P2: whether `entries` may lack acknowledged entries, after a power failure. Default: false. */
+  readonly incomplete?: boolean;
 }
 
 /** Changes that must become durable together, in the order of `seq`. */

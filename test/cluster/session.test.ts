@@ -95,6 +95,14 @@ describe('a session', () => {
     expect(session.unsent).toBe(true);
   });
 
+  it('fails if the log has lost a request that this process has applied (P4)', () => {
+    const session = newSession();
+    session.add(1, requests('A', 'B'), 1_000);
+    session.takeRuns(0);
+    session.settle({ kind: 'reply', seq: 1, replyAt: 0, replyEnd: 0 });
+    expect(() => session.settle({ kind: 'gap', seq: 1, replyAt: 0, replyEnd: 0 })).toThrow('P4');
+  });
+
   it('reports whether an overdue request may still take effect', () => {
     const session = newSession();
     session.add(1, requests('SENT'), 1_000);

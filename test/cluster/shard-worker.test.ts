@@ -42,7 +42,14 @@ test('requests that arrive before the shards are open get their own replies', as
     // Handed over at the end of this turn.
     await Promise.resolve();
     const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, limits: { ...limits } });
-    await worker.begin({ type: 'founded', founding, self: 1, restarted: false, isSameBoot: false });
+    await worker.begin({
+      type: 'founded',
+      founding,
+      self: 1,
+      restarted: false,
+      isSameBoot: false,
+      incomplete: false,
+    });
     const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
     expect(await Promise.all([early, late])).toEqual(['OK', 3]);
   } finally {

@@ -11,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { realDisk } from '../../src/log/durable-file.js';
@@ -180,22 +181,37 @@ describe('a peer', { timeout: 60_000 }, () => {
     const [{ path }] = repair.mock.calls[0] ?? expect.fail('no event');
     expect(() => Identity.open(path, { name: victim })).toThrow(expect.objectContaining({ message }));
   });
+});
 
-  test("copies the data after a power failure with fsync: 'everysec'", async () => {
+describe("a cluster with fsync: 'everysec' continues without an operator", { timeout: 90_000 }, () => {
+  /** Returns the watermark of a log as soon as its present content is synced. */
+  async function synced(dir: string) {
+    const { size } = statSync(lastLogFile(dir));
+    while (readWatermark(shardOf(dir)).position.bytes < size) await sleep(20);
+    return { dir, watermark: readWatermark(shardOf(dir)) };
+  }
+
+  test.concurrent.each([
+    { failed: ['c'], last: 'unsynced' },
+    { failed: ['b', 'c'], last: 'unsynced' },
+    { failed: ['a', 'b', 'c'], last: null },
+  ])('after a power failure of $failed (P2, P3)', async ({ failed, last }) => {
     await using cluster = await ProcessCluster.open({ fsync: 'everysec' });
-    await cluster.peer('c').kill();
-    await cluster.start('c');
-    await cluster.peer('c').kill();
-    restartSystem(cluster.dir('c'));
-    await cluster.start('c');
-    const [lost = expect.fail('no old files')] = readdirSync(cluster.dir('c')).filter((name) =>
-      /^lost-/.test(name),
-    );
-    expect(() => Identity.open(join(cluster.dir('c'), lost), { name: 'c' })).toThrow(
-      expect.objectContaining({
-        code: 'LOST_STATE',
-        message: expect.stringMatching(/^peer c may have lost/),
-      }),
-    );
+    await cluster.peer('a').ask('call', 'SET', 'first', 'synced');
+    await cluster.settled();
+    const disks = await Promise.all(failed.map((name) => synced(cluster.dir(name))));
+    await cluster.peer('a').ask('call', 'SET', 'last', 'unsynced');
+    await cluster.settled();
+    await Promise.all(failed.map((name) => cluster.peer(name).kill()));
+    for (const { dir, watermark } of disks) {
+      truncateSync(lastLogFile(dir), watermark.position.bytes + 8);
+      restartSystem(dir, watermark);
+    }
+    // Machines need longer to start than a leader without a majority needs to resign.
+    await sleep(1_500);
+    await Promise.all(failed.map((name) => cluster.start(name)));
+    expect(await cluster.peer('c').ask('call', 'INCR', 'next')).toBe(1);
+    expect(await cluster.peer('c').ask('call', 'MGET', 'first', 'last')).toEqual(['synced', last]);
+    expect(new Set(await cluster.settled()).size).toBe(1);
   });
 });

@@ -37,7 +37,6 @@ const founding: FoundingRecord = {
   shards: 3,
   timers: { heartbeatMs: 50, leaseMs: 500, electionTimeoutMs: 600, stepDownMs: 600, drift: 0.1 },
 };
-const alone: FoundingRecord = { ...founding, members: founding.members.slice(0, 1) };
 
 function founded(record = founding): string {
   const dir = emptyDirectory();
@@ -238,28 +237,21 @@ describe('identity', () => {
   });
 
   it.each([
-    { last: 'everysec', clean: false, bootId: nextBoot, peers: 3, kept: false },
-    { last: 'everysec', clean: false, bootId: nextBoot, peers: 1, kept: true },
-    { last: 'everysec', clean: false, bootId: boot, peers: 3, kept: true },
-    { last: 'everysec', clean: true, bootId: nextBoot, peers: 3, kept: true },
-    { last: 'always', clean: false, bootId: nextBoot, peers: 3, kept: true },
+    { last: 'everysec', clean: false, bootId: nextBoot, incomplete: true },
+    { last: 'everysec', clean: false, bootId: boot, incomplete: false },
+    { last: 'everysec', clean: true, bootId: nextBoot, incomplete: false },
+    { last: 'always', clean: false, bootId: nextBoot, incomplete: false },
   ] as const)(
-    'of $peers peers, after $last, clean $clean, boot $bootId is kept: $kept',
-    ({ last, clean, bootId, peers, kept }) => {
-      const dir = founded(peers === 1 ? alone : founding);
+    'after $last, clean $clean, boot $bootId is incomplete until it has caught up: $incomplete (P2)',
+    ({ last, clean, bootId, incomplete }) => {
+      const dir = founded();
       run(dir, { fsync: last, clean });
-      for (let attempt = 0; attempt < 2; attempt += 1) {
-        if (kept) open(dir, { bootId }).close(false);
-        else
-          expect(() => open(dir, { bootId })).toThrow(
-            expect.objectContaining({
-              code: 'LOST_STATE',
-              message: expect.stringMatching(
-                /^peer a may have lost acknowledged writes.* create a new cluster/,
-              ),
-            }),
-          );
-      }
+      expect(open(dir, { bootId }).incomplete).toBe(incomplete);
+      run(dir, { fsync: last, clean: true });
+      const again = open(dir, { bootId });
+      expect(again.incomplete).toBe(incomplete);
+      again.caughtUp();
+      expect(open(dir, { bootId }).incomplete).toBe(false);
     },
   );
 

@@ -1,4 +1,5 @@
 /** Worker threads run compiled files only: these tests use what `npm run build:ts` made. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import type { HoldfastError } from '../../src/errors.js';
 import type * as Threads from '../../src/log/disk-thread.js';
 import { LogFile } from '../../src/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';
+import { readWatermark } from '../../src/log/log-watermark.js';
 import { LogWriter, type LogWriterOptions } from '../../src/log/log-writer.js';
 import { until } from '../net/links.js';
 import { createLog, emptyDirectory } from './directories.js';
@@ -81,6 +83,23 @@ describe('log writer', () => {
       await again.writer.close();
     },
   );
+
+  it('syncs everything but commands before it is acknowledged, also with everysec (P1)', async () => {
+    const dir = emptyDirectory();
+    const { writer, durable } = await openWriter(makeThread({ fsync: 'everysec', syncMs: 600_000 }), dir);
+    const isSynced = async (record: LogRecord) => {
+      const [seq, before] = [durable.length + 1, readWatermark(dir).position.bytes];
+      writer.append(seq, [record]);
+      await until(() => durable.at(-1) === seq);
+      return readWatermark(dir).position.bytes > before;
+    };
+    expect(await isSynced({ type: 'hardState', hardState: { term: 1, vote: 2 } })).toBe(true);
+    for (const [i, kind] of (['noop', 'normal', 'configuration'] as const).entries()) {
+      const entry = { index: i + 1, term: 1, kind, data: Buffer.from('{}') };
+      expect(await isSynced({ type: 'entry', entry }), kind).toBe(kind !== 'normal');
+    }
+    await writer.close();
+  });
 
   it('keeps marks, and removes the entries before them', async () => {
     const dir = emptyDirectory();

@@ -51,6 +51,7 @@ interface ClusterOptions {
   readonly draws?: readonly number[];
   /** Whether a lease stands for a round of heartbeats. Default here: no, so that the rounds can be seen. */
   readonly leaseReads?: boolean;
+  readonly unsynced?: boolean;
 }
 
 /** Cores without a network: frames wait until they are delivered or dropped, by hand. */
@@ -93,8 +94,9 @@ export class Cluster {
   #core(
     id: MemberId,
     disk: { hardState: HardState; snapshot: SnapshotMark; entries: readonly Entry[]; restarted: boolean },
+    incomplete = false,
   ): Raft {
-    const { timers, limits, draws = [0.5], leaseReads = false } = this.#options;
+    const { timers, limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
     return new Raft({
       id,
       configuration: this.#configurationAt(id, disk.snapshot.index),
@@ -102,7 +104,7 @@ export class Cluster {
       limits: limits ?? {},
       random: () => draws[this.#drawn++ % draws.length] ?? 0.5,
       now: this.now,
-      leaseReads,
+      ...{ leaseReads, unsynced, incomplete },
       ...disk,
     });
   }
@@ -242,11 +244,19 @@ export class Cluster {
     member.leaseUntil = 0;
   }
 
-  restart(id: MemberId): void {
+  /** Restarts a process without the entries after `synced`. */
+  losePower(id: MemberId, synced: LogIndex): void {
+    const member = this.member(id);
+    this.crash(id);
+    member.entries = member.entries.filter(({ index }) => index <= synced);
+    this.restart(id, true);
+  }
+
+  restart(id: MemberId, incomplete = false): void {
     const member = this.member(id);
     member.alive = true;
     const entries = member.entries.filter((entry) => entry.index > member.snapshot.index);
-    member.raft = this.#core(id, { ...member, entries, restarted: true });
+    member.raft = this.#core(id, { ...member, entries, restarted: true }, incomplete);
     this.drain(member);
   }
 

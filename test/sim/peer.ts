@@ -63,10 +63,10 @@ export class Peer {
     const identity = this.#identity();
     if (identity === undefined) return;
     identity.found(founding);
-    const { restarted, isSameBoot } = identity;
+    const { restarted, isSameBoot, incomplete } = identity;
     this.#runs++;
     this.process = new Process(this.#world, this);
-    this.process.start({ type: 'founded', founding, self: this.id, restarted, isSameBoot });
+    this.process.start({ type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete });
   }
 
   #identity(): Identity | undefined {

@@ -1,0 +1,44 @@
+/** Elections after a power failure, if entries are acknowledged before they are synced (rules P1 to P4). */
+import type { Core } from './core.js';
+import { RECOVERY_TIMEOUTS } from './limits.js';
+import type { Milliseconds } from './types.js';
+
+/** Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them. */
+export class Recovery {
+  readonly #core: Core;
+  #incomplete: boolean;
+  /** Since when a quorum has been connected without a leader. */
+  #leaderlessSince: Milliseconds;
+
+  constructor(core: Core, incomplete: boolean) {
+    this.#core = core;
+    this.#incomplete = incomplete && core.peers.length > 0;
+    this.#leaderlessSince = core.now;
+  }
+
+  /** P2: peers with complete logs first have time to elect a leader among themselves. */
+  get mayVote(): boolean {
+    return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.vote);
+  }
+
+  /** P3: a single peer with a complete log still has time to win, so that it keeps its entries. */
+  get mayCampaign(): boolean {
+    return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.campaign);
+  }
+
+  tick(): void {
+    const core = this.#core;
+    if (!core.unsynced) return;
+    const { id, leader, log, commit, term, rules, configuration, connected } = core;
+    if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;
+    const hasQuorum =
+      rules.quorum(configuration, (voter) => Number(voter === id || connected.has(voter))) > 0;
+    if (leader !== 0 || !hasQuorum) this.#leaderlessSince = core.now;
+    // I4 would wait for ever for entries that all other peers have lost.
+    else if (this.#waited(RECOVERY_TIMEOUTS.vote)) core.reportedCommit = 0;
+  }
+
+  #waited(timeouts: number): boolean {
+    return this.#core.now - this.#leaderlessSince >= timeouts * this.#core.timers.electionTimeoutMs;
+  }
+}

@@ -1,0 +1,104 @@
+/** Power failures of peers that acknowledge entries before they are synced (rules P1 to P4). */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { LostCommitError } from '../../src/raft/invariant.js';
+import type { MemberId } from '../../src/raft/types.js';
+import { Cluster, ofType, without } from './cluster.js';
+
+const DRAWS = [0.1, 0.8, 0.4, 0.95, 0.25, 0.6, 0.05];
+const RECOVERED_MS = 12_000;
+/** The index of the entry 'old'. */
+const SYNCED = 2;
+
+/** Peer 1 has committed 'old' and 'new'. The peer `late` has not received 'new'. */
+function written(late: MemberId = 0): Cluster {
+  const cluster = new Cluster({ unsynced: true, draws: DRAWS });
+  cluster.elect(1);
+  cluster.propose(1, 'old');
+  cluster.deliver();
+  cluster.propose(1, 'new');
+  cluster.deliver(without(late));
+  cluster.drop();
+  return cluster;
+}
+
+const applied = ({ members }: Cluster) => members.map((member) => member.applied.join(' '));
+const leaders = ({ members }: Cluster) =>
+  members.filter(({ alive, raft }) => alive && raft.status().role === 'leader');
+
+describe('after a power failure', () => {
+  it('all peers continue without their unsynced entries (P3)', () => {
+    const cluster = written();
+    for (const id of cluster.ids) cluster.losePower(id, SYNCED);
+    cluster.run(RECOVERED_MS);
+    expect(applied(cluster)).toEqual(['old', 'old', 'old']);
+  });
+
+  it('a peer that has caught up takes part in the next election at once (P2)', () => {
+    const cluster = written();
+    for (const id of cluster.ids) cluster.losePower(id, SYNCED);
+    cluster.run(RECOVERED_MS);
+    cluster.crash(leaders(cluster)[0]?.id ?? 0);
+    cluster.run(1_500);
+    expect(leaders(cluster)).toHaveLength(1);
+  });
+
+  it('a single peer does not elect a candidate without the entry (P2)', () => {
+    const cluster = written(3);
+    cluster.losePower(2, SYNCED);
+    cluster.disconnect(2);
+    cluster.crash(1);
+    cluster.pass(RECOVERED_MS);
+    cluster.drop();
+    cluster.connect(2);
+    cluster.run(2_500);
+    expect(leaders(cluster)).toEqual([]);
+    cluster.restart(1);
+    cluster.run(RECOVERED_MS);
+    expect(applied(cluster)).toEqual(Array(3).fill('old new'));
+  });
+
+  it.each([1, 2, 3])('nothing is lost if peer %i was not affected (P3)', (survivor) => {
+    const cluster = written();
+    cluster.do(1, (raft) => raft.stepDown(cluster.now, 'the others are down'));
+    for (const id of cluster.ids) if (id !== survivor) cluster.losePower(id, SYNCED);
+    cluster.run(RECOVERED_MS);
+    expect(applied(cluster)).toEqual(Array(3).fill('old new'));
+  });
+
+  it('a peer stops waiting for a lost entry that a heartbeat has reported (P3)', () => {
+    const cluster = written(3);
+    cluster.pass(50);
+    cluster.deliver(ofType('heartbeat'));
+    cluster.drop();
+    cluster.crash(1);
+    cluster.losePower(2, SYNCED);
+    cluster.run(RECOVERED_MS);
+    expect(leaders(cluster)).toHaveLength(1);
+  });
+
+  it('a late peer fails exactly if it has applied a lost entry, and never acknowledges it (P4)', () => {
+    const count = fc.nat(3);
+    const property = fc.property(count, count, fc.boolean(), (lost, later, hasSnapshot) => {
+      const cluster = written();
+      for (let i = 0; i < lost; i++) cluster.propose(1, 'lost');
+      cluster.deliver();
+      if (hasSnapshot) cluster.compact(3);
+      for (const id of [1, 2]) cluster.losePower(id, SYNCED + 1);
+      cluster.member(3).alive = false;
+      cluster.run(RECOVERED_MS);
+      const { id, raft } = leaders(cluster)[0] ?? expect.fail('no leader');
+      for (let i = 0; i < later; i++) cluster.propose(id, 'later');
+      cluster.deliver();
+      cluster.member(3).alive = true;
+      if (lost === 0) {
+        cluster.run(1_000);
+        expect(new Set(applied(cluster)).size).toBe(1);
+        return;
+      }
+      expect(() => cluster.run(1_000)).toThrow(LostCommitError);
+      expect(raft.followers().find((follower) => follower.id === 3)?.match).toBeLessThanOrEqual(SYNCED + 1);
+    });
+    fc.assert(property, { numRuns: 40 });
+  });
+});
