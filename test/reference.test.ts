@@ -120,8 +120,20 @@ describe('the documentation lists', () => {
 });
 
 test('the README is short before its list of pages', () => {
-  const [before = ''] = textOf('README.md').split(/^# Documentation$/m);
+  const [before = ''] = textOf('README.md').split(/^## Documentation$/m);
   const prose = before.replaceAll(/^```.*?^```$/gms, '');
   const words = prose.split(/\s+/).filter((word) => /[a-z0-9]/i.test(word));
   expect(words.length).toBeLessThanOrEqual(README_WORDS_MAX);
+});
+
+test('each promise of the README names a test that exists', () => {
+  const readme = textOf('README.md');
+  const rows = /^## Promises$([^#]*)/m.exec(readme)?.[1]?.trim().split('\n').slice(2) ?? [];
+  expect(rows).not.toEqual([]);
+  for (const row of rows) {
+    const tests = [...row.matchAll(/\((test\/\S+) "([^"]+)"\)/g)];
+    expect(tests, row).not.toEqual([]);
+    for (const [, path = '', name = ''] of tests)
+      expect(readFileSync(`${ROOT}${path}`, 'utf8').includes(name), name).toBe(true);
+  }
 });

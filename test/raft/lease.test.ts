@@ -69,6 +69,20 @@ describe('lease', () => {
     expect(cluster.member(2).reads).toEqual([{ id: 1, index: commit }]);
   });
 
+  it('commits only after a leader that is cut off has stopped serving (E7; TL1)', () => {
+    const cluster = new Cluster();
+    cluster.elect(1);
+    cluster.disconnect(1);
+    cluster.elect(2);
+    for (const id of [1, 2]) cluster.propose(id, `of ${id}`);
+    expect(cluster.leased(1)).toBe(true);
+    for (let ms = 0; ms < 1_000; ms += 5) {
+      cluster.run(5);
+      if (cluster.leased(1)) expect(cluster.member(2).applied).toEqual([]);
+    }
+    expect(cluster.members.map(({ applied }) => applied)).toEqual([[], ['of 2'], ['of 2']]);
+  });
+
   it('commits nothing before the barrier, and everything at once after it (E7; TL12)', () => {
     const cluster = led();
     cluster.run(50);
