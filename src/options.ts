@@ -52,6 +52,11 @@ export interface OpenOptions extends MemoryOptions {
    * none.
    */
   secret?: string | undefined;
+  /**
+   * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
+   * with `role: 'member'` that is not a member. The same on every peer. Default: never.
+   */
+  replaceAfterMs?: number | undefined;
   /** Address to listen on, if it differs from the one in `peers`. */
   listen?: string | undefined;
   /**
@@ -135,6 +140,7 @@ export interface CheckedOptions {
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
   readonly shards: number;
+  readonly replaceAfterMs: number | undefined;
   readonly fsync: FsyncMode;
   readonly timeoutMs: number;
   readonly openTimeoutMs: number;
@@ -158,6 +164,7 @@ const NAMES = [
   'dir',
   'secret',
   'listen',
+  'replaceAfterMs',
   'shards',
   'fsync',
   'timeoutMs',
@@ -201,6 +208,10 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     dir: options.dir === undefined ? undefined : directory(options.dir, 'dir'),
     secret: options.secret === undefined ? undefined : text(options.secret, 'secret'),
     listen,
+    replaceAfterMs:
+      options.replaceAfterMs === undefined
+        ? undefined
+        : whole(options.replaceAfterMs, 'replaceAfterMs', 1_000, 2 ** 40),
     timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
     timers: checkTimers(options.timers ?? {}, defaultTimers),

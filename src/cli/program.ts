@@ -171,6 +171,14 @@ function status(finish: Finish): Command {
     )
     .addOption(secretFileOption())
     .option('--timeout-ms <n>', 'how long to wait for each peer', wholeNumber(1, TIMEOUT_MS_MAX), 2_000)
+    .addOption(
+      new Option(
+        '--wait-safe [seconds]',
+        'wait until the first peer of --peer may stop; exit 1 if it may not',
+      )
+        .preset('60')
+        .argParser(wholeNumber(0, SECONDS_MAX)),
+    )
     .option('--json', 'print the answer as JSON')
     .addHelpText('after', examples('holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret'))
     .action(async (options: StatusOptions) => {
@@ -197,8 +205,11 @@ function members(finish: Finish): Command {
       .addOption(secretFileOption())
       .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000);
   sub('list', 'list the members and the connected replicas').action((options) => run(undefined, options));
-  sub('add <name> [address]', 'add a member; its process can start before or after').action(
-    (name, address, options) => run({ action: 'add', name, address }, options),
+  sub('add <name>', 'add a member; its process can start before or after')
+    .argument('[address]', 'where the others reach it', address)
+    .action((name, address, options) => run({ action: 'add', name, address }, options));
+  sub('promote <name>', 'make a member of a running process that has no vote').action((name, options) =>
+    run({ action: 'promote', name }, options),
   );
   sub('remove <name>', 'remove a member; its process continues as a replica').action((name, options) =>
     run({ action: 'remove', name }, options),
@@ -214,9 +225,15 @@ function members(finish: Finish): Command {
 
 function recover(finish: Finish): Command {
   return new Command('recover')
-    .description('make a new cluster of one surviving peer, after a majority of the members is lost')
+    .description(
+      'make a new cluster of one surviving peer or a backup, after a majority of the members is lost',
+    )
     .argument('<dir>', 'the directory of the peer, which must not run')
     .requiredOption('--name <name>', 'the name of the peer')
+    .option('--backup <file>', 'an RDB file with the data; <dir> must be empty')
+    .option('--peers <list>', 'with --backup: all members, as a=host:port,b=host:port,...', peerList)
+    .option('--shards <n>', 'with --backup: shards of the cluster (default: 1)', wholeNumber(1, SHARDS_MAX))
+    .option('--limits <list>', 'with --backup: as for serve', limitList)
     .addOption(secretFileOption())
     .option(
       '--timeout-ms <n>',
@@ -226,9 +243,17 @@ function recover(finish: Finish): Command {
     )
     .addHelpText(
       'after',
-      examples('holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret'),
+      examples(
+        'holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret',
+        'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
+      ),
     )
-    .action(async (dir: string, options: RecoverCommandOptions) => {
+    .action(async (dir: string, options: RecoverCommandOptions, command: Command) => {
+      const { backup, peers, shards, limits, name } = options;
+      if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
+        command.error('error: --peers, --shards and --limits need --backup');
+      if (backup !== undefined && peers?.[name] === undefined)
+        command.error(`error: --backup needs --peers with the address of ${name}`);
       const { recoverCommand } = await import('./recover.js');
       finish(await recoverCommand(dir, options));
     });

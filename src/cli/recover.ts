@@ -1,5 +1,12 @@
-/** `holdfast recover`: makes a new cluster of one surviving peer. */
-import { recoverCluster } from '../cluster/recover.js';
+/** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
+import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/recover.js';
+import { HoldfastError } from '../errors.js';
+import { DirectoryLock } from '../log/directory-lock.js';
+import { syncDirectory } from '../log/durable-file.js';
+import type { CollectionLimits } from '../native/collection-limits.js';
+import { open } from '../store.js';
 import { readSecret, type SecretSource } from './arguments.js';
 import { printLine } from './output.js';
 import { tableOf } from './table.js';
@@ -8,21 +15,70 @@ import { tableOf } from './table.js';
 export interface RecoverCommandOptions extends SecretSource {
   name: string;
   timeoutMs: number;
+  backup?: string;
+  peers?: Record<string, string>;
+  shards?: number;
+  limits?: Partial<CollectionLimits>;
 }
+
+/** The directory inside `dir` into which a backup is loaded. An interrupted command leaves no partial store. */
+const STAGING = 'recovering';
+/** The files of a store. */
+const STORE_FILE = /^(identity\.json|shard-\d+)$/;
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
-  const { name, timeoutMs } = options;
-  const shards = await recoverCluster({ dir, name, timeoutMs, secret: await readSecret(options) });
-  const rows = shards.map(({ shard, lastIndex, newestAt }) => {
-    return [shard, lastIndex, newestAt?.toISOString() ?? 'in the snapshot'];
-  });
-  printLine(tableOf(rows, { head: ['shard', 'last entry', 'written'] }));
-  printLine(
-    `Writes that ${name} did not receive before it stopped are lost. Start ${name} now: it is the only voter.`,
-  );
+  const { name, timeoutMs, backup } = options;
+  const peer = { dir, name, timeoutMs, secret: await readSecret(options) };
+  printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
+  printLine(`Start ${name} now: it is the only voter.`);
   printLine(
     'Then start the other members with empty directories. Never start them with their previous ones.',
   );
   return 0;
+}
+
+async function ofSurvivor(peer: RecoverOptions): Promise<string> {
+  if (storeFiles(peer.dir).length === 0)
+    throw new HoldfastError('ERR', `${peer.dir} contains no store: check the path, or use --backup`);
+  const rows = (await recoverCluster(peer)).map(({ shard, lastIndex, newestAt }) => {
+    return [shard, lastIndex, newestAt?.toISOString() ?? 'in the snapshot'];
+  });
+  const table = tableOf(rows, { head: ['shard', 'last entry', 'written'] });
+  return `${table}\nWrites that ${peer.name} did not receive before it stopped are lost.`;
+}
+
+async function ofBackup(
+  peer: RecoverOptions,
+  backup: string,
+  options: RecoverCommandOptions,
+): Promise<string> {
+  const { peers = {}, shards = 1, limits = {} } = options;
+  const members = Object.entries(peers).map(([name, address]) => ({ name, address, id: 0 }));
+  const dir = join(peer.dir, STAGING);
+  const removeStaging = () => rmSync(dir, { recursive: true, force: true });
+  const lock = DirectoryLock.acquire(peer.dir);
+  try {
+    if (storeFiles(peer.dir).length > 0)
+      throw new HoldfastError(
+        'ERR',
+        `${peer.dir} contains a store: use an empty directory, or omit --backup`,
+      );
+    await refuseMajority(members, { ...peer, members });
+    removeStaging();
+    const store = await open({ name: peer.name, dir, shards, limits });
+    const { keys } = await store.load(backup).finally(() => store.close());
+    await recoverCluster({ ...peer, dir, members });
+    for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
+    syncDirectory(peer.dir);
+    const written = statSync(backup).mtime.toISOString();
+    return `Loaded ${keys} keys of ${backup}, last modified ${written}. Writes after this backup are lost.`;
+  } finally {
+    removeStaging();
+    lock.release();
+  }
+}
+
+function storeFiles(dir: string): string[] {
+  return existsSync(dir) ? readdirSync(dir).filter((name) => STORE_FILE.test(name)) : [];
 }

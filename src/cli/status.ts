@@ -1,3 +1,5 @@
+import type { MemberReply } from '../cluster/member-changes.js';
+import { untilDone } from '../cluster/members.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';
 import { readSecret, type SecretSource } from './arguments.js';
@@ -10,6 +12,8 @@ export interface StatusOptions extends SecretSource {
   peer: string[];
   timeoutMs: number;
   json?: boolean;
+  /** Seconds to wait until the first peer may stop. */
+  waitSafe?: number;
 }
 
 async function ask(address: string, secret: string | undefined, timeoutMs: number): Promise<Answer> {
@@ -54,9 +58,32 @@ function render({ shards, peers }: ClusterPicture): string {
   ].join('\n');
 }
 
+/** Asks the first peer whether it may stop. A peer that cannot be reached may still be starting. */
+async function mayStop({ peer, timeoutMs }: StatusOptions, secret: string | undefined): Promise<MemberReply> {
+  const [address = ''] = peer;
+  try {
+    const client = await connectClient(address, secret, timeoutMs);
+    try {
+      const { name } = parseAnswer(address, await client.status());
+      return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
+    } finally {
+      await client.close();
+    }
+  } catch (error) {
+    if (error instanceof HoldfastError && error.code !== 'FOREIGN')
+      return { done: false, reason: error.message };
+    throw error;
+  }
+}
+
 /** Prints the state of the cluster. Resolves to the exit code, which is 1 if a shard has no leader. */
 export async function statusCommand(options: StatusOptions): Promise<number> {
-  const answers = await askAll(options, await readSecret(options));
+  const secret = await readSecret(options);
+  if (options.waitSafe !== undefined) {
+    const request = { action: 'stop', name: options.peer[0] ?? '' } as const;
+    await untilDone(request, () => mayStop(options, secret), options.waitSafe * 1_000);
+  }
+  const answers = await askAll(options, secret);
   const picture = pictureOf(answers);
   if (picture.shards.length === 0) {
     throw (

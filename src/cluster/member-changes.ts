@@ -1,5 +1,5 @@
 /**
- * Changes the members of one shard, on its leader (rules C2 to C7). Shard 0 decides: when the process of a
+ * Changes the members of one shard, on its leader (rules C2 to C8). Shard 0 decides: when the process of a
  * member is gone, its leader passes the vote to a new process with the same name. The leaders of the other
  * shards follow its committed members. Each step only depends on the log, so the next leader can repeat it.
  */
@@ -12,7 +12,7 @@ import type { Clock } from './clock.js';
 import { isCurrent } from './followers.js';
 import type { ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
-import type { Network } from './transport.js';
+import type { ConnectedPeer, Network } from './transport.js';
 
 const CHECK_EVERY_MS = 50;
 
@@ -20,6 +20,8 @@ const CHECK_EVERY_MS = 50;
 export type MemberRequest =
   /** Adds a member. The process with this name gets the vote as soon as it has the data. */
   | { readonly action: 'add'; readonly name: string; readonly address?: string | undefined }
+  /** Like `add`, but changes nothing until the process is connected and has the data. */
+  | { readonly action: 'promote'; readonly name: string }
   /** Removes a member. If its process runs, it continues as a replica. */
   | { readonly action: 'remove'; readonly name: string }
   /** Passes the vote of a member to the replica with another name, in a single step. */
@@ -39,12 +41,16 @@ export interface MemberChangesDeps {
   readonly host: Pick<ShardHost, 'leads' | 'ready' | 'change' | 'transfer' | 'raft'>;
   readonly network: Network;
   readonly clock: Clock;
+  /** Rule C8: how long a member may be away before a spare replaces it. Undefined: for ever. */
+  readonly replaceAfterMs?: number | undefined;
 }
 
 /** See the comment at the top of the file. */
 export class MemberChanges {
   readonly #deps: MemberChangesDeps;
   #checkedAtMs = 0;
+  /** Since when this leader has had no connection to a process with the name of a member. */
+  #awaySinceMs = new Map<string, number>();
 
   constructor(deps: MemberChangesDeps) {
     this.#deps = deps;
@@ -60,10 +66,12 @@ export class MemberChanges {
     if (!committed) return;
     // Before that, the members in the options can be newer.
     if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
+    this.#noteAbsent(host.leads ? configuration.members : [], now);
     if (!host.leads) return;
     if (configuration.outgoing.length > 0) this.#change(configuration, { ...configuration, outgoing: [] });
     else {
-      const target = shard === 0 ? this.#filled(configuration.members) : network.members?.members;
+      const target =
+        shard === 0 ? this.#withSpare(this.#filled(configuration.members), now) : network.members?.members;
       if (target !== undefined) this.#start(configuration, target);
     }
   }
@@ -78,7 +86,10 @@ export class MemberChanges {
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
     const { members } = configuration;
     const member = members.find(({ name }) => name === request.name);
+    if (request.action !== 'remove')
+      this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
     if (request.action === 'add') return this.#add(configuration, request, member);
+    if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
     if (member === undefined || request.action === 'stop') return DONE;
     if (members.length === 1) throw refused(`${member.name} is the only member`);
@@ -99,6 +110,23 @@ export class MemberChanges {
     }
     if (member.id !== 0) return DONE;
     return waiting(this.#processOf(name) === undefined ? notStarted(name) : `${name} copies the data`);
+  }
+
+  #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {
+    if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
+    const process = this.#processOf(name);
+    if (process === undefined) return waiting(notStarted(name));
+    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} copies the data`);
+    const target = [...configuration.members, process];
+    return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+  }
+
+  #refuseReplica(name: string): void {
+    const processes = [...this.#deps.network.connected.values()];
+    if (!processes.some((peer) => peer.name === name && peer.role === 'replica')) return;
+    throw refused(
+      `${name} has role: 'replica' and never votes. Start it without this option, and with its address in peers`,
+    );
   }
 
   #replace(
@@ -129,6 +157,24 @@ export class MemberChanges {
       const mayVote = process.id === member.id || (isFree && isCurrent(host.raft, process.id));
       return mayVote ? process : member;
     });
+  }
+
+  #noteAbsent(members: readonly Member[], now: number): void {
+    const absent = members.filter(({ name }) => this.#processOf(name) === undefined);
+    this.#awaySinceMs = new Map(absent.map(({ name }) => [name, this.#awaySinceMs.get(name) ?? now]));
+  }
+
+  /** C8: the members, where a spare takes the place of a voter that has been away for `replaceAfterMs`. */
+  #withSpare(members: readonly Member[], now: number): readonly Member[] {
+    const { host, network, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
+    const awayMs = ({ name }: Member) => now - (this.#awaySinceMs.get(name) ?? now);
+    const lost = members.find((member) => member.id !== 0 && awayMs(member) >= replaceAfterMs);
+    if (lost === undefined) return members;
+    const isSpare = ({ id, name, role }: ConnectedPeer) =>
+      role === 'member' && members.every((member) => member.name !== name) && isCurrent(host.raft, id);
+    const spare = [...network.connected.values()].find(isSpare);
+    const heir = spare && this.#processOf(spare.name);
+    return members.map((member) => (member === lost ? (heir ?? member) : member));
   }
 
   /** Returns the process with this name that may vote, if it is connected. */

@@ -2,6 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
+import { parseAddress } from '../net/address.js';
+import { text } from '../options.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 
 const ASK_EVERY_MS = 100;
@@ -39,7 +41,13 @@ export class Members {
   /** @internal */
   constructor(list: () => Promise<readonly PeerStatus[]>, change: (request: MemberRequest) => Promise<void>) {
     this.#list = list;
-    this.#change = change;
+    this.#change = (request) => {
+      text(request.name, 'name');
+      if (request.action === 'replace') text(request.by, 'by');
+      if (request.action === 'add' && request.address !== undefined)
+        parseAddress(text(request.address, 'address'));
+      return change(request);
+    };
   }
 
   /** Returns all members and the connected replicas, as this process knows them. Does not need a majority. */
@@ -53,6 +61,14 @@ export class Members {
    */
   add(name: string, address?: string): Promise<void> {
     return this.#change({ action: 'add', name, address });
+  }
+
+  /**
+   * Makes a member of a running process that has no vote. Unlike {@link add}, it changes nothing until the process
+   * has copied the data. Rejects with `ERR` for a process with `role: 'replica'`.
+   */
+  promote(name: string): Promise<void> {
+    return this.#change({ action: 'promote', name });
   }
 
   /** Removes a member. If its process runs, it continues as a replica. Rejects with `ERR` for the last member. */

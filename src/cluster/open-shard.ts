@@ -111,7 +111,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     snapshots: opened,
     members: new MemberChanges({
       self: { ...setup.self, id: deps.self },
-      ...{ shard, host, clock, network: deps.network },
+      ...{ shard, host, clock, network: deps.network, replaceAfterMs: setup.replaceAfterMs },
     }),
     close: async () => {
       await host.holdApply();

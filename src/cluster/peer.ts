@@ -49,6 +49,7 @@ export interface PeerOptions
     | 'dir'
     | 'fsync'
     | 'snapshotLogBytes'
+    | 'replaceAfterMs'
   > {
   readonly secret: string | undefined;
   readonly memoryLimit: NativeMemoryLimit | undefined;
@@ -294,6 +295,7 @@ export class Peer {
         snapshotLogBytes,
       },
       ...{ shards, freshness, backlog, sockets, relay },
+      replaceAfterMs: this.#options.replaceAfterMs,
       limited: (memoryLimit?.bytes ?? 0) > 0,
     };
     const ports = [

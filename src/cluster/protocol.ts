@@ -215,6 +215,7 @@ export interface WorkerSetup {
   readonly fsync: FsyncMode;
   /** Size of the log above which a shard takes a snapshot. */
   readonly snapshotLogBytes: number;
+  readonly replaceAfterMs?: number | undefined;
   /** Set for the worker with the sockets. */
   readonly sockets: SocketsSetup | undefined;
   /** Set for the other workers: the port to the worker with the sockets. */

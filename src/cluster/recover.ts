@@ -21,6 +21,8 @@ export interface RecoverOptions {
   readonly secret: string | undefined;
   /** How long to wait for each of the other members. */
   readonly timeoutMs: number;
+  /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
+  readonly members?: readonly Member[];
 }
 
 /** The end of a shard's log. */
@@ -45,9 +47,10 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const identity = Identity.open(dir, { name, isLossy: true });
     const { founding } = identity;
     if (founding === undefined) throw new HoldfastError('ERR', `${dir} belongs to no cluster`);
-    await refuseMajority(identity.members, options);
+    const previous = options.members ?? identity.members;
+    await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    const members = identity.members.map((member) => ({ ...member, id: member.name === name ? id : 0 }));
+    const members = previous.map((member) => ({ ...member, id: member.name === name ? id : 0 }));
     const shards = Array.from({ length: founding.shards }, (_, shard) =>
       changeMembers(dir, shard, founding, { members, outgoing: [] }),
     );
@@ -60,7 +63,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
 }
 
 /** Two clusters with the same data must not exist. */
-async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
+export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
   const { name, secret, timeoutMs } = options;
   const others = members.filter((member) => member.name !== name && member.address !== '');
   const replies = await Promise.all(
@@ -76,6 +79,13 @@ async function refuseMajority(members: readonly Member[], options: RecoverOption
     }),
   );
   const up = replies.filter((found) => found !== undefined);
+  if (options.members !== undefined && up.length > 0) {
+    const text = `${up.join(', ')} can be reached, and may have newer data than the backup`;
+    throw new HoldfastError(
+      'ERR',
+      `${text}: stop all peers first, and recover a surviving peer if there is one`,
+    );
+  }
   if (up.length + 1 < majority(members.length)) return;
   const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
   throw new HoldfastError('ERR', `${text}: start ${name} instead`);

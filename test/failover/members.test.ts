@@ -109,6 +109,19 @@ describe('store.members', () => {
     expect(await e.incr('k')).toBe(3);
   });
 
+  test('a spare replaces a member that stays away, which can be promoted again (C8)', async () => {
+    await using cluster = await TestCluster.open({ replaceAfterMs: 1_000 });
+    const a = cluster.store('a');
+    await join(cluster, { name: 'reader', role: 'replica' });
+    await join(cluster, { name: 'd', peers: { ...cluster.options('a').peers, d: await freeAddress() } });
+    await cluster.stop('c');
+    await expect.poll(() => namesOf(a), { timeout: 30_000 }).toEqual(['a', 'b', 'd']);
+    await expect(a.members.promote('reader')).rejects.toThrow('never votes');
+    await cluster.start('c');
+    await a.members.promote('c');
+    await expect.poll(() => namesOf(a), { timeout: 30_000 }).toEqual(['a', 'b', 'd', 'c']);
+  });
+
   test('reports the reason if a change is not complete', async () => {
     await using cluster = await TestCluster.open({ timeoutMs: 500 });
     const a = cluster.store('a');
@@ -117,6 +130,9 @@ describe('store.members', () => {
       message: expect.stringContaining('d is not connected'),
     });
     await expect(a.members.replace('x', 'd')).rejects.toMatchObject({ code: 'ERR' });
+    await expect(a.members.promote('e')).rejects.toThrow('e is not connected');
+    expect(() => a.members.add('')).toThrow(TypeError);
+    expect(() => a.members.add('e', 'no port')).toThrow(TypeError);
     await a.members.remove('d');
     expect(await namesOf(a)).toEqual(['a', 'b', 'c']);
   });

@@ -2,6 +2,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { recoverCluster } from '../../src/cluster/recover.js';
+import { run } from '../cli/run-cli.js';
 import { TestCluster } from '../support/cluster.js';
 
 const TIMEOUT = { timeout: 60_000 };
@@ -48,4 +49,37 @@ test('is refused while a majority can work, and changes nothing', TIMEOUT, async
   });
   await cluster.start('a');
   await cluster.store('a').set('k', 'v');
+});
+
+test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () => {
+  await using cluster = await TestCluster.open({ durable: true, shards: 2 });
+  const backup = `${cluster.dir('a')}.rdb`;
+  await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
+  await cluster.store('b').save(backup);
+  const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
+  const recover = () =>
+    run(['recover', cluster.dir('a'), '--name', 'a', '--backup', backup, '--peers', peers, '--shards', '2']);
+  const destroy = async (name: string) => {
+    await cluster.stop(name);
+    rmSync(cluster.dir(name), { recursive: true });
+  };
+  await destroy('a');
+  expect(await recover()).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('b, c can be reached'),
+  });
+  await Promise.all(['b', 'c'].map(destroy));
+  expect(await recover()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
+  expect(await recover()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
+
+  await cluster.start('a');
+  const waitSafe = ['status', '--peer', cluster.address('a'), '--wait-safe'];
+  expect(await run([...waitSafe, '0'])).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining('cannot stop'),
+  });
+  const [safe] = await Promise.all([run(waitSafe), cluster.start('b'), cluster.start('c')]);
+  expect(safe.exitCode).toBe(0);
+  await cluster.stop('a');
+  expect(await cluster.store('c').dbsize()).toBe(3);
 });
