@@ -34,6 +34,7 @@ export default defineConfig({
     // The tests use the built package, as worker threads have to.
     alias: {
       'holdfast/rdb': fileURLToPath(new URL('./dist/rdb-tools.js', import.meta.url)),
+      'holdfast/ioredis': fileURLToPath(new URL('./dist/ioredis.js', import.meta.url)),
       holdfast: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
     },
   },

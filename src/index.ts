@@ -130,5 +130,5 @@ export type { MemoryOptions } from './native/memory-options.js';
 export type { OpenOptions, RespOptions, StoreListeners } from './options.js';
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
-export type { RespAddress } from './resp/server.js';
+export type { RespAddress } from './resp/endpoint.js';
 export { open, Store, type StoreSaveOptions } from './store.js';

@@ -1,6 +1,7 @@
 /** The public `Store` and `open`. `commands/` contains the commands, `cluster/` runs them. */
 import { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
+import type { Duplex } from 'node:stream';
 import type { GoodBackup } from './backups/files.js';
 import type { BackupOptions, BackupSchedule } from './backups/schedule.js';
 import type { Engine, StoreReads, StoreStatus } from './cluster/engine.js';
@@ -13,6 +14,7 @@ import { checkNames, checkPath } from './commands/options.js';
 import { HoldfastError } from './errors.js';
 import { EVENTS, type StoreEvents } from './events.js';
 import { isMisuse } from './kinds.js';
+import { native } from './native/addon.js';
 import {
   type CheckedOptions,
   type CheckedRespOptions,
@@ -25,7 +27,7 @@ import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { StoreServices } from './resp/client.js';
 import { type Settings, settingsOf } from './resp/config.js';
-import type { RespAddress, RespServer } from './resp/server.js';
+import type { Endpoint, RespAddress } from './resp/endpoint.js';
 
 /** Options of {@link Store.save}. */
 export type StoreSaveOptions = Omit<SaveOptions, 'aux' | 'exact'>;
@@ -57,7 +59,9 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #engine: Engine;
   readonly #events: EventEmitter<StoreEvents>;
   readonly #jobs = new Jobs();
-  #resp: RespServer | undefined;
+  readonly #startedAtMs = native.boottimeMs();
+  #settings: Settings = new Map();
+  #resp: Endpoint | undefined;
   #backups: BackupSchedule | undefined;
   #fault: HoldfastError | undefined;
   #closing: Promise<void> | undefined;
@@ -218,17 +222,39 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     }
   }
 
-  /** @internal Starts the server for Redis clients. */
-  async listen(addresses: CheckedRespOptions, settings: Settings): Promise<void> {
-    const { RespServer } = await import('./resp/server.js');
-    const engine = this.#engine;
-    this.#resp = await RespServer.listen(addresses, {
-      executor: engine.encodedExecutor(),
-      status: () => engine.status(),
-      keyspaces: engine.keyspaces,
-      store: this.#services(),
-      settings,
+  /** @internal Prepares for Redis clients, and opens the addresses if there are any. */
+  async listen(addresses: CheckedRespOptions | undefined, settings: Settings): Promise<void> {
+    this.#settings = settings;
+    if (addresses === undefined) return;
+    const onFault = (fault: HoldfastError): void => {
+      void this.close();
+      this.#events.emit('fault', fault);
+    };
+    await this.#withEndpoint((endpoint) => endpoint.listen(addresses, onFault));
+  }
+
+  /** @internal Opens a connection for a Redis client of this thread. */
+  connectClient(): Promise<Duplex> {
+    return this.#unlessClosed(
+      async () => this.#engine.dial?.() ?? this.#withEndpoint((endpoint) => endpoint.connect()),
+    );
+  }
+
+  /** @internal Whether {@link close} was called. */
+  get isClosed(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  /** Loads the code for Redis clients only where it is needed. */
+  async #withEndpoint<T>(use: (endpoint: Endpoint) => T): Promise<T> {
+    const { Endpoint } = await import('./resp/endpoint.js');
+    if (this.isClosed) throw closed();
+    this.#resp ??= new Endpoint(this.#engine, this.#services(), {
+      startedAtMs: this.#startedAtMs,
+      keyspaces: this.#engine.keyspaces,
+      settings: this.#settings,
     });
+    return use(this.#resp);
   }
 
   /** Returns the functions that commands of Redis clients can call. */
@@ -327,7 +353,7 @@ async function openChecked(checked: CheckedOptions, lost?: HoldfastError): Promi
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
   try {
     await engine.start();
-    if (checked.resp !== undefined) await store.listen(checked.resp, settingsOf(checked));
+    await store.listen(checked.resp, settingsOf(checked));
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();

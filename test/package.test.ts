@@ -26,6 +26,8 @@ test('the tarball contains the compiled code and the documentation only', { time
     manifest.bin.holdfast,
     manifest.exports['.'].default,
     manifest.exports['./rdb'].require.types,
+    manifest.exports['./ioredis'].default,
+    manifest.exports['./ioredis'].require.types,
   ];
   expect(entries.filter((path) => !existsSync(join(OUT, 'holdfast', path)))).toEqual([]);
   expect(manifest.optionalDependencies).toHaveProperty('@holdfast/native-linux-x64-gnu', manifest.version);

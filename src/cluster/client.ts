@@ -6,6 +6,7 @@ import type { Attempt } from '../commands/executor.js';
 import { copyError, HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
+import type { ShardReply } from './callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from './entry-payload.js';
 import type { ShardId, ToShard } from './protocol.js';
 import type { Abandoned } from './session.js';
@@ -77,6 +78,7 @@ export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 export class ShardClient {
   readonly shard: ShardId;
   readonly #post: Post;
+  readonly #defer: (flush: () => void) => void;
   readonly #writer = new RequestWriter();
   /** By request id. Ids ascend, so the Map is ordered by them. */
   readonly #pending = new Map<number, Pending>();
@@ -91,7 +93,9 @@ export class ShardClient {
   #nextBarrier: Barrier | undefined;
   #refusal: HoldfastError | undefined;
 
-  constructor(shard: ShardId, post: Post) {
+  /** `defer`: schedules the sending of a request chunk. */
+  constructor(shard: ShardId, post: Post, defer = (flush: () => void): unknown => queueMicrotask(flush)) {
+    this.#defer = defer;
     this.shard = shard;
     this.#post = post;
   }
@@ -125,6 +129,16 @@ export class ShardClient {
     this.#nextBarrier ??= newBarrier();
     this.#flushSoon();
     return this.#nextBarrier.promise;
+  }
+
+  /** Handles a message of the shard's worker. */
+  receive(message: ShardReply): void {
+    if (message.type === 'outcomes') this.outcomes(message.outcomes, message.base);
+    else if (message.type === 'abandoned') this.abandoned(message.abandoned);
+    else {
+      const { count, failure } = message;
+      this.barriersDone(count, failure && new HoldfastError(failure.code, failure.message));
+    }
   }
 
   /** The first `count` barriers have ended, with an error if there is one. */
@@ -206,7 +220,7 @@ export class ShardClient {
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => this.#flush());
+    this.#defer(() => this.#flush());
   }
 
   #cancel(id: number): void {
@@ -243,7 +257,7 @@ export class ShardClient {
     const parts = new RequestWriter();
     for (let offset = 0; offset < request.length; offset += PART_BYTES_MAX) {
       parts.write([PART, offset, request.length, request.subarray(offset, offset + PART_BYTES_MAX)]);
-      this.#postRequests(parts);
+      this.#postRequests(parts, offset + PART_BYTES_MAX < request.length);
       this.#lastId++;
     }
     this.#lastId--;
@@ -264,10 +278,10 @@ export class ShardClient {
     this.#cancelled = [];
   }
 
-  #postRequests(writer: RequestWriter): void {
+  #postRequests(writer: RequestWriter, continues = false): void {
     const { count } = writer;
     const requests = writer.take();
-    this.#post({ type: 'requests', shard: this.shard, count, requests }, [requests.buffer]);
+    this.#post({ type: 'requests', shard: this.shard, count, requests, continues }, [requests.buffer]);
   }
 }
 

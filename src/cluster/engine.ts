@@ -1,4 +1,6 @@
 /** The interface of the two kinds of stores: with a log, or only in the memory of this process. */
+import type { Duplex } from 'node:stream';
+import type { MessagePort } from 'node:worker_threads';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import { ReadOnlyCommands } from '../commands/sync.js';
 import type { HoldfastError } from '../errors.js';
@@ -75,10 +77,23 @@ export class StoreReads extends ReadOnlyCommands<string> {
 /** Returns the error to throw if this process may not read the key now. */
 export type Why = (key: Argument | undefined) => HoldfastError;
 
+/** The data that another thread needs to use a store. */
+export interface Attachment {
+  readonly keyspaces: readonly number[];
+  /** Empty for a store without a log. */
+  readonly shardPorts: readonly MessagePort[];
+  /** The status at the start. Without a log, it never changes. */
+  readonly status: StoreStatus;
+}
+
 /** A store with a log, or one that only exists in the memory of this process. */
 export interface Engine {
   executor(bytes: boolean): Executor;
   encodedExecutor(): EncodedExecutor;
+  /** If the data is in another process: opens a socket to it for a Redis client. */
+  dial?(): Duplex;
+  /** With a log and the option `resp`: a port to each shard worker, for the worker of the Redis clients. */
+  readonly shardPorts?: readonly MessagePort[];
   readonly local: StoreReads;
   readonly leased: StoreReads;
   /** Ids of the keyspaces, in the order of the shards. */

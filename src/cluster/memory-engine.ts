@@ -1,7 +1,7 @@
 /** A store without a log. */
 
 import { BlockedClients } from '../commands/blocked-clients.js';
-import type { Executor, Request } from '../commands/executor.js';
+import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
@@ -21,21 +21,7 @@ export function memoryEngine({ self, memoryLimit, limits }: CheckedOptions): Eng
   const reads = new StoreReads(strings, buffers, closed, () => 0);
   return {
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
-    encodedExecutor: () => ({
-      handle: clients,
-      blockedClients,
-      execute: (request, protocol) => {
-        const reply = answered(clients.callEncoded(request.argv, protocol));
-        if (request.command.write) blockedClients.follow([request]);
-        return reply;
-      },
-      transaction: (requests, encoding) => {
-        const argv = requests.map((request) => request.argv);
-        const reply = answered(clients.transactionEncoded(argv, encoding));
-        blockedClients.follow(requests);
-        return reply;
-      },
-    }),
+    encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
     local: reads,
     leased: reads,
     keyspaces: [id],
@@ -58,6 +44,25 @@ export function memoryEngine({ self, memoryLimit, limits }: CheckedOptions): Eng
       await others;
       native.keyspaceClose(id);
       clients.release();
+    },
+  };
+}
+
+/** Returns the executor for the Redis clients of one thread. */
+export function memoryEncodedExecutor(handle: NativeHandle, blockedClients: BlockedClients): EncodedExecutor {
+  return {
+    handle,
+    blockedClients,
+    execute: (request, protocol) => {
+      const reply = answered(handle.callEncoded(request.argv, protocol));
+      if (request.command.write) blockedClients.follow([request]);
+      return reply;
+    },
+    transaction: (requests, encoding) => {
+      const argv = requests.map((request) => request.argv);
+      const reply = answered(handle.transactionEncoded(argv, encoding));
+      blockedClients.follow(requests);
+      return reply;
     },
   };
 }

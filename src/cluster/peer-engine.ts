@@ -1,5 +1,6 @@
 /** A store with a log. */
 import type { EventEmitter } from 'node:events';
+import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../commands/blocked-clients.js';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
@@ -15,6 +16,7 @@ import type { MemberReply, MemberRequest } from './member-changes.js';
 import { Peer } from './peer.js';
 import type { HostEvent } from './protocol.js';
 import { canRepair } from './repair.js';
+import { peerStatusOf, storeStatusOf } from './store-status.js';
 
 /** How often to report the peers for which `open()` waits. */
 const WAITING_EVERY_MS = 5_000;
@@ -48,6 +50,7 @@ export class PeerEngine implements Engine {
     this.#peer = new Peer({
       ...options,
       shardCount: options.shards,
+      hasRespWorker: options.resp !== undefined,
       lostData: lost !== undefined,
       snapshot: (path, form) => saveFile(this.keyspaces, path, form),
       onEvent: (event) => this.#emit(event),
@@ -71,6 +74,10 @@ export class PeerEngine implements Engine {
 
   get keyspaces(): readonly number[] {
     return this.#peer.replicas;
+  }
+
+  get shardPorts(): readonly MessagePort[] {
+    return this.#peer.shardPorts;
   }
 
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
@@ -124,15 +131,7 @@ export class PeerEngine implements Engine {
   }
 
   async status(): Promise<StoreStatus> {
-    const shards = await this.#peer.status();
-    return {
-      name: this.#options.self.name,
-      shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, ...shard }) => ({
-        ...shard,
-        leader: this.#peer.nameOf(shard.leader),
-      })),
-      peers: this.#statuses,
-    };
+    return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
   }
 
   transfer(shard: number, to: string | undefined): Promise<boolean> {
@@ -177,7 +176,7 @@ export class PeerEngine implements Engine {
   }
 
   get #statuses(): PeerStatus[] {
-    return this.#peer.peers.map(({ id: _, ...peer }) => peer);
+    return this.#peer.peers.map(peerStatusOf);
   }
 
   #notJoined(): HoldfastError {

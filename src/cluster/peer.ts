@@ -3,7 +3,7 @@
  * requests and outcomes with them, and stops them.
  */
 import { cpus, tmpdir } from 'node:os';
-import { MessageChannel, type Transferable, Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { DirectoryLock } from '../log/directory-lock.js';
@@ -56,6 +56,8 @@ export interface PeerOptions
   readonly listen: string | undefined;
   /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
   readonly lostData: boolean;
+  /** Whether a worker for Redis clients needs ports to the shards. */
+  readonly hasRespWorker: boolean;
   /** Writes all shards of this peer as one file. */
   readonly snapshot: Snapshot;
   /** Reports an event to the application. Must not throw. */
@@ -75,6 +77,8 @@ export class Peer {
   readonly clients: readonly ShardClient[];
   /** Native ids of the replicas, by shard. */
   readonly replicas: readonly number[];
+  /** For the worker of the Redis clients: a port to each shard worker. */
+  readonly shardPorts: MessagePort[] = [];
   readonly #options: PeerOptions;
   readonly #workers: Worker[] = [];
   readonly #freshness: Float64Array;
@@ -296,10 +300,11 @@ export class Peer {
       },
       ...{ shards, freshness, backlog, sockets, relay },
       replaceAfterMs: this.#options.replaceAfterMs,
+      respPort: this.#openRespPort(),
       limited: (memoryLimit?.bytes ?? 0) > 0,
     };
     const ports = [
-      relay,
+      ...[relay, setup.respPort],
       ...(sockets?.relays ?? []).map(({ port }) => port),
       ...shards.map(({ disk }) => disk),
     ];
@@ -321,6 +326,14 @@ export class Peer {
     this.#workers.push(worker);
   }
 
+  /** Adds one end of a channel to {@link shardPorts}, and returns the other. */
+  #openRespPort(): MessagePort | undefined {
+    if (!this.#options.hasRespWorker) return undefined;
+    const { port1, port2 } = new MessageChannel();
+    this.shardPorts.push(port1);
+    return port2;
+  }
+
   /** Returns the shards of worker `i`. */
   #shardsOf(i: number, workers: number): ShardId[] {
     return this.#leaders.map((_, shard) => shard).filter((shard) => shard % workers === i);
@@ -337,13 +350,9 @@ export class Peer {
   #receive(worker: Worker, message: FromWorker): void {
     switch (message.type) {
       case 'outcomes':
-        this.clients[message.shard]?.outcomes(message.outcomes, message.base);
-        break;
       case 'abandoned':
-        this.clients[message.shard]?.abandoned(message.abandoned);
-        break;
       case 'barriers':
-        this.clients[message.shard]?.barriersDone(message.count, message.failure && errorOf(message.failure));
+        this.clients[message.shard]?.receive(message);
         break;
       case 'status':
         resolveQuery(this.#statuses, message.id, message.shards);

@@ -21,6 +21,8 @@ export type ToShard =
       readonly shard: ShardId;
       readonly count: number;
       readonly requests: Uint8Array;
+      /** Whether this is a part of a long request, and not the last one. */
+      readonly continues?: boolean;
     }
   /** The callers have cancelled these requests. Those that are not sent yet have no effect. */
   | { readonly type: 'withdraw'; readonly shard: ShardId; readonly ids: readonly number[] }
@@ -218,6 +220,8 @@ export interface WorkerSetup {
   readonly replaceAfterMs?: number | undefined;
   /** Set for the worker with the sockets. */
   readonly sockets: SocketsSetup | undefined;
+  /** The port to the worker for Redis clients, if there is one. */
+  readonly respPort?: MessagePort | undefined;
   /** Set for the other workers: the port to the worker with the sockets. */
   readonly relay: MessagePort | undefined;
 }

@@ -8,6 +8,7 @@ import { FrameKind } from '../net/frame.js';
 import { memberIdOf } from '../net/member-id.js';
 import { decodeMessage } from '../net/message-codec.js';
 import { digestOf } from '../options.js';
+import { type Caller, Callers, isShardReply } from './callers.js';
 import { processClock } from './clock.js';
 import { checkTimers, foundingOf, newId } from './founding.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
@@ -37,17 +38,26 @@ interface WorkerThread {
 const setup: WorkerSetup = workerData;
 const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
-const post = (message: FromWorker): void => port.postMessage(message);
+const toApplication: Caller = (message) => port.postMessage(message);
+const toRespWorker: Caller = (message) => setup.respPort?.postMessage(message);
+const callers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard)]));
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
 const thread = setup.sockets === undefined ? withRelay() : withSockets(setup.sockets);
-port.on('message', (message: ToWorker) => receive(message));
+port.on('message', (message: ToWorker) => receive(message, toApplication));
+setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
 
-function receive(message: ToWorker): void {
+function post(message: FromWorker): void {
+  if (isShardReply(message)) callers.get(message.shard)?.deliver(message);
+  else toApplication(message);
+  if (message.type === 'peers' || message.type === 'fault') toRespWorker(message);
+}
+
+function receive(message: ToWorker, caller: Caller): void {
   switch (message.type) {
     case 'status':
-      post({ type: 'status', id: message.id, shards: thread.worker.status() });
+      caller({ type: 'status', id: message.id, shards: thread.worker.status() });
       break;
     case 'members':
       void changeMembers(message.id, message.request);
@@ -72,7 +82,9 @@ function receive(message: ToWorker): void {
       void stop(message.clean);
       break;
     default:
-      thread.worker.application(message);
+      for (const accepted of callers.get(message.shard)?.accept(caller, message) ?? []) {
+        thread.worker.application(accepted);
+      }
   }
 }
 
@@ -86,6 +98,7 @@ async function stop(othersClean: boolean): Promise<void> {
   const clean = (await thread.worker.stop()) && othersClean;
   await thread.end(clean);
   post({ type: 'stopped', clean });
+  setup.respPort?.close();
   port?.close();
 }
 

@@ -148,7 +148,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   }
 
   ready(): void {
-    if (this.#attempt === undefined) this.#try('called');
+    if (this.#attempt === undefined && !this.hasGone()) this.#try('called');
   }
 
   get isAttempting(): boolean {

@@ -57,6 +57,12 @@ export class LightClient {
     this.#events = events;
   }
 
+  /** The address of the current connection, or of the last attempt. */
+  get address(): string {
+    const { addresses } = this.#options;
+    return addresses[(this.#next - 1) % addresses.length] ?? '';
+  }
+
   /** Resolves when the first connection is open. */
   start(): Promise<void> {
     return new Promise((resolve) => {

@@ -32,6 +32,12 @@ export function isSocketPath(address: string): boolean {
   return address.includes('/');
 }
 
+/** Opens a socket to an address of the option `connect`. */
+export function dial(address: string): Socket {
+  const target = isSocketPath(address) ? { path: address } : parseAddress(address);
+  return connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: limits.linkPingMs });
+}
+
 export class Connection {
   readonly address: string;
   readonly #socket: Socket;
@@ -59,9 +65,8 @@ export class Connection {
   constructor(address: string, name: string, events: ConnectionEvents) {
     this.address = address;
     this.#events = events;
-    const target = isSocketPath(address) ? { path: address } : parseAddress(address);
-    const { linkHandshakeMs, linkPingMs } = limits;
-    this.#socket = connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: linkPingMs });
+    const { linkHandshakeMs } = limits;
+    this.#socket = dial(address);
     this.#greeting = setTimeout(
       () => this.destroy(new HoldfastError('IO', `no reply within ${linkHandshakeMs} ms`)),
       linkHandshakeMs,

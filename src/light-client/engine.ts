@@ -1,5 +1,6 @@
 /** A store without a copy of the data. It uses the port for Redis clients of a peer. */
 import type { EventEmitter } from 'node:events';
+import type { Socket } from 'node:net';
 import { type Engine, StoreReads, type StoreStatus } from '../cluster/engine.js';
 import { checkArgumentBytes } from '../cluster/executor.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../cluster/load.js';
@@ -11,6 +12,7 @@ import type { StoreEvents } from '../events.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import { LightClient } from './client.js';
+import { dial } from './connection.js';
 import type { ConnectOptions } from './options.js';
 import { encodeCommand, encodeTransaction } from './request.js';
 import { Waits } from './waits.js';
@@ -39,6 +41,8 @@ export class LightEngine implements Engine {
   readonly #options: ConnectOptions;
   readonly #client: LightClient;
   readonly #waits: Waits;
+  /** The connections of `holdfast/ioredis`. */
+  readonly #sockets = new Set<Socket>();
 
   constructor(options: ConnectOptions, events: EventEmitter<StoreEvents>) {
     this.#options = options;
@@ -58,6 +62,12 @@ export class LightEngine implements Engine {
 
   encodedExecutor(): EncodedExecutor {
     throw notPeer();
+  }
+
+  dial(): Socket {
+    const socket = dial(this.#client.address);
+    this.#sockets.add(socket);
+    return socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
   }
 
   executor(bytes: boolean): Executor {
@@ -107,6 +117,7 @@ export class LightEngine implements Engine {
     const closed = new HoldfastError('CLOSED', 'the store is closed');
     this.#waits.refuse(closed);
     await Promise.all([this.#client.close(closed), others]);
+    for (const socket of this.#sockets) socket.destroy();
   }
 }
 

@@ -4,7 +4,12 @@
  */
 import type { ServerContext } from './client.js';
 
-const TASKS = new Map<string, (server: ServerContext, ...args: never) => unknown>();
+const TASKS = new Map<string, (server: ServerContext, ...args: never[]) => unknown>();
+
+/** Runs a task for the other thread. */
+export function runTask(server: ServerContext, name: string, args: readonly unknown[]): unknown {
+  return TASKS.get(name)?.(server, ...(args as never[]));
+}
 
 /**
  * Defines a task with a unique name. Must be called while a module is loaded, so that both threads know it.
@@ -16,7 +21,7 @@ export function onEveryThread<A extends readonly unknown[], R>(
   name: string,
   task: (server: ServerContext, ...args: A) => R,
 ): (server: ServerContext, ...args: A) => Promise<Awaited<R>[]> {
-  TASKS.set(name, task);
+  TASKS.set(name, task as never);
   return async (server, ...args) => {
     const { counters, clients, otherThread } = server;
     const results = [task(server, ...args)];

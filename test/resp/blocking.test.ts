@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
@@ -156,13 +157,19 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
       await receive(':1\r\n:1\r\n:1\r\n:0\r\n:1\r\n$1\r\n1\r\n:0\r\n');
     });
 
-    test('by a call of the API', async () => {
-      await block('BLPOP q 0', 'BRPOP q 0', 'BZPOPMAX z 0');
+    test('by a call of the API, if they are in this process', async () => {
+      const [a, b, c] = [createRedis(store), createRedis(store), createRedis(store)] as const;
+      const popped = Promise.all([a.blpop('q', 0), b.brpop('q', 0), c.bzpopmax('z', 0)]);
+      await expect.poll(async () => (await connected()).join().match(/flags=b/g)?.length).toBe(3);
+      // The first attempts are over.
+      await store.set('k', 'v');
       const first = store.rpush('q', 'a');
       const length = store.llen('q');
       const others = store.multi().rpush('q', 'b').zadd('z', 1, 'm').exec();
       const left = store.exists(['q', 'z']);
       expect(await Promise.all([first, length, others, left])).toEqual([1, 0, [1, 1], 0]);
+      await popped;
+      await Promise.all([a, b, c].map((redis) => redis.quit()));
     });
 
     test('and a key of another type does not end the wait', async () => {

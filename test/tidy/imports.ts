@@ -16,7 +16,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['resp'],
   ['light-client'],
   ['store'],
-  ['index', 'cli'],
+  ['index', 'ioredis', 'cli'],
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
@@ -24,7 +24,7 @@ const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'([^']+)'/g;
 const URL_OF_FILE = /new URL\('(\.[^']+\.js)',\s*import\.meta\.url\)/g;
 
 /** Where the programs of the package begin: everything has to be reachable from there. */
-const ENTRIES = ['src/index.ts', 'src/rdb-tools.ts', 'src/cli/main.ts'];
+const ENTRIES = ['src/index.ts', 'src/ioredis.ts', 'src/rdb-tools.ts', 'src/cli/main.ts'];
 
 const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.ts$/.test(path);
 

@@ -1,0 +1,28 @@
+/** Converts the reports of the shard workers to the public status. */
+import type { PeerStatus } from '../events.js';
+import type { MemberId } from '../raft/types.js';
+import type { StoreStatus } from './engine.js';
+import type { HostStatus, PeerInfo } from './protocol.js';
+
+/** The processes that a thread knows. */
+interface KnownPeers {
+  readonly peers: readonly PeerInfo[];
+  nameOf(id: MemberId): string | undefined;
+}
+
+/** Returns the status of the peer `name`. */
+export function storeStatusOf(name: string, shards: readonly HostStatus[], known: KnownPeers): StoreStatus {
+  return {
+    name,
+    shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, ...shard }) => ({
+      ...shard,
+      leader: known.nameOf(shard.leader),
+    })),
+    peers: known.peers.map(peerStatusOf),
+  };
+}
+
+/** Returns the public fields of a process. */
+export function peerStatusOf({ id: _, ...peer }: PeerInfo): PeerStatus {
+  return peer;
+}
