@@ -16,7 +16,7 @@ export type ErrorCode =
   | 'NOT_LEASED'
   /** `store.local`: this peer has not caught up yet. */
   | 'NOT_READY'
-  /** The store was opened with `connect`, so this process has no copy of the data. */
+  /** The store was opened with `connect` or as a witness, so this process has no copy of the data. */
   | 'NOT_PEER'
   /** No majority of the peers was reached in time. See {@link HoldfastError.mayTakeEffect}. */
   | 'NO_QUORUM'

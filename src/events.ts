@@ -9,6 +9,8 @@ export interface PeerStatus {
   readonly address: string;
   /** Whether it has a vote. Otherwise it is a replica. */
   readonly isMember: boolean;
+  /** Set for a witness, which has a log but no data. */
+  readonly isWitness?: true;
   /** Whether this peer is connected to it. Always true for this peer itself. */
   readonly up: boolean;
   /** If it is not connected: why the last attempt failed, if there was one. */

@@ -39,7 +39,8 @@ export interface OpenOptions extends MemoryOptions {
   /**
    * `'member'`: this process can have a vote. `'replica'`: it never has one. A replica has a full copy of the data
    * with synchronous reads, sends writes to the leaders, and can start and stop at any time. It needs `peers`,
-   * but need not be among them. Default: `'member'`.
+   * but need not be among them. `'witness'`: it has a vote and the newest log entries, but no data. With a witness,
+   * two copies tolerate the failure of one. Commands on it reject with `NOT_PEER`. Default: `'member'`.
    */
   role?: PeerRole | undefined;
   /**
@@ -185,9 +186,8 @@ const NAMES = [
 export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): CheckedOptions {
   if (typeof options !== 'object' || options === null) throw new TypeError('options must be an object');
   unknownNames(options, NAMES, 'option');
-  const { role = 'member' } = options;
-  if (role !== 'member' && role !== 'replica') throw new TypeError("role must be 'member' or 'replica'");
-  const name = text(options.name ?? (role === 'member' ? 'main' : `replica-${randomName()}`), 'name');
+  const role = checkRole(options);
+  const name = text(options.name ?? (role === 'replica' ? `replica-${randomName()}` : 'main'), 'name');
   const peers = checkPeers(options.peers);
   const self = checkSelf(name, role, peers);
   const fsync = options.fsync ?? 'always';
@@ -229,6 +229,16 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
 /** A digest of a JSON value as 32 hex digits. */
 export function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
+}
+
+function checkRole(options: OpenOptions): PeerRole {
+  const { role = 'member', peers } = options;
+  if (role === 'member' || role === 'replica') return role;
+  if (role !== 'witness') throw new TypeError("role must be 'member', 'replica' or 'witness'");
+  if (Object.keys(peers ?? {}).length < 2) throw new TypeError("role: 'witness' needs other peers");
+  const needsData = (['resp', 'backup'] as const).find((name) => options[name] !== undefined);
+  if (needsData !== undefined) throw new TypeError(`a witness has no data; set ${needsData} on another peer`);
+  return role;
 }
 
 /** Returns this process as the others see it. */

@@ -26,6 +26,11 @@ async function connectAny({ peer, timeoutMs }: MembersOptions, secret?: string):
   throw errors[0];
 }
 
+function roleOf({ isMember, isWitness }: PeerInfo): string {
+  if (isWitness) return isMember ? 'witness' : 'witness without a vote';
+  return isMember ? 'member' : 'replica';
+}
+
 /** Makes a change, or lists the members without one. Resolves to the exit code. */
 export async function membersCommand(
   request: MemberRequest | undefined,
@@ -37,9 +42,7 @@ export async function membersCommand(
     if (request !== undefined) await untilDone(request, ask, options.timeoutMs);
     if (request?.action === 'stop') return 0;
     const { peers } = (await client.status()) as { peers: readonly PeerInfo[] };
-    const rows = peers.map(({ name, address, isMember, up }) => {
-      return [name, address, isMember ? 'member' : 'replica', up ? 'up' : 'down'];
-    });
+    const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer), peer.up ? 'up' : 'down']);
     printLine(tableOf(rows, { head: ['name', 'address', 'role', 'state'] }));
     return 0;
   } finally {

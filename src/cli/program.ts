@@ -126,6 +126,16 @@ function serve(finish: Finish): Command {
         .default(1),
     )
     .addOption(
+      new Option('--role <role>', 'a replica has no vote, a witness has no data (default: member)')
+        .env('HOLDFAST_ROLE')
+        .choices(['member', 'replica', 'witness']),
+    )
+    .addOption(
+      new Option('--snapshot-log-bytes <n>', 'size of the log between two snapshots (default: 64 MiB)')
+        .env('HOLDFAST_SNAPSHOT_LOG_BYTES')
+        .argParser(wholeNumber(1024, 2 ** 40)),
+    )
+    .addOption(
       new Option('--fsync <mode>', 'when writes are on disk')
         .env('HOLDFAST_FSYNC')
         .choices(['always', 'everysec']),

@@ -15,6 +15,8 @@ const MS_PER_SECOND = 1_000;
 export interface ServeOptions extends SecretSource {
   name: string;
   peers: Record<string, string>;
+  role?: OpenOptions['role'];
+  snapshotLogBytes?: number;
   dir?: string;
   listen?: string;
   shards: number;
@@ -91,7 +93,7 @@ async function serve(
   secret: string | undefined,
   ending: AbortController,
 ): Promise<void> {
-  const { name, peers, dir, listen, shards, fsync } = options;
+  const { name, peers, dir, listen, shards, role, snapshotLogBytes, fsync } = options;
   const { maxMemory, maxMemoryPolicy, maxMemorySamples, limits } = options;
   const log = logger(options.json ?? false);
   const given = {
@@ -100,6 +102,8 @@ async function serve(
     ...(fsync && { fsync }),
     ...(secret && { secret }),
     ...(limits && { limits }),
+    ...(snapshotLogBytes && { snapshotLogBytes }),
+    role,
     maxMemory,
     maxMemoryPolicy,
     maxMemorySamples,

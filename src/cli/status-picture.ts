@@ -84,7 +84,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     name: text(value, 'name'),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
-      role: text(shard, 'role'),
+      role: value.isWitness === true ? 'witness' : text(shard, 'role'),
       leader: leaderOf(shard),
       term: whole(shard, 'term'),
       commit: whole(shard, 'commit'),

@@ -1,5 +1,5 @@
 /** Questions that a leader asks about its followers. */
-import { electorateOf } from '../raft/configuration.js';
+import { copiesOf, electorateOf } from '../raft/configuration.js';
 import type { Raft } from '../raft/raft.js';
 import type { MemberId } from '../raft/types.js';
 import type { ShardTransport } from './transport.js';
@@ -20,8 +20,9 @@ export function isCurrent(raft: View, id: MemberId): boolean {
 export function withoutReplicas(
   raft: Raft,
   transport: Pick<ShardTransport, 'isReplica'>,
-): Pick<Raft, 'followers' | 'lowestIndexWithin' | 'bytesAfter'> {
+): Pick<Raft, 'followers' | 'lowestIndexWithin' | 'bytesAfter' | 'members'> {
   return {
+    members: raft.members,
     followers: () => raft.followers().filter(({ id }) => !transport.isReplica(id)),
     lowestIndexWithin: (index, bytes) => raft.lowestIndexWithin(index, bytes),
     bytesAfter: (index) => raft.bytesAfter(index),
@@ -36,10 +37,11 @@ export function votersStatus(raft: View): { voters: readonly MemberId[]; current
   return { voters, current };
 }
 
-/** Returns the voter with the longest log, which can take over the leadership. */
-export function heirOf(raft: Pick<Raft, 'followers'>): MemberId | undefined {
+/** Returns the copy with the longest log, which can take over the leadership. */
+export function heirOf(raft: Pick<Raft, 'followers' | 'members'>): MemberId | undefined {
+  const copies = copiesOf(raft.members.configuration);
   const candidates = raft
     .followers()
-    .filter(({ state, lostState, votes }) => state === 'replicate' && votes && !lostState);
+    .filter(({ id, state, lostState }) => state === 'replicate' && copies.includes(id) && !lostState);
   return candidates.sort((a, b) => b.match - a.match)[0]?.id;
 }

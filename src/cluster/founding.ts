@@ -54,9 +54,9 @@ export function readFounding(value: unknown): FoundingRecord {
 }
 
 function readMember(value: unknown): Member {
-  const { id, name, address } = fields(value);
+  const { id, name, address, isWitness } = fields(value);
   if (typeof name !== 'string' || typeof address !== 'string') throw malformed();
-  return { id: number(id), name, address };
+  return { id: number(id), name, address, ...(isWitness === true && { isWitness }) };
 }
 
 function readLimits(value: unknown): FoundingLimits {

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../errors.js';
-import { type Configuration, type Member, votersOf } from '../raft/configuration.js';
+import { type Configuration, copiesOf, type Member, votersOf, witnessOf } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
 import type { LogIndex, MemberId } from '../raft/types.js';
 import type { Clock } from './clock.js';
@@ -13,6 +13,7 @@ import { isCurrent } from './followers.js';
 import type { ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
 import type { ConnectedPeer, Network } from './transport.js';
+import { memberOf, witnessConflict } from './witness-members.js';
 
 const CHECK_EVERY_MS = 50;
 
@@ -88,6 +89,8 @@ export class MemberChanges {
     const member = members.find(({ name }) => name === request.name);
     if (request.action !== 'remove')
       this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
+    const conflict = witnessConflict(this.#requested(members, request));
+    if (conflict !== undefined) throw refused(conflict);
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
@@ -95,6 +98,14 @@ export class MemberChanges {
     if (members.length === 1) throw refused(`${member.name} is the only member`);
     const others = members.filter((other) => other !== member);
     return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
+  }
+
+  /** Returns the members that would result from a request, as far as their processes are connected. */
+  #requested(members: readonly Member[], request: MemberRequest): readonly Member[] {
+    const others = members.filter(({ name }) => name !== request.name);
+    if (request.action === 'remove') return others;
+    const process = this.#processOf(request.action === 'replace' ? request.by : request.name);
+    return process === undefined ? members : [...others.filter(({ name }) => name !== process.name), process];
   }
 
   #add(
@@ -148,15 +159,19 @@ export class MemberChanges {
 
   /** The members, where processes that have caught up take the places of former ones (rule C4). */
   #filled(members: readonly Member[]): readonly Member[] {
+    return members.reduce((filled, member, at) => {
+      const next = filled.with(at, this.#successorOf(member));
+      return witnessConflict(next) === undefined ? next : filled;
+    }, members);
+  }
+
+  /** Returns the process that should vote for a member. W5: a witness never replaces a copy by itself. */
+  #successorOf(member: Member): Member {
     const { host, network, self } = this.#deps;
-    return members.map((member) => {
-      const process = this.#processOf(member.name);
-      if (process === undefined || (process.id === member.id && process.address === member.address))
-        return member;
-      const isFree = !network.isUp(member.id) && member.id !== self.id;
-      const mayVote = process.id === member.id || (isFree && isCurrent(host.raft, process.id));
-      return mayVote ? process : member;
-    });
+    const process = this.#processOf(member.name);
+    if (process === undefined || (process.isWitness && !member.isWitness && member.id !== 0)) return member;
+    const isFree = !network.isUp(member.id) && member.id !== self.id;
+    return process.id === member.id || (isFree && isCurrent(host.raft, process.id)) ? process : member;
   }
 
   #noteAbsent(members: readonly Member[], now: number): void {
@@ -182,9 +197,9 @@ export class MemberChanges {
     const { self, network } = this.#deps;
     if (name === self.name) return self;
     const found = [...network.connected.values()].find(
-      (peer) => peer.name === name && peer.role === 'member',
+      (peer) => peer.name === name && peer.role !== 'replica',
     );
-    return found && { name, address: found.address, id: found.id };
+    return found && memberOf(found, found.role);
   }
 
   /** Starts a change if it is safe. Returns undefined if it is not, or not yet. */
@@ -193,7 +208,7 @@ export class MemberChanges {
     const next = { members, outgoing: [] };
     const [before, after] = [votersOf(current), votersOf(next)];
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
-    if (!isEqual && !this.#isSafe(before, after)) return undefined;
+    if (!isEqual && !(this.#isSafe(before, after) && this.#keepsEntries(current, next))) return undefined;
     this.#change(current, isEqual ? next : { members, outgoing: before });
     return waiting('the members are being changed');
   }
@@ -206,11 +221,21 @@ export class MemberChanges {
     return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
   }
 
+  /** W5: a new witness may lack older entries, so the copies must not need those of the previous one. */
+  #keepsEntries(current: Configuration, next: Configuration): boolean {
+    if (witnessOf(current) === witnessOf(next)) return true;
+    const { host, self } = this.#deps;
+    const copies = copiesOf(next);
+    return (
+      copies.filter((id) => id === self.id || isCurrent(host.raft, id)).length >= majority(copies.length)
+    );
+  }
+
   /** C6: a leader that leaves first transfers the leadership to a member that stays. */
   #change(current: Configuration, next: Configuration): LogIndex | undefined {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);
-    const heir = votersOf(current).find((id) => staying.includes(id) && network.isUp(id));
+    const heir = copiesOf(current).find((id) => staying.includes(id) && network.isUp(id));
     if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
     else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
     return undefined;

@@ -16,6 +16,7 @@ import type { LinkPeer } from '../net/link.js';
 import { memberIdOf } from '../net/member-id.js';
 import type { Member } from '../raft/configuration.js';
 import type { MemberId } from '../raft/types.js';
+import { memberOf, twoWitnesses, witnessConflict } from './witness-members.js';
 
 /** Why a process is refused. */
 export interface Refusal {
@@ -97,6 +98,8 @@ export class Membership {
       return foreign(hello, 'is a replica with the name of a member; each process needs its own name');
     const isFounding = hello.clusterId === zeroId && clusterId === zeroId;
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
+    if (bothFound && hello.role === 'witness' && this.#deps.role === 'witness')
+      return { code: 'FOREIGN', message: twoWitnesses(this.#deps.self.name, hello.name) };
     return bothFound && hello.peersDigest !== peersDigest
       ? foreign(hello, 'has a different list of peers, so they cannot found a cluster')
       : undefined;
@@ -140,7 +143,7 @@ export class Membership {
   }
 
   #foundCluster(): void {
-    const { self, peers, incarnation, found } = this.#deps;
+    const { self, peers, found } = this.#deps;
     const [first] = peers.map(({ name }) => name).sort();
     if (!canFound(this.#deps) || self.name !== first) return;
     const connected = [...this.#connected.values()];
@@ -148,10 +151,11 @@ export class Membership {
     if (connected.some(({ clusterId }) => clusterId !== zeroId)) return;
     const members = peers.flatMap(({ name, address }) => {
       const hello = connected.find((other) => other.name === name && canFound(other));
-      const its = name === self.name ? incarnation : hello?.incarnation;
-      return its === undefined ? [] : { name, address, id: memberIdOf(its) };
+      const its = name === self.name ? this.#deps : hello;
+      return its === undefined ? [] : memberOf({ name, address, id: memberIdOf(its.incarnation) }, its.role);
     });
-    if (members.length === peers.length) this.#setFounding(found(members));
+    if (members.length === peers.length && witnessConflict(members) === undefined)
+      this.#setFounding(found(members));
   }
 
   /** Stores the record before it is used or sent, so that it survives a crash. */
@@ -164,7 +168,7 @@ export class Membership {
 }
 
 const canFound = ({ role, lostData }: Pick<Hello, 'role' | 'lostData'>): boolean =>
-  role === 'member' && !lostData;
+  role !== 'replica' && !lostData;
 
 function foreign(hello: Hello, reason: string): Refusal {
   return { code: 'FOREIGN', message: `peer ${hello.name} ${reason}` };

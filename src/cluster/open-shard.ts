@@ -15,6 +15,7 @@ import { DiskLog, MemoryLog, type ShardLog } from './shard-log.js';
 import { SnapshotStore } from './snapshot-store.js';
 import { Snapshots } from './snapshots.js';
 import { type Network, ShardTransport } from './transport.js';
+import { offerMark, type WitnessDeps, WitnessReplica, WitnessSnapshots } from './witness.js';
 
 /** Dependencies of {@link openShard}. */
 export interface ShardDeps {
@@ -42,7 +43,7 @@ export interface ShardDeps {
 /** An open shard. */
 export interface OpenedShard {
   readonly host: ShardHost;
-  readonly snapshots: Snapshots;
+  readonly snapshots: Snapshots | WitnessSnapshots;
   readonly members: MemberChanges;
   /** Ends transfers and closes the log. The host must be stopped. */
   close(): Promise<void>;
@@ -66,7 +67,8 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
   const { log, hardState, mark, entries } = await recover(deps, dir);
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, platform.io);
-  const machine = platform.machine(deps.replica);
+  const isWitness = setup.role === 'witness';
+  const machine = isWitness ? new WitnessReplica(deps.replica) : platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
   if (state !== undefined) machine.restore(mark, state);
@@ -82,12 +84,11 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     random: () => clock.random32() / 2 ** 32,
     time: () => encodeTime(version(), groupClock.read()),
     now: clock.now(),
-    ...{ hardState, snapshot: mark, entries, restarted: deps.restarted },
+    ...{ hardState, snapshot: mark, entries, isWitness, restarted: deps.restarted },
     ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
   };
   const raft = new Raft(options, platform.raft.rules);
   const transport = new ShardTransport(shard, deps.network);
-  let snapshots: Snapshots | undefined;
   const host = new ShardHost({
     ...{ shard, raft, machine, log, transport, clock, groupClock, version },
     session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
@@ -95,27 +96,28 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     freshness: setup.freshness,
     timeoutMs: setup.timeoutMs,
     limited: setup.limited,
-    sendSnapshot: (to) => snapshots?.send(to),
+    sendSnapshot: (to) =>
+      transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
     guard: deps.guard,
   });
-  snapshots = new Snapshots({
+  const parts: WitnessDeps = {
     ...{ shard, self: deps.self, host, machine, log, store, transport, clock },
     logBytesMax: setup.snapshotLogBytes,
     fault: deps.fault,
     failed: (failure) => deps.post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
     guard: deps.guard,
-  });
-  const opened = snapshots;
+  };
+  const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
   return {
     host,
-    snapshots: opened,
+    snapshots,
     members: new MemberChanges({
       self: { ...setup.self, id: deps.self },
       ...{ shard, host, clock, network: deps.network, replaceAfterMs: setup.replaceAfterMs },
     }),
     close: async () => {
       await host.holdApply();
-      await opened.close();
+      await snapshots.close();
       await log.close();
     },
   };

@@ -60,19 +60,16 @@ export class PeerEngine implements Engine {
         if (!isRepaired) this.#deliver('fault', error);
       },
     });
-    this.local = this.#reads(
-      'local',
-      () => this.#peer.notReady(),
-      () => this.#peer.staleness(),
+    const refusal = options.role === 'witness' ? () => noData(options.self.name) : undefined;
+    if (refusal !== undefined) for (const client of this.#peer.clients) client.close(refusal());
+    this.local = this.#reads('local', refusal ?? (() => this.#peer.notReady()), () =>
+      refusal === undefined ? this.#peer.staleness() : Number.POSITIVE_INFINITY,
     );
-    this.leased = this.#reads(
-      'leased',
-      (key) => this.#peer.notLeased(key),
-      () => 0,
-    );
+    this.leased = this.#reads('leased', refusal ?? ((key) => this.#peer.notLeased(key)), () => 0);
   }
 
   get keyspaces(): readonly number[] {
+    if (this.#options.role === 'witness') throw noData(this.#options.self.name);
     return this.#peer.replicas;
   }
 
@@ -98,7 +95,9 @@ export class PeerEngine implements Engine {
   /** `leased`: how long its handle is needed. */
   #executorDeps(leased: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
-      bytes ? native.attach(this.keyspaces, mode, true) : native.attach(this.keyspaces, mode, false);
+      bytes
+        ? native.attach(this.#peer.replicas, mode, true)
+        : native.attach(this.#peer.replicas, mode, false);
     return {
       clients: this.#peer.clients,
       local: this.#held('lasting', attach('local')),
@@ -156,8 +155,8 @@ export class PeerEngine implements Engine {
   }
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
-    const strings = this.#held('application', native.attach(this.keyspaces, mode, false));
-    const buffers = this.#held('application', native.attach(this.keyspaces, mode, true));
+    const strings = this.#held('application', native.attach(this.#peer.replicas, mode, false));
+    const buffers = this.#held('application', native.attach(this.#peer.replicas, mode, true));
     return new StoreReads(strings, buffers, why, staleness);
   }
 
@@ -233,6 +232,9 @@ export class PeerEngine implements Engine {
     }
   }
 }
+
+const noData = (name: string): HoldfastError =>
+  new HoldfastError('NOT_PEER', `${name} is a witness and has no copy of the data; use another peer`);
 
 const lostText = ({ code, message }: HoldfastError): string =>
   `the data of this peer cannot be used (${code}: ${message}). It copies the data as soon as a majority of the ` +

@@ -46,7 +46,7 @@ export class Placement {
     this.#reach.delete(peer);
   }
 
-  /** A connected member reports how many others it reaches. A member that is closing reports 0. */
+  /** A connected member reports how many others it reaches. A witness or a closing member reports 0. */
   reported(peer: MemberId, reach: number): void {
     if (this.#up.has(peer)) this.#reach.set(peer, reach);
   }

@@ -112,6 +112,7 @@ export interface PeerInfo {
   /** 0 if no process has taken the place of the member yet. */
   readonly id: MemberId;
   readonly isMember: boolean;
+  readonly isWitness?: true;
   /** Whether it is connected, or this process itself. */
   readonly up: boolean;
   /** If it is not: why the last connection or attempt failed. */

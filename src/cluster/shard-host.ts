@@ -19,7 +19,7 @@ import type {
 import { Applier } from './applier.js';
 import { Barriers } from './barriers.js';
 import type { Clock } from './clock.js';
-import { compactIndex, type SentSnapshots, writeRate } from './compaction.js';
+import { compactIndex, lowestWriteRate, type SentSnapshots } from './compaction.js';
 import {
   COMPARE_EVERY_ENTRIES,
   Comparisons,
@@ -303,9 +303,9 @@ export class ShardHost {
     this.raft.compact(compactIndex(raft, mark, logBytesMax, sent));
   }
 
-  /** Slows writes down while a follower with a sent snapshot lags. See {@link writeRate}. */
-  limitWrites(sent: SentSnapshots): void {
-    this.#writeRate = writeRate(withoutReplicas(this.raft, this.#deps.transport), sent);
+  /** Slows writes down while a follower lags. See {@link lowestWriteRate}. */
+  limitWrites(sent: SentSnapshots, logBytesMax: number): void {
+    this.#writeRate = lowestWriteRate(withoutReplicas(this.raft, this.#deps.transport), sent, logBytesMax);
   }
 
   /** Returns the state of this shard. */
@@ -376,7 +376,7 @@ export class ShardHost {
     this.#comparedIndex = index;
     const report = { index, digest: this.#deps.machine.digestAt(index) };
     if (role === 'leader') this.compared(id, report);
-    else if (leader !== 0) this.#deps.transport.report(leader, report);
+    else if (leader !== 0 && !this.raft.isWitness) this.#deps.transport.report(leader, report);
   }
 
   #durable(persist: Persist): void {

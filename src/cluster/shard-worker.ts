@@ -6,7 +6,7 @@
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
 import { FrameKind } from '../net/frame.js';
-import { electorateOf, type Member } from '../raft/configuration.js';
+import { copiesOf, electorateOf, type Member } from '../raft/configuration.js';
 import { LostCommitError } from '../raft/invariant.js';
 import type { MemberId, Message } from '../raft/types.js';
 import { decodeDigestReport } from './comparison.js';
@@ -247,8 +247,9 @@ export class ShardWorker {
 
   /** Distributes the leaders of a new cluster over its members. */
   #distributeLeaders(members: readonly Member[], self: MemberId): void {
+    const copies = copiesOf({ members });
     for (const [shard, { host }] of this.#shards) {
-      if (members[shard % members.length]?.id === self) host.campaign();
+      if (copies[shard % copies.length] === self) host.campaign();
     }
   }
 

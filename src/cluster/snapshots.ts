@@ -36,7 +36,7 @@ const CREDIT_BYTES = 8 * CHUNK_BYTES;
 /** After this time without a reply, a transfer has failed. */
 const ACK_TIMEOUT_MS = 30_000;
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
-const RETRY_MS = 10_000;
+export const RETRY_MS = 10_000;
 /** How often to check the lag of followers that were sent a snapshot. */
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
@@ -211,7 +211,7 @@ export class Snapshots {
     const now = clock.now();
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
-      host.limitWrites(this.#sent);
+      host.limitWrites(this.#sent, this.#deps.logBytesMax);
     }
     if (this.#taking !== undefined || this.#incoming !== undefined || now < this.#retryAtMs) return;
     if (log.bytes <= this.#logBytesMax || machine.applied <= log.mark.index) return;

@@ -30,6 +30,7 @@ import type {
 } from './protocol.js';
 import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
 import type { ConnectedPeer, Network } from './transport.js';
+import { memberOf } from './witness-members.js';
 
 /** Handles messages and events on the thread with the sockets. */
 export interface SocketsOwner {
@@ -83,7 +84,7 @@ export class Sockets implements Network {
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
   ) {
-    this.#self = self;
+    this.#self = memberOf(self, setup.role);
     // The options may be newer, for example if all addresses have changed.
     this.#entrances = [...members, ...setup.peers];
     this.#membership = membership;
@@ -163,7 +164,7 @@ export class Sockets implements Network {
 
   /** Returns the members and the connected replicas. */
   #infos(): PeerInfo[] {
-    const processes = [this.#self, ...this.connected.values()];
+    const processes = [this.#self, ...[...this.connected.values()].map((peer) => memberOf(peer, peer.role))];
     const founding = this.#entrances.map(({ name, address }) => {
       return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
     });
@@ -181,9 +182,7 @@ export class Sockets implements Network {
     const replicas = processes.filter(({ id }) => known.every((member) => member.id !== id));
     return [
       ...members,
-      ...replicas.map(({ id, name, address }) => {
-        return { id, name, address, isMember: false, up: true, error: undefined };
-      }),
+      ...replicas.map((replica) => ({ ...replica, isMember: false, up: true, error: undefined })),
     ];
   }
 
@@ -212,7 +211,8 @@ export class Sockets implements Network {
   }
 
   #report(): void {
-    const frame = encodeReport(this.#leaving ? 0 : this.#placement.reach, this.#statuses());
+    const mayLead = !this.#leaving && !this.#self.isWitness;
+    const frame = encodeReport(mayLead ? this.#placement.reach : 0, this.#statuses());
     for (const peer of this.connected.keys()) this.send(peer, 'control', frame);
     this.service.reported(this.#statuses().filter(({ role }) => role === 'leader'));
   }
@@ -275,7 +275,7 @@ export class Sockets implements Network {
 
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
-    if (peer.role === 'member') this.#placement.up(peer.id, native.boottimeMs());
+    if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
     this.announce();
     this.#toRelays({ type: 'up', peer });
     this.#owner.up(peer);
@@ -297,7 +297,8 @@ export class Sockets implements Network {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
     const shards = this.#statuses().sort((a, b) => a.shard - b.shard);
-    return { name: this.#self.name, peers: this.#infos(), shardCount, shards };
+    const { name, isWitness } = this.#self;
+    return { name, isWitness, peers: this.#infos(), shardCount, shards };
   }
 
   #receive(from: MemberId, frame: Frame): void {

@@ -36,6 +36,7 @@ interface WorkerThread {
 }
 
 const setup: WorkerSetup = workerData;
+const isWitness = setup.role === 'witness';
 const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
@@ -179,7 +180,7 @@ function openIdentity(limits: FoundingLimits): Identity | undefined {
   const { self, dir, shardCount: shards } = setup;
   if (dir === undefined) return undefined;
   try {
-    return Identity.open(dir, { name: self.name, expected: { shards, limits } });
+    return Identity.open(dir, { name: self.name, isWitness, expected: { shards, limits } });
   } catch (error) {
     post({ type: 'fault', failure: failureOf(error) });
     return undefined;
@@ -201,7 +202,7 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
     return;
   }
   const nowMs = processClock.wall();
-  const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
+  const replaced = Identity.replace(dir, { name: self.name, isWitness, incarnation, founding, nowMs });
   identity = replaced.identity;
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
 }

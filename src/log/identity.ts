@@ -41,6 +41,8 @@ export interface FoundingRecord {
 export interface IdentityOptions {
   /** The name of the peer in the list of peers. */
   readonly name: string;
+  /** Rule W5: a witness and a copy refuse each other's directories. Default: false. */
+  readonly isWitness?: boolean;
   /** The configuration of this process. A directory of a cluster with another one is refused. */
   readonly expected?: {
     readonly shards: number;
@@ -55,6 +57,7 @@ export interface IdentityOptions {
 /** The new identity of {@link Identity.replace}. */
 export interface Replacement {
   readonly name: string;
+  readonly isWitness?: boolean;
   /** 32 hexadecimal digits. */
   readonly incarnation: string;
   readonly founding: FoundingRecord;
@@ -64,6 +67,8 @@ export interface Replacement {
 
 interface IdentityRecord {
   readonly name: string;
+  /** Whether the snapshots in the directory lack the keys. */
+  readonly isWitness: boolean;
   readonly incarnation: string;
   /** Set when the logs of all shards exist. */
   readonly founding: FoundingRecord | null;
@@ -122,7 +127,7 @@ export class Identity {
       refuseForeign(dir, found, options);
       checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
-    const { name } = options;
+    const { name, isWitness = false } = options;
     const made = {
       name,
       incarnation: randomBytes(16).toString('hex'),
@@ -131,7 +136,7 @@ export class Identity {
       ends: [],
     };
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
-    const record: IdentityRecord = { ...(found ?? made), bootId, incomplete };
+    const record: IdentityRecord = { ...(found ?? made), isWitness, bootId, incomplete };
     try {
       writeRecord(path, record);
     } catch (error) {
@@ -151,14 +156,22 @@ export class Identity {
    */
   static replace(
     dir: string,
-    { name, incarnation, founding, nowMs }: Replacement,
+    { name, isWitness = false, incarnation, founding, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
     const path = join(dir, fileName);
     const before = readableFounding(path);
     // The cluster may have been recovered from another survivor: with a new cluster id, but with the same log.
     if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
     const lostPath = moveLostFiles(dir, nowMs);
-    const record = { name, incarnation, founding: null, members: [], ends: [], bootId: readBootId() };
+    const record = {
+      name,
+      isWitness,
+      incarnation,
+      founding: null,
+      members: [],
+      ends: [],
+      bootId: readBootId(),
+    };
     const identity = new Identity(path, record, undefined);
     identity.found(founding);
     return { identity, lostPath };
@@ -389,9 +402,19 @@ function otherCluster(dir: string, before: FoundingRecord, { clusterId }: Foundi
   return new HoldfastError('FOREIGN', `${dir} ${reason}`);
 }
 
-function refuseForeign(dir: string, { name, founding }: IdentityRecord, options: IdentityOptions): void {
+function refuseForeign(
+  dir: string,
+  { name, isWitness, founding }: IdentityRecord,
+  options: IdentityOptions,
+): void {
   if (name !== options.name) {
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, not to ${options.name}`);
+  }
+  if (founding !== null && isWitness !== (options.isWitness ?? false)) {
+    const reason = isWitness
+      ? "belongs to a witness and contains no data. Use it only with role: 'witness'"
+      : 'contains a copy of the data. A witness needs a directory of its own';
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
   }
   if (founding === null || options.expected === undefined) return;
   const { shards, limits } = options.expected;

@@ -41,7 +41,7 @@ export interface Hello {
   readonly limits: Readonly<Record<string, number>>;
 }
 
-/** `member`: may have a vote. `replica`: never has a vote. */
+/** `member`: may have a vote. `replica`: never has a vote. `witness`: may have a vote, and has no data. */
 export type PeerRole = (typeof PEER_ROLES)[number];
 
 /**
@@ -93,7 +93,7 @@ interface HelloBody {
 }
 
 const ROLES = ['control', 'bulk', 'client', 'data'] as const;
-const PEER_ROLES = ['member', 'replica'] as const;
+const PEER_ROLES = ['member', 'replica', 'witness'] as const;
 const NONCE_BYTES = 32;
 const NAME_LENGTH_MAX = 255;
 const ADDRESS_LENGTH_MAX = 300;

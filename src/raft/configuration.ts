@@ -12,6 +12,8 @@ export interface Member {
   readonly address: string;
   /** The process that votes under this name. 0 until one has taken the place. */
   readonly id: MemberId;
+  /** Set if the process has a log but no data (rule W1). */
+  readonly isWitness?: true;
 }
 
 /** The members of a group. */
@@ -27,6 +29,16 @@ export interface Configuration {
 /** Returns the ids of the members that vote, without those that are leaving. */
 export function votersOf({ members }: Configuration): MemberId[] {
   return members.map(({ id }) => id).filter((id) => id !== 0);
+}
+
+/** Returns the ids of the voters that have the data. Only they can serve as the leader. */
+export function copiesOf({ members }: Pick<Configuration, 'members'>): MemberId[] {
+  return members.filter(({ id, isWitness }) => id !== 0 && !isWitness).map(({ id }) => id);
+}
+
+/** Returns the id of the witness that votes, or undefined. */
+export function witnessOf({ members }: Configuration): MemberId | undefined {
+  return members.find(({ id, isWitness }) => id !== 0 && isWitness)?.id;
 }
 
 /** Returns the ids of all processes that vote, also of those that are leaving. */

@@ -1,4 +1,4 @@
-import { type Configuration, electorateOf } from './configuration.js';
+import { type Configuration, electorateOf, witnessOf } from './configuration.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
 import { Log } from './log.js';
@@ -22,6 +22,7 @@ const NO_TIME = new Uint8Array(0);
 /** The state that the classes of the Raft core share. Only `Raft` changes the role and the term. */
 export class Core {
   readonly id: MemberId;
+  readonly isWitness: boolean;
   readonly timers: Timers;
   readonly limits: Limits;
   readonly rules: Rules;
@@ -54,6 +55,7 @@ export class Core {
 
   constructor(options: RaftOptions, rules: Rules) {
     this.id = options.id;
+    this.isWitness = options.isWitness ?? false;
     this.timers = options.timers;
     this.limits = { ...LIMITS, ...options.limits };
     this.rules = rules;
@@ -84,6 +86,12 @@ export class Core {
   /** Whether the vote of this process can count. Otherwise it is a replica (rule C9). */
   get votes(): boolean {
     return electorateOf(this.configuration).includes(this.id);
+  }
+
+  /** W2: the leader that accepts requests. 0 if the leader is unknown or a witness. */
+  get servingLeader(): MemberId {
+    const { id, leader, isWitness, configuration } = this;
+    return (leader === id ? isWitness : leader === witnessOf(configuration)) ? 0 : leader;
   }
 
   /** All processes that vote, except this one. */

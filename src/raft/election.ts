@@ -1,3 +1,4 @@
+import { witnessOf } from './configuration.js';
 import type { Core } from './core.js';
 import type { Promises } from './lease.js';
 import { CAMPAIGN_DELAY_MS } from './limits.js';
@@ -188,7 +189,10 @@ export class Election {
     const core = this.#core;
     const candidate = { index: message.lastIndex, term: message.lastTerm };
     const free = !leased && !this.#hasLeader() && !this.#electing;
-    const granted = message.term > core.term && this.#isComplete(candidate) && free;
+    // W2: a witness has to win only if it has entries that this peer lacks.
+    const needless =
+      message.from === witnessOf(core.configuration) && core.rules.upToDate(core.log.last, candidate);
+    const granted = message.term > core.term && this.#isComplete(candidate) && free && !needless;
     core.output.send({
       type: 'preVoteReply',
       from: core.id,

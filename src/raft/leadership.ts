@@ -1,4 +1,4 @@
-import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.js';
+import { type Configuration, checkChange, copiesOf, encodeConfiguration } from './configuration.js';
 import type { Core } from './core.js';
 import { Lease } from './lease.js';
 import { MIN_BYTES_PER_MS } from './limits.js';
@@ -39,6 +39,8 @@ export class Leadership {
       this.#uncommittedBytes += core.log.entry(index)?.data.length ?? 0;
     }
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
+    // W2: without an entry of its term, a witness commits nothing, has no lease and changes no members.
+    if (core.isWitness) return;
     this.#append('noop', core.time());
     this.#heartbeatAt = this.#nextHeartbeat();
   }
@@ -56,6 +58,7 @@ export class Leadership {
   }
 
   propose(data: Uint8Array): LogIndex | ProposalRefusal {
+    if (this.#core.isWitness) return 'notLeader';
     if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
     const { uncommittedBytesMax } = this.#core.limits;
     const bytes = this.#uncommittedBytes;
@@ -124,11 +127,26 @@ export class Leadership {
     this.#abortChange();
     this.commit();
     this.replication.tick();
-    if (log.lastIndex === commit) this.#commitMovedAt = now;
+    if (this.#core.isWitness) this.#transferToCopy();
+    else if (log.lastIndex === commit) this.#commitMovedAt = now;
     if (this.#left || this.lease.overdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
     const result = this.#tickTransfer();
     if (now >= this.#heartbeatAt) this.#heartbeat();
     return result;
+  }
+
+  /**
+   * W2: transfers the leadership of a witness to a copy with the whole log. The copy must have answered a
+   * heartbeat, which contains the group clock (D3). The witness resigns if no copy makes progress (E10).
+   */
+  #transferToCopy(): void {
+    const { configuration, log } = this.#core;
+    for (const id of copiesOf(configuration)) {
+      const progress = this.replication.progress(id);
+      if (progress === undefined || progress.lostState) continue;
+      this.#commitMovedAt = Math.max(this.#commitMovedAt, progress.matchedAt);
+      if (progress.match === log.lastIndex && progress.repliedAt > 0) this.transfer(id);
+    }
   }
 
   /** E10: how long entries may wait for a commit. Slow disks and large values need more time. */
@@ -188,7 +206,7 @@ export class Leadership {
     const { configuration, connected, now, rules } = this.#core;
     if (this.#transfer !== undefined || this.lease.relinquished) return false;
     if (!rules.mayTransfer(this.lease.barrierUntil, now)) return false;
-    if (!votersOf(configuration).includes(to) || !connected.has(to)) return false;
+    if (!copiesOf(configuration).includes(to) || !connected.has(to)) return false;
     this.#transfer = { to, since: now };
     this.#tickTransfer();
     return true;
@@ -203,6 +221,7 @@ export class Leadership {
     const transfer = this.#transfer;
     if (transfer === undefined) return 'lead';
     const late = now - transfer.since > timers.electionTimeoutMs;
+    if (late && this.#core.isWitness) return 'stepDown';
     if (this.lease.relinquished) return late ? 'reelect' : 'lead';
     if (this.replication.progress(transfer.to)?.match === log.lastIndex) {
       this.lease.relinquished = true;

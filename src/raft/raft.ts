@@ -252,6 +252,16 @@ export class Raft {
     return this.#core.log.lowestIndexWithin(index, bytes);
   }
 
+  /** The log starts after this entry. */
+  get base(): SnapshotMark {
+    return this.#core.log.base;
+  }
+
+  /** Whether this process has a log but no data. */
+  get isWitness(): boolean {
+    return this.#core.isWitness;
+  }
+
   /** Returns the size of all entries after `index`. */
   bytesAfter(index: LogIndex): number {
     return this.#core.log.bytesAfter(index);
@@ -264,8 +274,10 @@ export class Raft {
     this.#election.postpone();
   }
 
+  /** W2: a witness that has won an election serves no request, so it is still reported as a candidate. */
   status(): RaftStatus {
-    const { id, role, term, leader, commit, applied, log } = this.#core;
+    const { id, term, servingLeader: leader, commit, applied, log } = this.#core;
+    const role = this.#core.role === 'leader' && this.isWitness ? 'candidate' : this.#core.role;
     const barrierUntil = Math.max(0, this.#leadership?.lease.barrierUntil ?? 0);
     return { id, role, term, leader, commit, applied, lastIndex: log.lastIndex, barrierUntil };
   }
@@ -476,7 +488,7 @@ export class Raft {
   }
 
   #statusChange(): RaftStatus | undefined {
-    const { role, term, leader } = this.#core;
+    const { role, term, servingLeader: leader } = this.#core;
     const reported = this.#reportedStatus;
     if (reported?.role === role && reported.term === term && reported.leader === leader) return undefined;
     this.#reportedStatus = { role, term, leader };

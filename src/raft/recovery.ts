@@ -29,7 +29,7 @@ export class Recovery {
   tick(): void {
     const core = this.#core;
     if (!core.unsynced) return;
-    const { id, leader, log, commit, term, rules, configuration, connected } = core;
+    const { id, servingLeader: leader, log, commit, term, rules, configuration, connected } = core;
     if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;
     const hasQuorum =
       rules.quorum(configuration, (voter) => Number(voter === id || connected.has(voter))) > 0;

@@ -212,6 +212,8 @@ export interface RaftOptions {
   /** Replaces single values of `LIMITS`. */
   readonly limits?: Partial<Limits>;
   readonly id: MemberId;
+  /** W2: whether this process has no data, so that it passes each leadership on. Default: false. */
+  readonly isWitness?: boolean;
   /** The configuration at `snapshot`. Later ones are in `entries`. */
   readonly configuration: Configuration;
   readonly timers: Timers;

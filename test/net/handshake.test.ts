@@ -82,7 +82,7 @@ describe('handshake', () => {
     ['a number below 0', encodeHello({ protocol: -1 }), /invalid protocol/],
     ['no incarnation', encodeHello({ incarnation: undefined }), /invalid incarnation/],
     ['a malformed address', encodeHello({ address: 'nowhere' }), /invalid address/],
-    ['an unknown role of the process', encodeHello({ role: 'witness' }), /invalid role/],
+    ['an unknown role of the process', encodeHello({ role: 'arbiter' }), /invalid role/],
   ])('refuses %s', (_what, bytes, reason) => {
     expect(() => acceptor('s').receive(frameOf(bytes))).toThrow(
       expect.objectContaining({ code: 'PROTOCOL', message: expect.stringMatching(reason) }),

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { ShardHost } from '../../src/cluster/shard-host.js';
 import { HoldfastError } from '../../src/errors.js';
 import { Identity, shardDirectory } from '../../src/log/identity.js';
+import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
 import type { MemberId } from '../../src/raft/types.js';
@@ -46,6 +47,10 @@ export class Peer {
     this.name = name;
     this.clocks = new Clocks(world.random, drawRate(world, id));
     this.disk = new Disk(join(world.dir, `peer-${id}`), world);
+  }
+
+  get role(): PeerRole {
+    return this.#world.roleOf(this.name);
   }
 
   get isAlive(): boolean {

@@ -165,7 +165,7 @@ export class Process {
     return {
       ...{
         self,
-        role: 'member',
+        role: this.#peer.role,
         peers: [],
         timers: swarm.timers,
         givenTimers: {},
@@ -230,6 +230,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, name }: Peer): ConnectedPeer {
-  return { id, name, address: `${name}:1`, role: 'member', slot: 0 };
+function connectedPeer({ id, name, role }: Peer): ConnectedPeer {
+  return { id, name, address: `${name}:1`, role, slot: 0 };
 }

@@ -68,7 +68,9 @@ function heal(world: World, faults: Faults): Peer[] {
   for (const { name } of lost) world.join(name);
   const peers = world.peers.filter(({ isGone }) => !isGone);
   if (lost.length > 0 || !world.isSettled || world.voters < 3 || !world.random.chance(0.3)) return peers;
-  const lame = cripple(world, world.random.pick(peers));
+  const victim = world.random.pick(peers);
+  if (world.isLastCopy(victim)) return peers;
+  const lame = cripple(world, victim);
   return peers.filter((peer) => !lame.includes(peer.id));
 }
 
@@ -125,9 +127,10 @@ async function runUntil(world: World, until: number, reached: () => boolean): Pr
 
 /** Reads all lists through the log and compares them with what the clients saw. */
 async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
+  const reader = healthy.find(({ role }) => role !== 'witness') ;
   for (const [name, list] of world.lists) {
     const [shard = '', key = ''] = name.split('/');
-    const client = healthy[0]?.process?.clients[Number(shard)];
+    const client = (reader ?? world.leader(Number(shard)))?.process?.clients[Number(shard)];
     let elements: unknown;
     const settled = (outcome: unknown) => {
       elements = outcome;

@@ -5,6 +5,8 @@ import type { Random } from './random.js';
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
   readonly peers: number;
+  /** Whether the second peer is a witness. */
+  readonly hasWitness?: boolean;
   readonly shards: number;
   readonly timers: Timers;
   readonly limits: Partial<Limits>;
@@ -263,7 +265,28 @@ const MEMBER_FLAVOURS = {
     };
   },
 } as const;
-const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS };
+
+/** Clusters with a witness. Drawn only if they are requested. */
+const WITNESS_FLAVOURS = {
+  /** Any schedule, with all kinds of faults. */
+  witness: (random: Random): Partial<Swarm> => ({
+    ...addHostFaults(drawSwarm(random), random),
+    ...{ hasWitness: true, peers: random.pick([3, 3, 3, 5]) },
+  }),
+  /** A copy lags by less or more than the witness keeps, and then the leader fails. */
+  witnessStragglers: (random: Random): Partial<Swarm> => ({
+    ...FLAVOURS.stragglers(random),
+    ...{ hasWitness: true, peers: 3, shards: 1, faultsMs: 3_000 },
+    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+    weights: only({ isolate: 2, heal: 3, kill: 1, powerFailure: 0.3, replace: 0.5, tug: 0.5 }),
+  }),
+  /** Copies and the witness lose their directories and are replaced. */
+  witnessReplacements: (random: Random): Partial<Swarm> => ({
+    ...MEMBER_FLAVOURS.replacements(random),
+    ...{ hasWitness: true, peers: 3, faultsMs: 4_000 },
+  }),
+} as const;
+const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS, ...WITNESS_FLAVOURS };
 export type Flavour = keyof typeof ALL_FLAVOURS;
 
 export function isFlavour(name: string): name is Flavour {

@@ -6,11 +6,15 @@ import { crc32 } from 'node:zlib';
 import { newestTime } from '../../src/cluster/entry-payload.js';
 import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
+import { memberOf } from '../../src/cluster/witness-members.js';
+import type { PeerRole } from '../../src/net/handshake.js';
+import { witnessBytes } from '../../src/cluster/compaction.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind } from '../../src/net/frame.js';
 import { decodeMessage } from '../../src/net/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
+import { ENTRY_BYTES } from '../../src/raft/log.js';
 import { Rules } from '../../src/raft/rules.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
 import { BREAKS, type Break } from './breaks.js';
@@ -114,7 +118,8 @@ export class World {
     const id = () => this.random.hex32();
     const clusterId = id();
     const members = Array.from({ length: this.swarm.peers }, (_, at) => {
-      return { id: at + 1, name: `p${at + 1}`, address: `p${at + 1}:1` };
+      const name = `p${at + 1}`;
+      return memberOf({ id: at + 1, name, address: `${name}:1` }, this.roleOf(name));
     });
     return {
       ...{ clusterId, logId: clusterId },
@@ -124,6 +129,10 @@ export class World {
       shards: this.swarm.shards,
       timers: this.swarm.timers,
     };
+  }
+
+  roleOf(name: string): PeerRole {
+    return this.swarm.hasWitness && name === 'p2' ? 'witness' : 'member';
   }
 
   get ids(): readonly MemberId[] {
@@ -148,7 +157,7 @@ export class World {
     if (peer.isGone) return;
     peer.start();
     const { process } = peer;
-    if (process === undefined) return;
+    if (process === undefined || peer.role === 'witness') return;
     for (let i = 1; i <= this.swarm.clients; i++) {
       const client = new Client(this, peer, process, i);
       this.clients.push(client);
@@ -191,6 +200,7 @@ export class World {
 
   /** M4: whether each shard keeps a majority with its data if `peer` loses its own. */
   canLose(peer: Peer): boolean {
+    if (this.isLastCopy(peer)) return false;
     const hasData = (id: MemberId) => {
       const { isGone, hasLostLog } = this.peer(id);
       return id === peer.id || isGone || hasLostLog ? 0 : 1;
@@ -198,6 +208,17 @@ export class World {
     return this.truths.every((_, shard) => {
       const known = this.peers.flatMap((other) => (other.votes(shard) ? (other.members(shard) ?? []) : []));
       return known.length > 0 && known.every(({ configuration }) => quorumOf(configuration, hasData) === 1);
+    });
+  }
+
+  /** W3: whether the witness may have removed entries that no other copy than `peer` has. */
+  isLastCopy(peer: Peer): boolean {
+    if (!this.swarm.hasWitness || peer.role === 'witness') return false;
+    const others = this.peers.filter((other) => other !== peer && other.role !== 'witness' && !other.hasLostLog);
+    const keptBytes = witnessBytes(this.swarm.snapshotLogBytes);
+    return this.truths.some(({ logs }, shard) => {
+      const { index, term } = logs.before(keptBytes);
+      return !others.some((other) => other.votes(shard) && other.disk.log(shard).holds(index, term));
     });
   }
 
@@ -314,7 +335,7 @@ export class World {
     const truth = this.truths[shard];
     if (truth === undefined) return;
     const digest = native.replicaDigestSlice(replica.id, index);
-    const applied = { index, term, checksum: crc32(data), digest };
+    const applied = { index, term, bytes: ENTRY_BYTES + data.length, checksum: crc32(data), digest };
     const current = peer.host(shard)?.raft.status().term ?? 0;
     const groupMs = newestTime([entry])?.groupMs;
     this.checked(() => {

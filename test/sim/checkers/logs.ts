@@ -1,10 +1,12 @@
-import type { LogIndex, MemberId, Term } from '../../../src/raft/types.js';
+import type { LogIndex, MemberId, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from './violation.js';
 
 /** An entry that was applied, and what it led to. */
 export interface Applied {
   readonly index: LogIndex;
   readonly term: Term;
+  /** Its size in a log. */
+  readonly bytes?: number;
   /** Of its data. */
   readonly checksum: number;
   /** Of a part of the keys after it. */
@@ -24,6 +26,16 @@ export class Logs {
   /** The index of the newest entry that any peer has applied. */
   get committed(): LogIndex {
     return Math.max(0, this.#committed.length - 1);
+  }
+
+  /** Returns the last entry before the newest `bytes` of the committed log. */
+  before(bytes: number): SnapshotMark {
+    let left = bytes;
+    for (const entry of this.#committed.toReversed()) {
+      left -= entry?.bytes ?? 0;
+      if (entry !== undefined && left < 0) return entry;
+    }
+    return { index: 0, term: 0 };
   }
 
   /** A peer has applied an entry. Returns whether it is the first one. */
