@@ -21,6 +21,7 @@ const SLOW = [
   'test/failover/snapshots.test.ts',
   'test/failover/slow.test.ts',
   'test/failover/waiting.test.ts',
+  'test/failover/witness.test.ts',
   'test/package.test.ts',
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',

@@ -44,9 +44,13 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
   });
 
-  it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)('lose nothing with a witness: %s', { timeout: 120_000 }, async (flavour) => {
-    expect(explain(await search(1, 2, { flavour }), flavour)).toBe('nothing');
-  });
+  it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)(
+    'lose nothing with a witness: %s',
+    { timeout: 120_000 },
+    async (flavour) => {
+      expect(explain(await search(1, 2, { flavour }), flavour)).toBe('nothing');
+    },
+  );
 
   it('replay exactly', { timeout: 60_000 }, async () => {
     for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));

@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
+import { witnessBytes } from '../../src/cluster/compaction.js';
 import { newestTime } from '../../src/cluster/entry-payload.js';
 import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
-import type { FoundingRecord } from '../../src/log/identity.js';
 import { memberOf } from '../../src/cluster/witness-members.js';
-import type { PeerRole } from '../../src/net/handshake.js';
-import { witnessBytes } from '../../src/cluster/compaction.js';
+import type { FoundingRecord } from '../../src/log/identity.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind } from '../../src/net/frame.js';
+import type { PeerRole } from '../../src/net/handshake.js';
 import { decodeMessage } from '../../src/net/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
@@ -214,7 +214,9 @@ export class World {
   /** W3: whether the witness may have removed entries that no other copy than `peer` has. */
   isLastCopy(peer: Peer): boolean {
     if (!this.swarm.hasWitness || peer.role === 'witness') return false;
-    const others = this.peers.filter((other) => other !== peer && other.role !== 'witness' && !other.hasLostLog);
+    const others = this.peers.filter(
+      (other) => other !== peer && other.role !== 'witness' && !other.hasLostLog,
+    );
     const keptBytes = witnessBytes(this.swarm.snapshotLogBytes);
     return this.truths.some(({ logs }, shard) => {
       const { index, term } = logs.before(keptBytes);

@@ -109,6 +109,8 @@ export interface Hosts {
 interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on' | 'signal'> {
   /** Whether peers have directories. Default: yes. */
   durable?: boolean;
+  /** The name of the peer without data. */
+  witness?: string;
 }
 
 /** A cluster of three processes. */
@@ -153,9 +155,10 @@ export class ProcessCluster implements AsyncDisposable {
   async start(name: string): Promise<void> {
     const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name));
     this.#processes.set(name, peer);
-    const { durable = true, ...rest } = this.#options;
+    const { durable = true, witness, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
-    await peer.ask('open', { ...rest, name, peers: this.#peers, ...dir });
+    const role = name === witness ? { role: 'witness' } : {};
+    await peer.ask('open', { ...rest, ...role, name, peers: this.#peers, ...dir });
   }
 
   /** The name of a shard's leader, asked from `by`, which must be running. */
