@@ -101,6 +101,26 @@ function withBackups(command: Command): Command {
     );
 }
 
+/** Adds the options for the peer's part in the log. */
+function withLog(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--role <role>', 'a replica has no vote, a witness has no data (default: member)')
+        .env('HOLDFAST_ROLE')
+        .choices(['member', 'replica', 'witness']),
+    )
+    .addOption(
+      new Option('--snapshot-log-bytes <n>', 'size of the log between two snapshots (default: 64 MiB)')
+        .env('HOLDFAST_SNAPSHOT_LOG_BYTES')
+        .argParser(wholeNumber(1024, 2 ** 40)),
+    )
+    .addOption(
+      new Option('--fsync <mode>', 'when writes are on disk')
+        .env('HOLDFAST_FSYNC')
+        .choices(['always', 'everysec']),
+    );
+}
+
 function serve(finish: Finish): Command {
   const command = new Command('serve')
     .description('run a peer until SIGTERM, then hand over and exit 0')
@@ -126,21 +146,6 @@ function serve(finish: Finish): Command {
         .default(1),
     )
     .addOption(
-      new Option('--role <role>', 'a replica has no vote, a witness has no data (default: member)')
-        .env('HOLDFAST_ROLE')
-        .choices(['member', 'replica', 'witness']),
-    )
-    .addOption(
-      new Option('--snapshot-log-bytes <n>', 'size of the log between two snapshots (default: 64 MiB)')
-        .env('HOLDFAST_SNAPSHOT_LOG_BYTES')
-        .argParser(wholeNumber(1024, 2 ** 40)),
-    )
-    .addOption(
-      new Option('--fsync <mode>', 'when writes are on disk')
-        .env('HOLDFAST_FSYNC')
-        .choices(['always', 'everysec']),
-    )
-    .addOption(
       new Option('--resp-port <port>', 'port for Redis clients, who need no password (default: none)')
         .env('HOLDFAST_RESP_PORT')
         .argParser(wholeNumber(0, PORT_MAX)),
@@ -157,7 +162,7 @@ function serve(finish: Finish): Command {
     )
     .addOption(secretFileOption())
     .option('--json', 'log lines as JSON');
-  return withBackups(withLimits(command))
+  return withBackups(withLimits(withLog(command)))
     .addHelpText(
       'after',
       examples(

@@ -185,8 +185,9 @@ export class MemberChanges {
     const awayMs = ({ name }: Member) => now - (this.#awaySinceMs.get(name) ?? now);
     const lost = members.find((member) => member.id !== 0 && awayMs(member) >= replaceAfterMs);
     if (lost === undefined) return members;
+    const needed = lost.isWitness ? 'witness' : 'member';
     const isSpare = ({ id, name, role }: ConnectedPeer) =>
-      role === 'member' && members.every((member) => member.name !== name) && isCurrent(host.raft, id);
+      role === needed && members.every((member) => member.name !== name) && isCurrent(host.raft, id);
     const spare = [...network.connected.values()].find(isSpare);
     const heir = spare && this.#processOf(spare.name);
     return members.map((member) => (member === lost ? (heir ?? member) : member));

@@ -62,7 +62,7 @@ interface Recovered {
  * file is changed.
  */
 export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
-  const { setup, shard, founding, platform } = deps;
+  const { setup, shard, founding, platform, post, fault, guard } = deps;
   const { clock } = platform;
   const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
   const { log, hardState, mark, entries } = await recover(deps, dir);
@@ -92,20 +92,17 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const host = new ShardHost({
     ...{ shard, raft, machine, log, transport, clock, groupClock, version },
     session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
-    post: deps.post,
+    ...{ post, guard },
     freshness: setup.freshness,
     timeoutMs: setup.timeoutMs,
     limited: setup.limited,
     sendSnapshot: (to) =>
       transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
-    guard: deps.guard,
   });
   const parts: WitnessDeps = {
-    ...{ shard, self: deps.self, host, machine, log, store, transport, clock },
+    ...{ shard, self: deps.self, host, machine, log, store, transport, clock, fault, guard },
     logBytesMax: setup.snapshotLogBytes,
-    fault: deps.fault,
-    failed: (failure) => deps.post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
-    guard: deps.guard,
+    failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
   return {

@@ -88,7 +88,11 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   }
   if (up.length + 1 < majority(members.length)) return;
   const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
-  throw new HoldfastError('ERR', `${text}: start ${name} instead`);
+  const witness = others.find((member) => member.isWitness && up.includes(member.name));
+  const hint = witness
+    ? `. If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
+    : '';
+  throw new HoldfastError('ERR', `${text}: start ${name} instead${hint}`);
 }
 
 /** Appends the new members to the log of a shard. */

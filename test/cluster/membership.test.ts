@@ -113,6 +113,14 @@ describe('founding a cluster', () => {
     expect(a?.founded).toEqual([]);
   });
 
+  it('does not happen with two witnesses (W5)', () => {
+    const a = peer('a', hex('1'));
+    const [b, c] = [peer('b', hex('2'), { role: 'witness' }), peer('c', hex('3'), { role: 'witness' })];
+    for (const other of [b, c]) a.membership.up(hello(other));
+    expect(a.founded).toEqual([]);
+    expect(b.membership.checkPeer(hello(c))?.message).toContain('can have only one');
+  });
+
   it('needs equal lists of peers', () => {
     const [a, b] = [peer('a', hex('1')), peer('b', hex('2'))];
     expect(a.membership.checkPeer(hello(b, { peersDigest: 'x' }))?.message).toContain('list of peers');

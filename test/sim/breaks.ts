@@ -345,7 +345,7 @@ const defects = {
   },
   'witness-ignores-its-log': {
     text: 'W1: a witness votes for a copy that lacks entries of its log',
-    seed: 1,
+    seed: 12,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {

@@ -67,11 +67,19 @@ function heal(world: World, faults: Faults): Peer[] {
   const lost = world.peers.filter(({ hasLostLog, isGone }) => hasLostLog && !isGone);
   for (const { name } of lost) world.join(name);
   const peers = world.peers.filter(({ isGone }) => !isGone);
-  if (lost.length > 0 || !world.isSettled || world.voters < 3 || !world.random.chance(0.3)) return peers;
-  const victim = world.random.pick(peers);
-  if (world.isLastCopy(victim)) return peers;
+  if (lost.length > 0 || !world.isSettled || world.voters < 3) return peers;
+  const victim = drawVictim(world, peers);
+  if (victim === undefined || world.isLastCopy(victim)) return peers;
   const lame = cripple(world, victim);
   return peers.filter((peer) => !lame.includes(peer.id));
+}
+
+/** Draws the peer that stays in trouble, if any. A witness is needed if that is the copy with the longest log. */
+function drawVictim({ random, swarm }: World, peers: readonly Peer[]): Peer | undefined {
+  if (random.chance(0.3)) return random.pick(peers);
+  if (!swarm.hasWitness) return undefined;
+  const copies = peers.filter(({ role }) => role !== 'witness');
+  return copies.sort((a, b) => b.disk.log(0).lastIndex - a.disk.log(0).lastIndex)[0];
 }
 
 /** One peer stays dead, deaf, mute, or without a connection to one other. Returns the peers that need not catch up. */
