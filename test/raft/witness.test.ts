@@ -47,6 +47,17 @@ describe('a witness', () => {
     expect(cluster.member(COPY).applied).toEqual(['acknowledged']);
   });
 
+  it('returns the writes that both copies have lost in a power failure (P3)', () => {
+    const cluster = new Cluster({ witness: WITNESS, unsynced: true, draws: [0.2, 0.9, 0.5, 0.1, 0.7] });
+    cluster.elect(LEADER);
+    cluster.propose(LEADER, 'unsynced');
+    cluster.deliver();
+    for (const id of [LEADER, COPY]) cluster.losePower(id, 1);
+    cluster.run(9_000);
+    expect([LEADER, COPY].filter((id) => cluster.leased(id))).toHaveLength(1);
+    expect(cluster.member(COPY).applied).toEqual(['unsynced']);
+  });
+
   it('starts no term if the copy has the whole log', () => {
     const cluster = new Cluster({ witness: WITNESS });
     cluster.elect(LEADER);

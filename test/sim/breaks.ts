@@ -336,7 +336,7 @@ const defects = {
   },
   'witness-only-votes': {
     text: 'W2: a witness never wins an election, so a copy cannot get the entries that it lacks',
-    seed: 1,
+    seed: 9,
     install: afterReady((ready, raft) => {
       const messages = ready.messages.filter(({ type }) => type !== 'preVote');
       return raft.isWitness ? { ...ready, messages } : ready;
@@ -357,7 +357,7 @@ const defects = {
   },
   'witness-keeps-nothing': {
     text: 'W3: a witness removes all entries that it has applied, as a copy does',
-    seed: 1,
+    seed: 10,
     install: () =>
       replace(Raft.prototype, 'lowestIndexWithin', (original) => {
         return function (this: Raft, index, bytes) {
