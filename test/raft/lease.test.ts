@@ -73,11 +73,13 @@ describe('lease', () => {
     const cluster = new Cluster();
     cluster.elect(1);
     cluster.disconnect(1);
-    cluster.elect(2);
+    cluster.do(2, (raft) => raft.campaign(cluster.now));
+    cluster.deliver(without(1));
     for (const id of [1, 2]) cluster.propose(id, `of ${id}`);
     expect(cluster.leased(1)).toBe(true);
     for (let ms = 0; ms < 1_000; ms += 5) {
-      cluster.run(5);
+      cluster.pass(5);
+      cluster.deliver(without(1));
       if (cluster.leased(1)) expect(cluster.member(2).applied).toEqual([]);
     }
     expect(cluster.members.map(({ applied }) => applied)).toEqual([[], ['of 2'], ['of 2']]);
