@@ -8,6 +8,8 @@ const MiB = 1024 * KiB;
 
 /** The limits of a process. They cannot be changed. */
 export const limits = {
+  /** Number of databases that Redis clients can select. */
+  databases: 16,
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */
   frameBytesMax: 520 * MiB,
   /**

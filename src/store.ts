@@ -126,10 +126,10 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   /**
    * Loads an RDB file on all peers. Existing keys are replaced, other keys are kept. The file is checked
-   * first: if it is damaged or contains keys of databases other than 0, nothing changes.
+   * first: if it is damaged or contains keys of databases above 15, nothing changes.
    *
    * @throws TypeError at once, if the path is no string or an option is unknown.
-   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for other databases;
+   * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for such databases;
    * `IO`; the errors of a write.
    */
   load(path: string, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {

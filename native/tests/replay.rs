@@ -77,7 +77,7 @@ fn restored(keyspace: &Keyspace, now_ms: i64) -> Keyspace {
 fn contents(keyspace: &Keyspace, now_ms: i64) -> Vec<(Vec<u8>, Reply, Reply)> {
     let mut keys = Vec::new();
     for segment in 0..SEGMENTS {
-        keyspace.walk(segment, |key, _, _| keys.push(key.to_vec()));
+        keyspace.walk(0, segment, |key, _, _| keys.push(key.to_vec()));
     }
     keys.sort_unstable();
     let ask = |argv: &[&[u8]]| execute(keyspace, argv, now_ms, 0).unwrap_or_else(Reply::Error);

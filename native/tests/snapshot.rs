@@ -48,7 +48,11 @@ impl World<'_> {
             let row = self.writes[self.rng.below(self.writes.len())];
             let flushes = self.requests.rows[row].spec.name.starts_with("flush");
             if !flushes || self.rng.below(3) == 0 {
-                made.push(self.requests.make(row, &mut self.rng, &scene));
+                let mut request = self.requests.make(row, &mut self.rng, &scene);
+                if self.rng.below(4) == 0 {
+                    request.splice(..0, [b"HOLDFAST.DB".to_vec(), b"1".to_vec()]);
+                }
+                made.push(request);
             }
         }
         let seed = self.rng.next_u64();
@@ -69,7 +73,7 @@ impl World<'_> {
             1..12 => self.happen(keyspace, |rng| Some(Change::Reclaim(1 + rng.below(10)))),
             12..24 => {
                 let mut keys = Vec::new();
-                (0..SEGMENTS).for_each(|n| keyspace.walk(n, |key, _, _| keys.push(key.to_vec())));
+                (0..SEGMENTS).for_each(|n| keyspace.walk(0, n, |key, _, _| keys.push(key.to_vec())));
                 self.happen(keyspace, |rng| {
                     (!keys.is_empty()).then(|| Change::Evict(keys.swap_remove(rng.below(keys.len()))))
                 });

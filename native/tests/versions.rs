@@ -101,7 +101,8 @@ struct Contents {
 impl Sink for Contents {
     fn event(&mut self, event: Event<'_>) -> Result<(), String> {
         if let Event::Key(head) = event {
-            self.last = head.key.to_vec();
+            // The length of the suffix is the database.
+            self.last = [head.key, &vec![0xff; head.db as usize]].concat();
             let entry = format!("{} {:?} ", head.rdb_type, head.expire_at_ms).into_bytes();
             self.keys.insert(self.last.clone(), entry);
         }

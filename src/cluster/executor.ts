@@ -4,6 +4,7 @@
  */
 import type { BlockedClients } from '../commands/blocked-clients.js';
 import {
+  addressedArgv,
   copyArgv,
   type EncodedExecutor,
   type Executor,
@@ -77,8 +78,6 @@ function clientsOf({ clients }: ExecutorDeps, route: Route): readonly ShardClien
   return clients.slice(shard, shard + 1);
 }
 
-const argvOf = ({ argv }: Request): readonly Argument[] => argv;
-
 /** Runs the commands of a client API with promises. */
 export class ReplicatedExecutor implements Executor {
   readonly #deps: ExecutorDeps;
@@ -122,12 +121,12 @@ export class ReplicatedExecutor implements Executor {
   }
 
   async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
-    this.#check(requests.flatMap(argvOf));
+    this.#check(requests.flatMap(addressedArgv));
     const operation: Operation<ReplyValue> = {
       requests,
       route: routeOfAll(requests, this.#deps.clients.length),
-      send: (client) => client.transaction(requests.map(argvOf), this.#decode),
-      read: (handle, own) => handle.transaction(own.map(argvOf)),
+      send: (client) => client.transaction(requests.map(addressedArgv), this.#decode),
+      read: (handle, own) => handle.transaction(own.map(addressedArgv)),
     };
     const replies = await run(this.#deps, operation, 'quickest');
     if (!Array.isArray(replies)) throw new TypeError('the reply to a transaction is not an array');
@@ -174,8 +173,8 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const operation: Operation<Encoded> = {
       requests: [request],
       route: routeOf(argv, command, this.#deps.clients.length),
-      send: (client) => client.request(argv, encodeReplyAs(encoding), attempt),
-      read: (handle, [own = request]) => handle.callEncoded(own.argv, encoding),
+      send: (client) => client.request(addressedArgv(request), encodeReplyAs(encoding), attempt),
+      read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
     };
     return run(this.#deps, operation, strategy);
   }
@@ -188,8 +187,8 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const operation: Operation<Encoded> = {
       requests,
       route: routeOfAll(requests, this.#deps.clients.length),
-      send: (client) => client.transaction(requests.map(argvOf), encodeReplyAs(encoding)),
-      read: (handle, own) => handle.transactionEncoded(own.map(argvOf), encoding),
+      send: (client) => client.transaction(requests.map(addressedArgv), encodeReplyAs(encoding)),
+      read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),
     };
     return run(this.#deps, operation, strategy);
   }

@@ -1,6 +1,7 @@
 /** Loads an RDB file into an open store. Each key becomes a `RESTORE` request to its shard. */
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
+import { limits } from '../limits.js';
 import { checkRdb, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { ShardId } from './protocol.js';
@@ -55,9 +56,9 @@ export async function loadKeys(
   const startedMs = performance.now();
   const watched = signal === undefined ? {} : { signal };
   await readableTwice(path);
-  const { keys: totalKeys, otherDatabases } = await checkRdb(path, watched);
-  if (otherDatabases > 0) {
-    const text = `${path}: it has keys in other databases than 0 (${otherDatabases} of ${totalKeys}), and a store has one: restoreRdb() takes the keys of one database`;
+  const { keys: totalKeys, lastDatabase } = await checkRdb(path, watched);
+  if (lastDatabase >= limits.databases) {
+    const text = `${path}: it has keys in database ${lastDatabase}, and a store has 0 to 15: select one with restoreRdb()`;
     throw new HoldfastError('ERR', text);
   }
   const { size: bytes } = await stat(path);

@@ -1,7 +1,7 @@
 /** A store without a log. */
 
 import { BlockedClients } from '../commands/blocked-clients.js';
-import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
+import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
@@ -54,12 +54,12 @@ export function memoryEncodedExecutor(handle: NativeHandle, blockedClients: Bloc
     handle,
     blockedClients,
     execute: (request, protocol) => {
-      const reply = answered(handle.callEncoded(request.argv, protocol));
+      const reply = answered(handle.callEncoded(addressedArgv(request), protocol));
       if (request.command.write) blockedClients.follow([request]);
       return reply;
     },
     transaction: (requests, encoding) => {
-      const argv = requests.map((request) => request.argv);
+      const argv = requests.map(addressedArgv);
       const reply = answered(handle.transactionEncoded(argv, encoding));
       blockedClients.follow(requests);
       return reply;

@@ -20,6 +20,9 @@ export function shardOfSlot(slot: number, shards: number): ShardId {
 
 /** Returns the shard of a command. Throws `CROSSSLOT` if its keys belong to several shards. */
 export function routeOf(argv: readonly Argument[], command: CommandFact, shards: number): Route {
+  if (shards > 1 && command.name === 'swapdb') {
+    throw new HoldfastError('ERR', 'ERR SWAPDB is not allowed with several shards: it would not be atomic');
+  }
   if (command.keys === 'all') return shards === 1 ? 0 : 'all';
   if (command.keys === 'none') return 'any';
   if (shards === 1) return 0;

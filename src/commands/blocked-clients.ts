@@ -32,6 +32,8 @@ export interface AttemptRunner<T> {
   readonly handle: NativeHandle;
   /** Identifies the format of the replies. Clients can exchange attempts only if their formats are equal. */
   readonly format: string;
+  /** The database in which {@link run} runs requests. Default: 0. */
+  readonly database?: number;
   /** The reply after the timeout. */
   readonly nothing: T;
   run(request: Request): T | Promise<T>;
@@ -59,13 +61,13 @@ export function valueRunner(
   };
 }
 
-/** Returns the bytes of an argument as a string with one character for each byte. */
-function textOf(argument: Argument): string {
+/** Returns the database and the bytes of a key as a string with one character for each byte. */
+function textOf(argument: Argument, database = 0): string {
   const bytes =
     typeof argument === 'object'
       ? Buffer.from(argument.buffer, argument.byteOffset, argument.byteLength)
       : undefined;
-  return (bytes ?? Buffer.from(String(argument))).toString('latin1');
+  return `${database} ${(bytes ?? Buffer.from(String(argument))).toString('latin1')}`;
 }
 
 /** What ends a wait. */
@@ -138,8 +140,8 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
   start(timeoutMs: number | undefined): void {
     const { kind, keys, signature } = this.#request;
-    const { handle, format } = this.#runner;
-    this.#id = wakeUpSocket.add(handle, kind, keys, `${format} ${signature}`, this);
+    const { handle, format, database = 0 } = this.#runner;
+    this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     if (timeoutMs !== undefined) {
       this.#timer = new LongTimer(timeoutMs, () => this.#stop(() => this.#resolve(this.#runner.nothing)));
@@ -188,7 +190,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     const afterPush = reason === 'push';
     this.#attempt = attempt;
     try {
-      const request = { ...this.#request.requestFor(positions), attempt };
+      const request = { ...this.#request.requestFor(positions), database: this.#runner.database, attempt };
       const reply = this.#runner.run(request);
       if (reply instanceof Promise) {
         reply.then(
@@ -314,7 +316,7 @@ export class BlockedClients {
     if (this.#refusal !== undefined) throw copyError(this.#refusal);
     const { timeoutMs, signal } = end ?? { timeoutMs: blocking.timeoutMs, signal: undefined };
     const { write } = request.command;
-    const keys = write ? blocking.keys.map(textOf) : [];
+    const keys = write ? blocking.keys.map((key) => textOf(key, runner.database)) : [];
     const onEnd = (ended: AnyBlockedClient): void => this.#remove(ended, keys);
     const onAttempt = (attempted: Request): void => this.#follow([attempted]);
     const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
@@ -351,11 +353,11 @@ export class BlockedClients {
   }
 
   /** Starts at most one attempt for each new element. */
-  #serve({ keys, count }: Push): void {
+  #serve({ database, keys, count }: Push): void {
     let left = count;
     for (const key of keys) {
       if (typeof key === 'object' && key.length > this.#keyBytesMax) continue;
-      for (const client of this.#byKey.get(textOf(key)) ?? []) {
+      for (const client of this.#byKey.get(textOf(key, database)) ?? []) {
         if (left === 0) return;
         if (client.isAttempting || client.hasGone()) continue;
         if (!client.attemptAfterPush()) break;

@@ -33,8 +33,15 @@ export interface Request {
   readonly argv: readonly Argument[];
   /** The command's row in the native command table. */
   readonly command: CommandFact;
+  /** The database that a Redis client has selected. Default: 0. */
+  readonly database?: number | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
+}
+
+/** Returns `argv` as native code and the log need it: a prefix names any database other than 0. */
+export function addressedArgv({ argv, database }: Request): readonly Argument[] {
+  return database ? ['HOLDFAST.DB', database, ...argv] : argv;
 }
 
 /**

@@ -4,6 +4,7 @@ import type { Request } from './executor.js';
 
 /** The elements that a write can add to an empty list or sorted set. */
 export interface Push {
+  readonly database: number | undefined;
   /** The key. If an option names it, all arguments, one of which is the key. */
   readonly keys: readonly Argument[];
   /** Maximum number of added elements. */
@@ -41,13 +42,20 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
   ['restore', [1, any]],
   ['rename', [2, any]],
   ['renamenx', [2, any]],
+  ['move', [1, any]],
   ['copy', [2, any]],
 ]);
 
 /** Returns what the request can add, or `undefined` for other commands. */
-export function pushOf({ argv, command }: Request): Push | undefined {
+export function pushOf({ argv, command, database }: Request): Push | undefined {
   const rule = RULES.get(command.name);
   if (rule === undefined) return undefined;
   const [at, count] = rule;
-  return { keys: at === 0 ? argv.slice(1) : argv.slice(at, at + 1), count: count(argv.length) };
+  // For `COPY` with `DB` and for `SWAPDB`, native code wakes the clients.
+  const target = command.name === 'move' ? Number(argv[2]) : database;
+  return {
+    database: target,
+    keys: at === 0 ? argv.slice(1) : argv.slice(at, at + 1),
+    count: count(argv.length),
+  };
 }

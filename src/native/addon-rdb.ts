@@ -110,6 +110,7 @@ export interface NativeRdbCheck extends NativeRdbReader {
     checksum: 'right' | 'disabled' | 'none';
     keys: number;
     otherDatabases: number;
+    lastDatabase: number;
     functions: number;
   };
 }

@@ -142,7 +142,13 @@ export interface NativeHandle<B extends string | Buffer = string | Buffer> {
    * attempt at once, with {@link Native.beginAttempt}. `signature`: identifies the command and its other arguments, see
    * {@link Native.attemptOwner}. `socket`: the id of the wake-up socket to notify.
    */
-  addWaiter(kind: WaiterKind, keys: readonly Argument[], signature: string, socket: number): number;
+  addWaiter(
+    kind: WaiterKind,
+    keys: readonly Argument[],
+    signature: string,
+    socket: number,
+    database: number,
+  ): number;
   /** Releases the handle. Its functions then throw `CLOSED`. */
   release(): void;
 }
@@ -342,6 +348,8 @@ export interface Native {
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
   statistics(id: number): NativeStatistics;
+  /** The number of keys, and the number of keys with an expiry, for each database. */
+  databaseSizes(id: number): [keys: number, expires: number][];
   /** A digest of the content as 32 hex digits, independent of the order of insertion. Not atomic. */
   digest(id: number): string;
   commandTable(): CommandFact[];

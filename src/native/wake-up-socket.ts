@@ -29,12 +29,13 @@ class WakeUpSocket {
   add(
     handle: NativeHandle,
     kind: WaiterKind,
+    database: number,
     keys: readonly Argument[],
     signature: string,
     waiter: Waiter,
   ): number {
     this.#socket ??= this.#open();
-    const id = handle.addWaiter(kind, keys, signature, this.#id);
+    const id = handle.addWaiter(kind, keys, signature, this.#id, database);
     if (this.#waiters.size === 0) this.#socket.ref();
     this.#waiters.set(id, waiter);
     return id;

@@ -2,7 +2,7 @@
  * Encodes keys to restore, and the results. A batch consists of:
  *
  *     u32 number | u8 replace | u32 keys | for each: u32 length, key | u8 length, ttl | u8 usage, u8 length, amount |
- *     u32 length, payload
+ *     u32 length, payload | u8 database
  *
  * `ttl` and `amount` are decimal numbers, as arguments of `RESTORE`. `usage` is 0 for none, 1 for IDLETIME, 2
  * for FREQ. The payload has the format of `DUMP`. The reply is JSON.
@@ -22,6 +22,8 @@ export interface RestoreKey {
   /** When or how often the key was used, if the file contains it. */
   readonly usage: { readonly kind: 'IDLETIME' | 'FREQ'; readonly amount: Buffer } | undefined;
   readonly payload: Buffer;
+  /** Default: 0. Only stores receive keys of other databases. */
+  readonly database?: number | undefined;
 }
 
 /** Keys that are sent together. */
@@ -66,7 +68,7 @@ export interface RestoreReply {
 
 const USAGES = [undefined, 'IDLETIME', 'FREQ'] as const;
 const HEAD_BYTES = 9;
-const KEY_HEAD_BYTES = 11;
+const KEY_HEAD_BYTES = 12;
 const DIGITS = /^\d{1,20}$/;
 const outcomes: ReadonlySet<string> = new Set(Object.values(RestoreOutcome));
 
@@ -86,11 +88,11 @@ export function encodeRestoreBatch({ number, replace, keys }: RestoreBatch): Buf
     .u32(number)
     .u8(replace ? 1 : 0)
     .u32(keys.length);
-  for (const { key, ttl, usage, payload } of keys) {
+  for (const { key, ttl, usage, payload, database = 0 } of keys) {
     const amount = usage?.amount ?? Buffer.alloc(0);
     frame.u32(key.length).bytes(key).u8(ttl.length).bytes(ttl);
     frame.u8(USAGES.indexOf(usage?.kind)).u8(amount.length).bytes(amount);
-    frame.u32(payload.length).bytes(payload);
+    frame.u32(payload.length).bytes(payload).u8(database);
   }
   return endFrame(frame);
 }
@@ -117,7 +119,9 @@ function readKey(reader: ByteReader): RestoreKey {
   const kind = USAGES[reader.u8()];
   const amount = kind === undefined ? reader.bytes(reader.u8()) : readDigits(reader);
   const payload = reader.bytes(reader.u32());
-  return { key, ttl, usage: kind && { kind, amount }, payload };
+  const database = reader.u8();
+  if (database >= limits.databases) throw protocolError(`a restore batch for database ${database}`);
+  return { key, ttl, usage: kind && { kind, amount }, payload, database };
 }
 
 /** The digits become an argument of a request, so other characters are refused. */
@@ -128,11 +132,14 @@ function readDigits(reader: ByteReader): Buffer {
 }
 
 /** Returns the arguments of the `RESTORE` command for a key. */
-export function argvOfKey({ key, ttl, usage, payload }: RestoreKey, replace: boolean): (string | Buffer)[] {
+export function argvOfKey(
+  { key, ttl, usage, payload, database }: RestoreKey,
+  replace: boolean,
+): (string | Buffer)[] {
   const argv: (string | Buffer)[] = ['RESTORE', key, ttl, payload, 'ABSTTL'];
   if (replace) argv.push('REPLACE');
   if (usage !== undefined) argv.push(usage.kind, usage.amount);
-  return argv;
+  return database ? ['HOLDFAST.DB', String(database), ...argv] : argv;
 }
 
 /** Encodes the reply to a batch. */

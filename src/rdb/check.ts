@@ -24,6 +24,8 @@ export interface Checked {
   keys: number;
   /** Number of keys in other databases than 0. */
   otherDatabases: number;
+  /** The highest number of a database with keys, or 0 without keys. */
+  lastDatabase: number;
   /** Number of function libraries. */
   functions: number;
   /** Number of bytes after the checksum. */

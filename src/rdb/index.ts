@@ -19,7 +19,7 @@ export type { Watched } from './watched.js';
 
 /** Options for loading an RDB file. */
 export interface LoadOptions extends Watched {
-  /** Load only the keys of this database. Default: 0, and a file with keys in other databases is refused. */
+  /** Load only the keys of this database, as database 0. Default: databases 0 to 15 keep their numbers. */
   db?: number;
 }
 
@@ -73,7 +73,7 @@ export function digest(keyspaceId: number): Promise<string> {
 /** Options of {@link requests}. */
 export interface RequestsOptions {
   /**
-   * The keys to convert. Without `db`, a file is refused if it has selected keys in other databases than 0.
+   * The keys to convert. Without `db`, requests name their database, and databases above 15 are refused.
    * Default: all.
    */
   filter?: KeyFilter;

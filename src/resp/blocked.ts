@@ -29,13 +29,14 @@ export class BlockedRequest {
   readonly reply: Promise<Encoded>;
 
   constructor(executor: EncodedExecutor, request: Request, timeoutMs: number | undefined, client: Client) {
-    const { protocol } = client;
+    const { protocol, database } = client;
     this.#protocol = protocol;
     const strategy: AttemptRunner<Encoded> = {
       handle: executor.handle,
       format: `RESP${protocol}`,
+      database,
       nothing: nothing(protocol),
-      run: (attempt) => executor.execute(attempt, protocol, 'quickest'),
+      run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
       isNothing: (reply) => NOTHING.includes(reply),
       valueOf: decoded,
       hasGone: () => client.connection.hasGone(),

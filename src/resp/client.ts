@@ -38,6 +38,8 @@ export class Client {
   readonly connectedAtMs: number;
   /** 0 for a light client. */
   protocol: ReplyEncoding = 2;
+  /** The selected database. */
+  database = 0;
   name = '';
   library = '';
   libraryVersion = '';
@@ -61,6 +63,7 @@ export class Client {
   /** Restores the state of a new connection. */
   reset(): void {
     this.protocol = 2;
+    this.database = 0;
     this.name = '';
   }
 }

@@ -39,7 +39,7 @@ export function settingsOf({ limits: sizes, memoryLimit, dir, fsync }: StoreConf
     ['appendonly', dir === undefined ? 'no' : 'yes'],
     ['appendfsync', dir === undefined ? 'no' : fsync],
     ['dir', dir ?? ''],
-    ['databases', '1'],
+    ['databases', String(limits.databases)],
     ['maxclients', String(limits.respConnectionsMax)],
     ['proto-max-bulk-len', String(limits.respBulkBytesMax)],
     ['timeout', '0'],

@@ -1,4 +1,5 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
+import { limits } from '../limits.js';
 import { type CommandFact, native } from '../native/addon.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from './client.js';
 import { settingsLike } from './config.js';
@@ -52,10 +53,20 @@ function integerOf(argument: Buffer | undefined): bigint | undefined {
   return BigInt.asIntN(64, value) === value ? value : undefined;
 }
 
-function select([, index]: readonly Buffer[]): string {
-  const database = integerOf(index);
-  if (database === undefined) return encode.error(NOT_INTEGER);
-  return database === 0n ? encode.OK : encode.error('ERR DB index is out of range');
+/** Parses the number of a database. Returns an error reply if it is invalid. */
+export function databaseOf(argument: Buffer | undefined): number | string {
+  const number = integerOf(argument);
+  if (number === undefined) return encode.error(NOT_INTEGER);
+  if (number >= 0 && number < limits.databases) return Number(number);
+  if (BigInt.asIntN(32, number) === number) return encode.error('ERR DB index is out of range');
+  return encode.error('ERR value is out of range, value must between -2147483648 and 2147483647');
+}
+
+function select([, index]: readonly Buffer[], client: Client): string {
+  const database = databaseOf(index);
+  if (typeof database === 'string') return database;
+  client.database = database;
+  return encode.OK;
 }
 
 function auth(argv: readonly Buffer[]): string {
@@ -101,7 +112,7 @@ function describe(client: Client, nowMs: number): string {
     ...{ id: client.id, addr: client.address, laddr: client.localAddress, name: client.name },
     age: seconds(client.connectedAtMs),
     idle: seconds(client.lastCommandAtMs),
-    ...{ flags: flagsOf(client), db: 0, sub: 0, psub: 0, multi: client.queued },
+    ...{ flags: flagsOf(client), db: client.database, sub: 0, psub: 0, multi: client.queued },
     ...{ cmd: client.lastCommand.toLowerCase(), user: 'default' },
     ...{ 'lib-name': client.library, 'lib-ver': client.libraryVersion, resp: client.protocol },
   };

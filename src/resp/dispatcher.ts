@@ -11,7 +11,7 @@ import { limits } from '../limits.js';
 import type { CommandFact, Encoded } from '../native/addon.js';
 import { BlockedRequest } from './blocked.js';
 import type { Client, ServerContext } from './client.js';
-import { connectionCommand, fitsArity, nameOf, wrongArity } from './connection-commands.js';
+import { connectionCommand, databaseOf, fitsArity, nameOf, wrongArity } from './connection-commands.js';
 import * as encode from './encode.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
@@ -30,6 +30,7 @@ const CONTROLS: ReadonlyMap<string, number> = new Map([
   ['QUIT', -1],
   ['RESET', 1],
   ['HOLDFAST.BLOCK', -3],
+  ['HOLDFAST.DB', -3],
   ['HOLDFAST.UNBLOCK', 2],
 ]);
 
@@ -125,7 +126,7 @@ export class Dispatcher {
     switch (name) {
       case 'MULTI':
         if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
-        this.#setQueue(new TransactionQueue());
+        this.#setQueue(new TransactionQueue(this.#client.database));
         return encode.OK;
       case 'EXEC':
         return this.#exec();
@@ -138,6 +139,8 @@ export class Dispatcher {
         return encode.error('ERR WATCH is not supported here yet; MULTI and EXEC are');
       case 'HOLDFAST.BLOCK':
         return this.#startWait(argv);
+      case 'HOLDFAST.DB':
+        return this.#restoreIn(argv);
       case 'HOLDFAST.UNBLOCK':
         this.waits.unblock(String(argv[1]));
         return encode.OK;
@@ -219,14 +222,21 @@ export class Dispatcher {
     return finish();
   }
 
-  #execute(argv: readonly Buffer[], command: CommandFact): Dispatched {
+  #execute(argv: readonly Buffer[], command: CommandFact, database = this.#client.database): Dispatched {
     const { protocol } = this.#client;
     const wait = parseBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const request = { argv, command };
+    const request = { argv, command, database };
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
+  }
+
+  /** Runs `RESTORE` in another database, for a light client that loads a file. */
+  #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
+    const [database, command] = [databaseOf(index), factOf(nameOf(argv[0]))];
+    if (command?.name !== 'restore' || this.#queue !== undefined) return this.#refuse(unknownCommand(argv));
+    return typeof database === 'string' ? database : this.#execute(argv, command, database);
   }
 
   /** Runs a blocking command. All earlier requests must have ended. */

@@ -138,10 +138,11 @@ function replication(_: ServerContext, status: StoreStatus): Field[] {
 }
 
 function keyspace({ keyspaces }: ServerContext): Field[] {
-  const all = keyspaces.map((id) => native.statistics(id));
-  const keys = sum(all.map((one) => one.keys));
-  const expires = sum(all.map((one) => one.expires));
-  return keys === 0 ? [] : [['db0', `keys=${keys},expires=${expires},avg_ttl=0`]];
+  const shards = keyspaces.map((id) => native.databaseSizes(id));
+  return (shards[0] ?? []).flatMap((_, database): Field[] => {
+    const [keys, expires] = [0, 1].map((at) => sum(shards.map((sizes) => sizes[database]?.[at] ?? 0)));
+    return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]];
+  });
 }
 
 function clientCounts({ clients, counters }: ServerContext): readonly Field[] {
@@ -160,17 +161,20 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Stats', stats],
   ['Replication', replication],
   ['Cluster', () => [['cluster_enabled', 0]]],
-  ['Keyspace', keyspace],
 ]);
 
 const EVERYTHING = ['all', 'default', 'everything'];
 
 /** Returns the text of `INFO` with the `wanted` sections, or all if there are none. Unknown sections are ignored, as in Redis. */
 export async function infoText(server: ServerContext, wanted: readonly string[]): Promise<string> {
+  // Before the next request of a pipeline changes the keys.
+  const keys = keyspace(server);
   const status = await server.status();
   const names = wanted.map((name) => name.toLowerCase());
   const all = names.length === 0 || names.some((name) => EVERYTHING.includes(name));
-  const chosen = [...SECTIONS].filter(([title]) => all || names.includes(title.toLowerCase()));
+  const chosen = [...SECTIONS, ['Keyspace', () => keys] as const].filter(
+    ([title]) => all || names.includes(title.toLowerCase()),
+  );
   const texts = chosen.map(([title, section]) => {
     const lines = section(server, status).map(([name, value]) => `${name}:${value}\r\n`);
     return `# ${title}\r\n${lines.join('')}`;

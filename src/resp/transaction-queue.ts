@@ -4,7 +4,7 @@ import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
 import { splitArray } from '../native/reply.js';
 import type { Client, ServerContext } from './client.js';
-import type { connectionCommand } from './connection-commands.js';
+import { type connectionCommand, databaseOf, nameOf } from './connection-commands.js';
 
 /** Runs a command of the connection. */
 type Run = Extract<ReturnType<typeof connectionCommand>, (...args: never) => unknown>;
@@ -22,6 +22,12 @@ export class TransactionQueue {
   /** All commands in order; `undefined` for those of the store. */
   readonly #steps: (Run | undefined)[] = [];
   #bytes = 0;
+  /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
+  #database: number;
+
+  constructor(database: number) {
+    this.#database = database;
+  }
 
   get length(): number {
     return this.#steps.length;
@@ -36,7 +42,11 @@ export class TransactionQueue {
   add(argv: readonly Buffer[], step: Request['command'] | Run): boolean {
     this.#bytes += argv.reduce((sum, argument) => sum + argument.length + limits.respArgumentBytes, 0);
     if (this.#bytes > limits.respTransactionBytesMax) return false;
-    if (typeof step !== 'function') this.requests.push({ argv, command: step });
+    if (typeof step !== 'function') this.requests.push({ argv, command: step, database: this.#database });
+    else if (nameOf(argv[0]) === 'SELECT') {
+      const database = databaseOf(argv[1]);
+      if (typeof database === 'number') this.#database = database;
+    }
     this.#steps.push(typeof step === 'function' ? step : undefined);
     return true;
   }

@@ -248,20 +248,20 @@ describe('an RDB file', () => {
   });
 });
 
-describe('an RDB file with several databases', () => {
+describe('an RDB file with a database above 15', () => {
   test.each(['memory', 'one peer'])('changes nothing in a store of %s', async (kind) => {
     using directory = temporaryDirectory();
     const { path } = directory;
     const file = join(path, 'two.rdb');
     await writeRdb(file, [
       { key: 'held', type: 'string', value: 'new' },
-      { db: 1, key: 'other', type: 'string', value: '1' },
+      { db: 16, key: 'other', type: 'string', value: '1' },
     ]);
     await using store = await open(kind === 'memory' ? {} : { dir: join(path, 'store') });
     await store.set('held', 'before');
     await expect(store.load(file)).rejects.toMatchObject({
       code: 'ERR',
-      message: expect.stringContaining('other databases than 0 (1 of 2)'),
+      message: expect.stringContaining('keys in database 16'),
     });
     expect(await store.get('held')).toBe('before');
   });

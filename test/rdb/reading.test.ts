@@ -157,9 +157,9 @@ describe('a file made by hand', () => {
     using temporary = new Temporary();
     using keyspace = new Local();
     const path = temporary.path('databases.rdb');
-    writeFileSync(path, file(stringKey('a', '0'), Buffer.of(0xfe, 2), stringKey('b', '2')));
-    await expect(loadFile(path, keyspace.id)).rejects.toThrow('database 2');
-    const stats = await loadFile(path, keyspace.id, { db: 2 });
+    writeFileSync(path, file(stringKey('a', '0'), Buffer.of(0xfe, 16), stringKey('b', '2')));
+    await expect(loadFile(path, keyspace.id)).rejects.toThrow('database 16');
+    const stats = await loadFile(path, keyspace.id, { db: 16 });
     expect(stats).toMatchObject({ keys: 1, otherDatabases: 1 });
     expect(keyspace.handle.get('b')).toBe('2');
   });

@@ -41,7 +41,7 @@ describe('CONFIG GET', () => {
     expect(await get('save')).toEqual({ save: '' });
     expect(await get('appendonly')).toEqual({ appendonly: 'no' });
     expect(await get('maxmemory-policy')).toEqual({ 'maxmemory-policy': 'allkeys-lfu' });
-    expect(await get('databases')).toEqual({ databases: '1' });
+    expect(await get('databases')).toEqual({ databases: '16' });
     expect(await get('hash-max-ziplist-entries')).toEqual({ 'hash-max-ziplist-entries': '512' });
   });
 

@@ -89,7 +89,7 @@ describe('commands of the connection', () => {
       ['PING x y', "-ERR wrong number of arguments for 'ping' command\r\n"],
       ['ECHO hello', '$5\r\nhello\r\n'],
       ['SELECT 0', '+OK\r\n'],
-      ['SELECT 1', '-ERR DB index is out of range\r\n'],
+      ['SELECT 16', '-ERR DB index is out of range\r\n'],
       ['SELECT x', '-ERR value is not an integer or out of range\r\n'],
       ['AUTH default x', '+OK\r\n'],
       ['AUTH ann x', '-WRONGPASS invalid username-password pair or user is disabled.\r\n'],
@@ -192,7 +192,7 @@ describe('transactions', () => {
     const queued = '+QUEUED\r\n';
     await exchange(
       ['MULTI', '+OK\r\n'],
-      ...['HSET h f v', 'CLIENT SETNAME ann', 'SELECT 1', 'HGETALL h', 'HELLO 4', 'CLIENT GETNAME'].map(
+      ...['HSET h f v', 'CLIENT SETNAME ann', 'SELECT 16', 'HGETALL h', 'HELLO 4', 'CLIENT GETNAME'].map(
         (command) => [command, queued] as const,
       ),
       [

@@ -6,6 +6,7 @@ use super::env::{Failure, Outcome, blocked_clients};
 use super::exports;
 use super::handle::{Call, Handle, add_function};
 use super::js::{array, boolean, integer, number, undefined};
+use crate::command::parse_database;
 use crate::command::route::shard_of;
 use crate::keyspace::blocking::{Kind, Reason, WAITERS_MAX, WaiterId, WakeupSocket};
 use crate::keyspace::registry::Registered;
@@ -128,7 +129,7 @@ pub fn waiter_count(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 }
 
 /// Adds a blocked client for keys of a single shard. Returns its waiter id.
-fn add_waiter(call: &Call<'_, 4>) -> Outcome {
+fn add_waiter(call: &Call<'_, 5>) -> Outcome {
     let env = call.env;
     let mut buffer = ArgBuffer::<16>::new();
     let kind = match buffer.read(env, call.args[0], Accept::Bytes, "kind")? {
@@ -156,8 +157,13 @@ fn add_waiter(call: &Call<'_, 4>) -> Outcome {
         return Err(Status::Text(text).into());
     }
     let socket = socket(env, call.args[3])?;
+    let database = parse_database(
+        argument::integer(env, call.args[4], "database")?
+            .to_string()
+            .as_bytes(),
+    )?;
     let asks = buffer.read(env, call.args[2], Accept::Bytes, "asks")?;
-    let entered = shard.keyspace.add_waiter(kind, &keys, asks, &socket);
+    let entered = shard.keyspace.add_waiter(kind, database, &keys, asks, &socket);
     let id = entered.map_err(|_| {
         let text = format!("BUSY {WAITERS_MAX} calls of this process are waiting for keys already");
         Failure::Refused(Status::Owned(text))

@@ -158,6 +158,14 @@ fn limit_of(env: napi_env, keyspace: &Keyspace) -> Result<(napi_value, napi_valu
     Ok((number(env, bytes as f64)?, text(env, policy.name())?))
 }
 
+/// The number of keys, and the number of keys with an expiry, for each database.
+fn database_sizes(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    let sizes = in_use(env, id)?.keyspace.statistics().databases;
+    array(env, &sizes, |&(keys, expires)| {
+        array(env, &[keys, expires], |&n| number(env, n as f64))
+    })
+}
+
 fn digest(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     text(env, &format!("{:032x}", in_use(env, id)?.keyspace.digest()))
 }
@@ -258,6 +266,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"attach" attach;
         c"keyspaceClose" keyspace_close;
         c"statistics" statistics;
+        c"databaseSizes" database_sizes;
         c"digest" digest;
         c"commandTable" command_table;
         c"slotOf" slot;

@@ -6,7 +6,7 @@ use super::guard;
 use super::handle::{Call, Handle, add_function, keyspaces};
 use super::js::{self, check_system};
 use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};
-use crate::command::{Args, execute_resolved, resolve};
+use crate::command::{Args, execute_resolved, resolve, split_database};
 use crate::keyspace::registry::Registered;
 use crate::reply::Reply;
 use crate::version::LOCAL;
@@ -39,7 +39,8 @@ pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Res
     })
 }
 
-fn reply_to(handle: &Handle, argv: Args<'_>) -> Result<Option<Reply>, Failure> {
+fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure> {
+    let (database, argv) = split_database(request);
     let spec = resolve(argv, LOCAL)?;
     if spec.write {
         handle.check_write()?;
@@ -50,7 +51,7 @@ fn reply_to(handle: &Handle, argv: Args<'_>) -> Result<Option<Reply>, Failure> {
             if !check_shards(handle, shards[shard..=shard].iter())? {
                 return Ok(None);
             }
-            let reply = execute_resolved(spec, &shards[shard].keyspace, argv)?;
+            let reply = execute_resolved(spec, &shards[shard].keyspace, database, argv)?;
             if !spec.write {
                 check_system(reply.engine_bytes())?;
             }
@@ -62,7 +63,7 @@ fn reply_to(handle: &Handle, argv: Args<'_>) -> Result<Option<Reply>, Failure> {
     if !readable {
         return Ok(None);
     }
-    let reply = execute_over(&keyspaces(&shards), argv)?;
+    let reply = execute_over(&keyspaces(&shards), request)?;
     if !spec.write {
         check_system(reply.engine_bytes())?;
     }
@@ -81,7 +82,9 @@ pub fn transaction_reply_of(
     })?;
     let argv = requests.all_args();
     let requests: Vec<Args<'_>> = requests.split(&argv);
-    let mut specs = requests.iter().filter_map(|argv| resolve(argv, LOCAL).ok());
+    let mut specs = requests
+        .iter()
+        .filter_map(|argv| resolve(split_database(argv).1, LOCAL).ok());
     let writes = specs.any(|spec| spec.write);
     if writes {
         handle.check_write()?;

@@ -218,6 +218,8 @@ pub struct RdbChecked {
     pub keys: f64,
     /// Keys in other databases than 0.
     pub other_databases: f64,
+    /// The highest number of a database with keys.
+    pub last_database: f64,
     /// Function libraries.
     pub functions: f64,
 }
@@ -260,6 +262,7 @@ impl RdbCheck {
             checksum: crate::rdb::inspect::checksum_name(counts.checksum).into(),
             keys: counts.keys as f64,
             other_databases: counts.other_databases as f64,
+            last_database: counts.last_database as f64,
             functions: counts.functions as f64,
         }
     }

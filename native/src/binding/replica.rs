@@ -145,8 +145,10 @@ pub fn replica_room(id: u32) -> Result<Option<MemoryRoom>, Refused> {
     } else {
         EVICT
     };
-    let argv: Vec<&[u8]> = std::iter::once(name)
-        .chain(victims.iter().map(|key| &**key))
+    let databases: Vec<_> = victims.iter().map(|(database, _)| *database).collect();
+    let argv: Vec<&[u8]> = [name, &databases]
+        .into_iter()
+        .chain(victims.iter().map(|(_, key)| &**key))
         .collect();
     let mut eviction = Vec::new();
     encode_request(&argv, &mut eviction);

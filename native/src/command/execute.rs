@@ -1,8 +1,8 @@
 //! Executes a request: finds the command, checks the number of arguments, locks the keys and calls the
 //! function.
 
-use super::{Args, CommandResult, FoundKeys, Grows, Keys, Spec, args, table};
-use crate::keyspace::{Keyspace, STRING_BYTES_MAX, Scope};
+use super::{Args, CommandResult, FoundKeys, Grows, Keys, Spec, args, split_database, table};
+use crate::keyspace::{Database, Keyspace, STRING_BYTES_MAX, Scope};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
 use hashbrown::HashTable;
@@ -146,12 +146,13 @@ impl Spec {
 
 /// Whether the request may need memory. False for requests that [`resolve`] refuses.
 pub fn grows(argv: Args<'_>, version: u16) -> bool {
+    let (_, argv) = split_database(argv);
     resolve(argv, version).is_ok_and(|spec| spec.grows(argv))
 }
 
 /// Whether the request may change the keyspace. False for requests that [`resolve`] refuses.
 pub fn writes(argv: Args<'_>, version: u16) -> bool {
-    resolve(argv, version).is_ok_and(|spec| spec.write)
+    resolve(split_database(argv).1, version).is_ok_and(|spec| spec.write)
 }
 
 /// Commands with one key that take microseconds per argument, whatever the size of the value.
@@ -163,6 +164,7 @@ const FAST: &[&str] = &[
 
 /// Returns the key of a request that takes microseconds; `None` if the request may take longer.
 pub fn fast_key<'a>(argv: Args<'a>) -> Option<&'a [u8]> {
+    let (_, argv) = split_database(argv);
     let spec = find(argv.first()?, LOCAL)?;
     FAST.contains(&spec.name).then(|| argv.get(1).copied())?
 }
@@ -172,15 +174,21 @@ pub fn fast_key<'a>(argv: Args<'a>) -> Option<&'a [u8]> {
 /// # Errors
 /// The error of the command. The keyspace is unchanged.
 pub fn execute_now(keyspace: &Keyspace, argv: Args<'_>) -> CommandResult {
-    run(resolve(argv, LOCAL)?, keyspace, argv, None)
+    let (database, argv) = split_database(argv);
+    run(resolve(argv, LOCAL)?, keyspace, database, argv, None)
 }
 
-/// As [`execute_now`], with the result of [`resolve`].
+/// As [`execute_now`], with the results of [`split_database`] and [`resolve`].
 ///
 /// # Errors
 /// The error of the command. The keyspace is unchanged.
-pub fn execute_resolved(spec: &Spec, keyspace: &Keyspace, argv: Args<'_>) -> CommandResult {
-    run(spec, keyspace, argv, None)
+pub fn execute_resolved(
+    spec: &Spec,
+    keyspace: &Keyspace,
+    database: Database,
+    argv: Args<'_>,
+) -> CommandResult {
+    run(spec, keyspace, database, argv, None)
 }
 
 /// Runs a request with the time and the seed of a log entry, by the rules of this release.
@@ -202,10 +210,23 @@ pub fn execute_by(
     now_ms: i64,
     seed: u64,
 ) -> CommandResult {
-    run(resolve(argv, version)?, keyspace, argv, Some((now_ms, seed)))
+    let (database, argv) = split_database(argv);
+    run(
+        resolve(argv, version)?,
+        keyspace,
+        database,
+        argv,
+        Some((now_ms, seed)),
+    )
 }
 
-fn run(spec: &Spec, keyspace: &Keyspace, argv: Args<'_>, stamp: Option<(i64, u64)>) -> CommandResult {
+fn run(
+    spec: &Spec,
+    keyspace: &Keyspace,
+    database: Database,
+    argv: Args<'_>,
+    stamp: Option<(i64, u64)>,
+) -> CommandResult {
     let keys = spec.keys_of(argv);
     let scope = match stamp {
         // KEYS, SCAN, DBSIZE and RANDOMKEY.
@@ -221,5 +242,9 @@ fn run(spec: &Spec, keyspace: &Keyspace, argv: Args<'_>, stamp: Option<(i64, u64
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };
+    if database != 0 {
+        db.select(database);
+        db.hide_due_fields(&keys);
+    }
     (spec.handler)(&mut db, argv)
 }

@@ -1,10 +1,11 @@
 //! Key commands.
 //!
 //! Other generic commands are in [`super::sort`] (`SORT`) and [`super::rdb`] (`DUMP`, `RESTORE`). There is no
-//! `MOVE`, because there is only one database, and no `MIGRATE`, because keys stay in their shard. `WAIT` and
-//! `WAITAOF` are not needed: a majority has every acknowledged write.
+//! `MIGRATE`, because keys stay in their shard. `WAIT` and `WAITAOF` are not needed: a majority has
+//! every acknowledged write.
 
 use super::args::{self, int, is_option};
+use super::database::{SAME_OBJECT, parse_database};
 use super::expiry::{self, Unit};
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
@@ -204,35 +205,25 @@ fn renamenx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::flag(free))
 }
 
-/// Checks the option `DB` of `COPY`. The only database is 0.
-fn check_database(arg: &[u8]) -> Result<(), Status> {
-    const NO_C_INT: &str = "ERR value is out of range, value must between -2147483648 and 2147483647";
-    match i32::try_from(int(arg)?) {
-        Ok(0) => Ok(()),
-        Ok(_) => Err(Status::Text("ERR DB index is out of range")),
-        Err(_) => Err(Status::Text(NO_C_INT)),
-    }
-}
-
 fn copy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let mut replace = false;
+    let (mut replace, mut target) = (false, db.database());
     let mut rest = argv[3..].iter();
     while let Some(arg) = rest.next() {
         if is_option(arg, "REPLACE") {
             replace = true;
         } else if is_option(arg, "DB") {
-            check_database(rest.next().ok_or(Status::Syntax)?)?;
+            target = parse_database(rest.next().ok_or(Status::Syntax)?)?;
         } else {
             return Err(Status::Syntax);
         }
     }
-    if argv[1] == argv[2] {
-        return Err(Status::Text("ERR source and destination objects are the same"));
+    if argv[1] == argv[2] && target == db.database() {
+        return Err(SAME_OBJECT);
     }
-    if !db.exists(argv[1]) || (db.exists(argv[2]) && !replace) {
+    if !db.exists(argv[1]) || (db.in_database(target, |db| db.exists(argv[2])) && !replace) {
         return Ok(Reply::Int(0));
     }
-    db.copy(argv[1], argv[2]);
+    db.copy(argv[1], target, argv[2]);
     Ok(Reply::Int(1))
 }
 

@@ -8,6 +8,7 @@ pub mod args;
 mod bitfield;
 mod bitmap;
 mod blocking;
+mod database;
 mod execute;
 mod expiry;
 mod geo;
@@ -37,6 +38,7 @@ mod transaction;
 pub mod zset;
 
 pub use crate::keyspace::OUT_OF_MEMORY;
+pub use database::{parse_database, split_database};
 pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, fast_key, find, grows, known, resolve,
     writes,
@@ -209,6 +211,7 @@ const FAMILIES: &[&[Spec]] = &[
     blocking::COMMANDS,
     stream::COMMANDS,
     key::COMMANDS,
+    database::COMMANDS,
     sort::COMMANDS,
     object::COMMANDS,
     rdb::COMMANDS,

@@ -3,11 +3,11 @@
 //! The slot of a key is the CRC16 of its hash tag, as in Redis Cluster. A shard is a contiguous range of
 //! slots. Slots are computed only in stores with several shards.
 
-use super::execute::{execute_now, resolve};
+use super::execute::{execute_resolved, resolve};
 use super::transaction::execute_transaction_now;
-use super::{Args, CommandResult, Keys, Spec, scan};
+use super::{Args, CommandResult, Keys, Spec, scan, split_database};
 use crate::keyspace::slot::{SLOTS, slot_of};
-use crate::keyspace::{Keyspace, SCAN_CURSOR_BITS};
+use crate::keyspace::{Database, Keyspace, SCAN_CURSOR_BITS};
 use crate::random::Rng;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -77,7 +77,8 @@ pub fn route(spec: &Spec, argv: Args<'_>, shards: usize) -> Result<Route, Status
 /// requests are ignored here: running the transaction returns their error.
 pub fn route_transaction(requests: &[Args<'_>], shards: usize) -> Result<usize, Status> {
     let mut chosen = None;
-    for argv in requests {
+    for request in requests {
+        let (_, argv) = split_database(request);
         let Ok(spec) = resolve(argv, LOCAL) else { continue };
         match route(spec, argv, shards)? {
             Route::Any => {}
@@ -95,15 +96,19 @@ pub fn route_transaction(requests: &[Args<'_>], shards: usize) -> Result<usize, 
 /// # Errors
 /// The error of the command, or `CROSSSLOT`.
 pub fn execute_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
+    let (database, argv) = split_database(argv);
     let spec = resolve(argv, LOCAL)?;
     match route(spec, argv, shards.len())? {
-        Route::One(shard) => execute_now(shards[shard], argv),
-        Route::Any => execute_now(shards[0], argv),
-        Route::Every if shards.len() == 1 => execute_now(shards[0], argv),
-        Route::Every if spec.name == "scan" => scan_over(shards, argv),
-        Route::Every if spec.name == "randomkey" => random_over(shards, argv),
+        Route::One(shard) => execute_resolved(spec, shards[shard], database, argv),
+        Route::Any => execute_resolved(spec, shards[0], database, argv),
+        Route::Every if shards.len() == 1 => execute_resolved(spec, shards[0], database, argv),
+        Route::Every if spec.name == "scan" => scan_over(spec, shards, database, argv),
+        Route::Every if spec.name == "randomkey" => random_over(spec, shards, database, argv),
         Route::Every => {
-            let replies: Result<Vec<_>, _> = shards.iter().map(|shard| execute_now(shard, argv)).collect();
+            let replies: Result<Vec<_>, _> = shards
+                .iter()
+                .map(|shard| execute_resolved(spec, shard, database, argv))
+                .collect();
             Ok(merge(replies?))
         }
     }
@@ -133,7 +138,7 @@ fn merge(replies: Vec<Reply>) -> Reply {
 }
 
 /// SCAN over all shards, one after the other. The low bits of the cursor contain the shard, the others the cursor in it.
-fn scan_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
+fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'_>) -> CommandResult {
     let cursor = scan::cursor(argv[1])?;
     let (shard, position) = ((cursor as usize) % SHARDS_MAX, cursor >> SHARD_BITS);
     let Some(keyspace) = shards.get(shard) else {
@@ -142,7 +147,7 @@ fn scan_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
     let mut buffer = itoa::Buffer::new();
     let mut inner = argv.to_vec();
     inner[1] = buffer.format(position).as_bytes();
-    let Reply::Array(mut parts) = execute_now(keyspace, &inner)? else {
+    let Reply::Array(mut parts) = execute_resolved(spec, keyspace, database, &inner)? else {
         return Ok(Reply::Null);
     };
     let next = match parts.first() {
@@ -160,8 +165,11 @@ fn scan_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
 
 /// A random key. The size of a shard determines the probability of its selection. If it has no visible key,
 /// the next shards are tried.
-fn random_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
-    let sizes: Vec<usize> = shards.iter().map(|shard| shard.statistics().keys).collect();
+fn random_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'_>) -> CommandResult {
+    let sizes: Vec<usize> = shards
+        .iter()
+        .map(|shard| shard.statistics().databases[usize::from(database)].0)
+        .collect();
     let total: usize = sizes.iter().sum();
     let mut n = if total == 0 {
         0
@@ -175,7 +183,7 @@ fn random_over(shards: &[&Keyspace], argv: Args<'_>) -> CommandResult {
     });
     let first = chosen.unwrap_or(0);
     for shard in (first..shards.len()).chain(0..first) {
-        let reply = execute_now(shards[shard], argv)?;
+        let reply = execute_resolved(spec, shards[shard], database, argv)?;
         if reply != Reply::Null {
             return Ok(reply);
         }

@@ -2,7 +2,7 @@
 
 use super::args::is_option;
 use super::{Args, CommandResult, Keys, Spec, read, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Database, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 
@@ -11,8 +11,10 @@ pub const COMMANDS: &[Spec] = &[
     read("ping", -1, Keys::None, ping),
     read("echo", 2, Keys::None, echo),
     read("dbsize", 1, Keys::All, dbsize),
-    write("flushall", -1, Keys::All, flush),
-    write("flushdb", -1, Keys::All, flush),
+    write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None)),
+    write("flushdb", -1, Keys::All, |db, argv| {
+        flush(db, argv, Some(db.database()))
+    }),
 ];
 
 fn ping(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -32,13 +34,13 @@ fn dbsize(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
 }
 
 /// `SYNC` and `ASYNC` are the same: a large keyspace is always freed in the background.
-fn flush(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+fn flush(db: &mut Db<'_>, argv: Args<'_>, only: Option<Database>) -> CommandResult {
     match argv {
         [_] => {}
         [_, mode] if is_option(mode, "ASYNC") || is_option(mode, "SYNC") => {}
         _ => return Err(Status::Syntax),
     }
-    db.clear();
+    db.clear(only);
     Ok(Reply::OK)
 }
 

@@ -1,7 +1,7 @@
 //! Transactions: several requests run without others in between.
 
 use super::execute::{KeyList, resolve};
-use super::{Args, CommandResult, Spec};
+use super::{Args, CommandResult, Spec, split_database};
 use crate::keyspace::{Keyspace, OUT_OF_MEMORY, Scope};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -51,6 +51,8 @@ pub const TRANSACTION_OUT_OF_MEMORY: Status = Status::Text(
 
 fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(i64, u64)>) -> CommandResult {
     const ABORTED: Status = Status::Text("EXECABORT Transaction discarded because of previous errors.");
+    let (databases, requests): (Vec<_>, Vec<_>) = requests.iter().map(|argv| split_database(argv)).unzip();
+    let requests = &requests;
     let resolved: Result<Vec<_>, _> = requests.iter().map(|argv| resolve(argv, version)).collect();
     let specs = resolved.map_err(|_| ABORTED)?;
     let grows = |(spec, argv): (&&Spec, &Args<'_>)| spec.grows(argv);
@@ -78,11 +80,18 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };
-    db.hide_due_fields(&keys);
     let replies = specs
         .iter()
         .zip(requests)
-        .map(|(spec, argv)| (spec.handler)(&mut db, argv));
+        .zip(databases)
+        .map(|((spec, argv), database)| {
+            db.select(database);
+            // The locks have done this for database 0, unless all are locked.
+            if database != 0 || matches!(scope, Scope::All) {
+                db.hide_due_fields(&spec.keys_of(argv));
+            }
+            (spec.handler)(&mut db, argv)
+        });
     Ok(Reply::Array(
         replies
             .map(|result| result.unwrap_or_else(Reply::Error))

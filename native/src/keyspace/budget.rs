@@ -6,7 +6,7 @@
 
 use super::SEGMENTS;
 use super::access::Tracking;
-use super::segment::Segment;
+use super::stripe::Stripe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicIsize, Ordering};
 
@@ -161,11 +161,11 @@ impl Budget {
 
     /// Reports the memory use of a segment if it has changed by more than a step.
     #[inline]
-    pub(super) fn report(&self, segment: &mut Segment) {
-        let used = segment.used();
-        let change = used as isize - segment.reported as isize;
+    pub(super) fn report(&self, stripe: &mut Stripe) {
+        let used = stripe.used();
+        let change = used as isize - stripe.reported as isize;
         if change.unsigned_abs() > self.step {
-            segment.reported = used;
+            stripe.reported = used;
             self.add(change);
         }
     }

@@ -5,9 +5,9 @@
 use super::blocking::ChangedKeys;
 use super::strings::string_encoding;
 use super::{
-    Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, WallOffset, segment_of,
+    Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,
+    WallOffset, segment_of,
 };
-use crate::lazy_free::drop_lazily;
 use crate::random::Rng;
 use crate::status::Status;
 use crate::value::{Collection, LimitsRef, Value};
@@ -34,6 +34,7 @@ pub enum Expiry {
 pub struct Db<'k> {
     pub(super) keyspace: &'k Keyspace,
     locked: LockedSegments<'k>,
+    pub(super) database: Database,
     /// The key and its hash if only one key is locked, so that the hash is computed once.
     locked_key: Option<(&'k [u8], u64)>,
     /// Time of the command. The clock is read on first use.
@@ -84,6 +85,7 @@ impl<'k> Db<'k> {
         let mut db = Db {
             keyspace,
             locked,
+            database: 0,
             locked_key: None,
             now_ms: Cell::new(now_ms),
             rng: None,
@@ -122,11 +124,14 @@ impl<'k> Db<'k> {
     #[inline]
     pub fn hide_due_fields(&mut self, keys: &[&[u8]]) {
         // The clock is only read if a field can have expired, and only once.
+        let has_due = |stripe: &Stripe| {
+            stripe
+                .get(self.database)
+                .is_some_and(|segment| segment.has_due_fields(|| self.now_ms()))
+        };
         let may_be_there = match &self.locked {
-            LockedSegments::One(_, guard) => guard.has_due_fields(|| self.now_ms()),
-            LockedSegments::Many(guards) => guards
-                .iter()
-                .any(|(_, guard)| guard.has_due_fields(|| self.now_ms())),
+            LockedSegments::One(_, guard) => has_due(guard),
+            LockedSegments::Many(guards) => guards.iter().any(|(_, guard)| has_due(guard)),
             LockedSegments::All(_) => !keys.is_empty(),
             LockedSegments::None => false,
         };
@@ -191,7 +196,13 @@ impl<'k> Db<'k> {
             .get_or_insert_with(|| Rng::new(seed.unwrap_or_else(|| keyspace.draw_seed())))
     }
 
-    fn segment(&self, hash: u64) -> &Segment {
+    /// Returns the segment of the selected database, or `None` if it was never written.
+    #[inline]
+    fn segment(&self, hash: u64) -> Option<&Segment> {
+        self.stripe(hash).get(self.database)
+    }
+
+    fn stripe(&self, hash: u64) -> &Stripe {
         let wanted = segment_of(hash);
         match &self.locked {
             LockedSegments::One(segment, guard) if *segment == wanted => guard,
@@ -217,7 +228,13 @@ impl<'k> Db<'k> {
         self.locked_mut(hash)
     }
 
+    #[inline]
     fn locked_mut(&mut self, hash: u64) -> &mut Segment {
+        let database = self.database;
+        self.stripe_mut(hash).get_mut(database)
+    }
+
+    fn stripe_mut(&mut self, hash: u64) -> &mut Stripe {
         self.changed = true;
         let wanted = segment_of(hash);
         match &mut self.locked {
@@ -235,6 +252,10 @@ impl<'k> Db<'k> {
 
     /// Calls `see` with a segment. Locks the segment unless the command has locked all.
     pub(super) fn in_segment<R>(&self, number: usize, see: impl FnOnce(&Segment) -> R) -> R {
+        let see = |stripe: &Stripe| match stripe.get(self.database) {
+            Some(segment) => see(segment),
+            None => see(&Segment::default()),
+        };
         match &self.locked {
             LockedSegments::All(guards) => see(&guards[number]),
             LockedSegments::None => see(&self.keyspace.lock(number)),
@@ -242,8 +263,9 @@ impl<'k> Db<'k> {
         }
     }
 
-    /// Returns all segments. Panics unless the command has locked all.
+    /// Returns all segments for a write. Panics unless the command has locked all.
     pub(super) fn all(&mut self) -> &mut [Guard<'k>] {
+        self.keyspace.blocked_clients.note_all(&mut self.changed_keys);
         self.changed = true;
         match &mut self.locked {
             LockedSegments::All(guards) => guards,
@@ -258,7 +280,7 @@ impl<'k> Db<'k> {
     #[inline]
     pub(super) fn entry(&self, key: &[u8]) -> Option<&Entry> {
         let hash = self.hash_of(key);
-        let segment = self.segment(hash);
+        let segment = self.segment(hash)?;
         let entry = segment.find(hash, key).filter(|entry| self.is_alive(entry))?;
         self.touch_entry(segment, entry);
         Some(entry)
@@ -267,7 +289,7 @@ impl<'k> Db<'k> {
     /// Returns the entry of a key without an update of its access time.
     pub(super) fn peek(&self, key: &[u8]) -> Option<&Entry> {
         let hash = self.hash_of(key);
-        self.segment(hash)
+        self.segment(hash)?
             .find(hash, key)
             .filter(|entry| self.is_alive(entry))
     }
@@ -295,7 +317,9 @@ impl<'k> Db<'k> {
     /// Prepares a write to `key`: removes the key if it has expired, and a few other expired keys. Returns
     /// whether the key exists.
     pub(super) fn prepare_write(&mut self, hash: u64, key: &[u8]) -> bool {
-        let segment = self.segment(hash);
+        let Some(segment) = self.segment(hash) else {
+            return false;
+        };
         let found = segment.find(hash, key);
         let exists = found.is_some_and(|entry| self.is_alive(entry));
         if let Some(entry) = found {
@@ -305,8 +329,8 @@ impl<'k> Db<'k> {
                 removed.drop_lazily();
             }
         }
-        let segment = self.segment(hash);
-        if !self.keyspace.follows_log() && (segment.next_due().is_some() || segment.has_hidden_fields()) {
+        let may_reclaim = |segment: &Segment| segment.next_due().is_some() || segment.has_hidden_fields();
+        if !self.keyspace.follows_log() && self.segment(hash).is_some_and(may_reclaim) {
             let now_ms = self.now_ms();
             let mut others: SmallVec<[u64; RECLAIMED_PER_WRITE]> = SmallVec::new();
             self.segment_mut(hash)
@@ -492,24 +516,23 @@ impl<'k> Db<'k> {
 
     /// Moves the value and the expiry of `from` to `to`, and replaces any value there. `from` must exist.
     pub fn rename(&mut self, from: &[u8], to: &[u8]) {
-        if !self.touch(from) || from == to {
+        self.move_to(from, self.database, to);
+    }
+
+    /// Like [`Db::rename`], to any database.
+    pub fn move_to(&mut self, from: &[u8], database: Database, to: &[u8]) {
+        if !self.touch(from) || (self.database, from) == (database, to) {
             return;
         }
         let hash = self.hash_of(from);
         let Some((entry, shared)) = self.segment_mut(hash).take(hash, from) else {
             return;
         };
-        self.remove(to);
-        let hash = self.hash_of(to);
-        self.segment_mut(hash).put_back(hash, entry.rename(to), shared);
-    }
-
-    /// Removes all keys. The command must have locked all segments.
-    pub fn clear(&mut self) {
-        self.keyspace.blocked_clients.note_all(&mut self.changed_keys);
-        let emptied: Vec<Segment> = self.all().iter_mut().filter_map(|guard| guard.clear()).collect();
-        let bytes = emptied.iter().map(Segment::used).sum();
-        drop_lazily(emptied, bytes);
+        self.in_database(database, |db| {
+            db.remove(to);
+            let hash = db.hash_of(to);
+            db.segment_mut(hash).put_back(hash, entry.rename(to), shared);
+        });
     }
 }
 

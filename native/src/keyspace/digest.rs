@@ -142,9 +142,13 @@ impl Keyspace {
     pub fn digest_of(&self, segments: std::ops::Range<usize>) -> u128 {
         let (mut digest, mut buffer) = (0u128, Vec::new());
         for segment in segments {
-            self.walk(segment, |key, view, expire_at| {
-                digest = digest.wrapping_add(entry_hash(key, view, expire_at, &mut buffer));
-            });
+            let databases: Vec<_> = self.lock(segment).iter().map(|(database, _)| database).collect();
+            for database in databases {
+                self.walk(database, segment, |key, view, expire_at| {
+                    let hash = entry_hash(key, view, expire_at, &mut buffer).rotate_left(database.into());
+                    digest = digest.wrapping_add(hash);
+                });
+            }
         }
         digest
     }

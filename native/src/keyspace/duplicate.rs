@@ -1,13 +1,13 @@
 //! Copies of values. A copied collection has the same encoding and the same order of elements.
 
 use super::snapshot::RemovedEntry;
-use super::{Db, Entry, EntryView, drop_entry};
+use super::{Database, Db, Entry, EntryView, drop_entry};
 use crate::status::Status;
 use crate::value::{Collection, HashValue, ListValue, SetValue, Value, ZSetValue};
 
 impl<'k> Db<'k> {
-    /// Copies the value and the expiry of `from` to `to`, and replaces any value there.
-    pub fn copy(&mut self, from: &[u8], to: &[u8]) {
+    /// Copies the value and the expiry of `from` to `to` in `database`, and replaces any value there.
+    pub fn copy(&mut self, from: &[u8], database: Database, to: &[u8]) {
         let Some(entry) = self.entry(from) else { return };
         let expire_at = entry.expire_at();
         let raw = entry.is_raw();
@@ -18,8 +18,10 @@ impl<'k> Db<'k> {
         if raw {
             copy.set_raw();
         }
-        self.remove(to);
-        self.insert(self.hash_of(to), copy);
+        self.in_database(database, |db| {
+            db.remove(to);
+            db.insert(db.hash_of(to), copy);
+        });
     }
 
     /// Copies the string at `from`, extends it with zeros to at least `len` bytes, and calls `change` with

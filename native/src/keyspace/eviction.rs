@@ -3,7 +3,7 @@
 use super::access::{self, Tracking};
 use super::budget::{Budget, Policy, Pressure};
 use super::snapshot::KeyspaceSnapshot;
-use super::{Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, segment_of};
+use super::{Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of};
 use crate::random::Rng;
 use crate::{clock, heap, status::Status};
 use std::collections::HashSet;
@@ -29,7 +29,7 @@ pub const OUT_OF_MEMORY: Status = Status::Text("OOM command not allowed when use
 struct Candidate {
     /// Keys with higher scores are evicted first.
     score: u64,
-    key: Box<[u8]>,
+    key: DatabaseKey,
 }
 
 /// See the module.
@@ -53,12 +53,16 @@ impl Default for Pool {
 }
 
 impl Pool {
-    fn offer(&mut self, score: u64, key: &[u8]) {
+    fn offer(&mut self, score: u64, database: Database, key: &[u8]) {
         let full = self.candidates.len() == POOL_KEYS;
         if full && self.candidates.first().is_some_and(|worst| worst.score >= score) {
             return;
         }
-        if self.candidates.iter().any(|candidate| *candidate.key == *key) {
+        if self
+            .candidates
+            .iter()
+            .any(|other| (other.key.0, &*other.key.1) == (database, key))
+        {
             return;
         }
         if full {
@@ -67,14 +71,14 @@ impl Pool {
         let at = self
             .candidates
             .partition_point(|candidate| candidate.score <= score);
-        let key = key.into();
+        let key = (database, key.into());
         self.candidates.insert(at, Candidate { score, key });
     }
 }
 
 /// A key to evict.
 struct Victim {
-    key: Box<[u8]>,
+    key: DatabaseKey,
     bytes: usize,
 }
 
@@ -107,7 +111,8 @@ impl Keyspace {
                 let Some(victim) = self.draw(&mut pool, budget, &HashSet::new()) else {
                     return Pressure::Full;
                 };
-                let (_, full_snapshot) = self.remove_victim(&victim.key, budget.limit().policy.is_volatile());
+                let (_, full_snapshot) =
+                    self.remove_victim(victim.key.0, &victim.key.1, budget.limit().policy.is_volatile());
                 if let Some(snapshot) = full_snapshot {
                     // The command may run. More evictions would only move memory to the pre-image queue.
                     drop(pool);
@@ -141,7 +146,7 @@ impl Keyspace {
     /// Chooses keys to evict for a keyspace that follows a log, in which evictions are entries. Does not
     /// remove them, and skips locked keys. Also returns whether a command that needs memory may run
     /// afterwards.
-    pub fn choose_victims(&self) -> (Vec<Box<[u8]>>, Pressure) {
+    pub fn choose_victims(&self) -> (Vec<DatabaseKey>, Pressure) {
         let (mut chosen, mut taken) = (Vec::new(), HashSet::new());
         let Some(budget) = self.budget.as_ref().filter(|budget| budget.is_exceeded()) else {
             return (chosen, Pressure::Fits);
@@ -156,7 +161,7 @@ impl Keyspace {
                 break;
             };
             bytes += victim.bytes;
-            taken.insert(self.hash_of(&victim.key));
+            taken.insert((victim.key.0, self.hash_of(&victim.key.1)));
             chosen.push(victim.key);
             if chosen.len() % EVICTIONS_PER_LOOK == 0 && clock::boottime_ns() > until_ns {
                 break;
@@ -175,29 +180,35 @@ impl Keyspace {
 
     /// Evicts a key that a log entry names. If `expiring`, only if the key still has an expiry. Returns
     /// whether it was evicted.
-    pub fn evict_key(&self, key: &[u8], expiring: bool) -> bool {
-        self.remove_victim(key, expiring).0
+    pub fn evict_key(&self, database: Database, key: &[u8], expiring: bool) -> bool {
+        self.remove_victim(database, key, expiring).0
     }
 
     /// Returns whether the key was evicted, and the snapshot if its pre-image queue is too full now.
     /// The key may have lost its expiry since it was chosen.
-    fn remove_victim(&self, key: &[u8], expiring: bool) -> (bool, Option<Arc<KeyspaceSnapshot>>) {
+    fn remove_victim(
+        &self,
+        database: Database,
+        key: &[u8],
+        expiring: bool,
+    ) -> (bool, Option<Arc<KeyspaceSnapshot>>) {
         let hash = self.hash_of(key);
         let mut guard = self.lock(segment_of(hash));
+        let segment = guard.get_mut(database);
         if expiring
-            && guard
+            && segment
                 .find(hash, key)
                 .is_some_and(|entry| entry.expire_at().is_none())
         {
             return (false, None);
         }
-        let Some(removed) = guard.delete(hash, key) else {
+        let Some(removed) = segment.delete(hash, key) else {
             return (false, None);
         };
         if let Some(budget) = &self.budget {
             budget.report(&mut guard);
         }
-        let full_snapshot = guard.snapshot_state().throttled_by();
+        let full_snapshot = guard.throttled_by();
         let mut changed_keys = None;
         self.blocked_clients.note_change(&mut changed_keys, hash);
         drop(guard);
@@ -208,7 +219,7 @@ impl Keyspace {
     }
 
     /// Returns the best key to evict, from new and previous samples. Skips the keys in `taken`.
-    fn draw(&self, pool: &mut Pool, budget: &Budget, taken: &HashSet<u64>) -> Option<Victim> {
+    fn draw(&self, pool: &mut Pool, budget: &Budget, taken: &HashSet<(Database, u64)>) -> Option<Victim> {
         let limit = budget.limit();
         if limit.policy == Policy::NoEviction {
             return None;
@@ -237,16 +248,16 @@ impl Keyspace {
     fn victim(
         &self,
         pool: &mut Pool,
-        key: Box<[u8]>,
+        key: DatabaseKey,
         policy: Policy,
-        taken: &HashSet<u64>,
+        taken: &HashSet<(Database, u64)>,
     ) -> Option<Victim> {
-        let hash = self.hash_of(&key);
-        if taken.contains(&hash) {
+        let hash = self.hash_of(&key.1);
+        if taken.contains(&(key.0, hash)) {
             return None;
         }
         let guard = self.lock_to_choose(pool, segment_of(hash))?;
-        let entry = guard.find(hash, &key)?;
+        let entry = guard.get(key.0)?.find(hash, &key.1)?;
         let fits = !policy.is_volatile() || entry.expire_at().is_some();
         let bytes = entry.memory();
         drop(guard);
@@ -275,23 +286,36 @@ impl Keyspace {
                 continue;
             };
             let wanted = left;
-            let mut offer = |entry: &Entry| {
-                pool.offer(score(entry, policy, self.tracking, now_s), entry.key());
-                left -= 1;
-            };
-            if policy == Policy::VolatileTtl {
-                guard.sample_due(None).into_iter().for_each(&mut offer);
-            } else if policy.is_volatile() {
-                let draws = (0..wanted as u64).map(|n| random.wrapping_mul(2 * n + 1));
-                let drawn = draws.filter_map(|draw| guard.sample_due(Some(draw)));
-                drawn.for_each(&mut offer);
-            } else {
-                guard.sample(position, random, wanted, &mut offer);
+            for (database, segment) in guard.iter() {
+                sample(segment, policy, (position, random), wanted, |entry| {
+                    pool.offer(score(entry, policy, self.tracking, now_s), database, entry.key());
+                    left = left.saturating_sub(1);
+                });
             }
             if left == 0 || (left < samples && policy != Policy::VolatileTtl) {
                 return;
             }
         }
+    }
+}
+
+/// Calls `offer` with at most `count` entries that the policy may evict.
+fn sample(
+    segment: &Segment,
+    policy: Policy,
+    (position, random): (u64, u64),
+    count: usize,
+    offer: impl FnMut(&Entry),
+) {
+    if policy == Policy::VolatileTtl {
+        segment.sample_due(None).into_iter().for_each(offer);
+    } else if policy.is_volatile() {
+        let draws = (0..count as u64).map(|n| random.wrapping_mul(2 * n + 1));
+        draws
+            .filter_map(|draw| segment.sample_due(Some(draw)))
+            .for_each(offer);
+    } else {
+        segment.sample(position, random, count, offer);
     }
 }
 

@@ -10,7 +10,7 @@
 //!
 //! Reading order:
 //!
-//! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table.
+//! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table; `stripe`: databases.
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
 //! - `registry`, `replica_state`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
@@ -35,7 +35,9 @@ pub mod slot;
 pub mod snapshot;
 mod spin_lock;
 mod staging;
+mod statistics;
 mod strings;
+mod stripe;
 mod time;
 mod usage;
 
@@ -47,14 +49,16 @@ pub use hasher::KeyHasher;
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use staging::{StagingPlan, StagingTable};
+pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
+pub use stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
 pub use usage::Usage;
 
 use crate::clock;
 use crate::lazy_free::drop_lazily;
 use crate::structure::prefetch;
-use crate::value::{LimitsRef, TYPES, Value};
+use crate::value::{LimitsRef, Value};
 use access::Tracking;
 use blocking::{BlockedClients, ChangedKeys};
 use entry::Entry;
@@ -66,6 +70,7 @@ use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use stripe::Stripe;
 use time::Clock;
 
 /// Number of segments. With 256, a few dozen threads seldom meet, and locking all of them takes microseconds.
@@ -94,9 +99,9 @@ fn drop_entry(entry: Entry) {
 /// Keeps each lock in its own pair of cache lines, because the processor prefetches pairs.
 #[derive(Default)]
 #[repr(align(128))]
-struct Padded(Mutex<Segment>);
+struct Padded(Mutex<Stripe>);
 
-type Guard<'k> = MutexGuard<'k, Segment>;
+type Guard<'k> = MutexGuard<'k, Stripe>;
 
 /// The locked segments of a command.
 enum LockedSegments<'k> {
@@ -122,13 +127,9 @@ impl LockedSegments<'_> {
     #[inline]
     fn throttled_by(&mut self) -> Option<Arc<KeyspaceSnapshot>> {
         match self {
-            LockedSegments::One(_, guard) => guard.snapshot_state().throttled_by(),
-            LockedSegments::Many(guards) => guards
-                .iter_mut()
-                .find_map(|(_, guard)| guard.snapshot_state().throttled_by()),
-            LockedSegments::All(guards) => guards
-                .iter_mut()
-                .find_map(|guard| guard.snapshot_state().throttled_by()),
+            LockedSegments::One(_, guard) => guard.throttled_by(),
+            LockedSegments::Many(guards) => guards.iter_mut().find_map(|(_, guard)| guard.throttled_by()),
+            LockedSegments::All(guards) => guards.iter_mut().find_map(|guard| guard.throttled_by()),
             LockedSegments::None => None,
         }
     }
@@ -151,30 +152,6 @@ impl<'a> Scope<'a> {
             Scope::Keys(keys) => keys,
             Scope::All | Scope::OneByOne => &[],
         }
-    }
-}
-
-/// Number of keys and memory of a keyspace.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Statistics {
-    /// Number of keys, including expired ones that were not removed yet.
-    pub keys: usize,
-    /// Number of keys with an expiry.
-    pub expires: usize,
-    /// Heap size of entries by type: string, hash, list, set, sorted set, stream.
-    pub memory_by_type: [usize; TYPES],
-    /// Heap size of the table: pages, directories, expiry indexes.
-    pub table_bytes: usize,
-    /// Number of keys that expired and were removed.
-    pub expired: u64,
-    /// Number of keys that were evicted because of the memory limit.
-    pub evicted: u64,
-}
-
-impl Statistics {
-    /// Returns the total size on the heap.
-    pub fn memory(&self) -> usize {
-        self.memory_by_type.iter().sum::<usize>() + self.table_bytes
     }
 }
 
@@ -262,11 +239,14 @@ impl Keyspace {
     /// Replaces the hash function. The keyspace must be empty, and no other thread may use it.
     pub fn set_hasher(&self, hasher: KeyHasher) {
         let mut guards = self.lock_all();
-        let is_untouched = guards.iter().all(|guard| guard.len() == 0) && !self.blocked_clients.any();
-        assert!(is_untouched, "the keyspace must be empty and unused");
-        guards
-            .iter_mut()
-            .for_each(|guard| drop(guard.replace(Segment::new(hasher))));
+        assert!(
+            !self.blocked_clients.any(),
+            "the keyspace must be empty and unused"
+        );
+        for (_, segment) in guards.iter_mut().flat_map(|guard| guard.iter_mut()) {
+            assert!(segment.len() == 0, "the keyspace must be empty and unused");
+            segment.replace(Segment::new(hasher));
+        }
         self.blocked_clients.set_hasher(hasher);
         self.hasher.set(hasher);
     }
@@ -404,14 +384,22 @@ impl Keyspace {
 
     /// Calls `visit` with key, value and expiry of each visible key of a segment (`0..`[`SEGMENTS`]). Locks
     /// the segment for one page at a time.
-    pub fn walk(&self, segment: usize, mut visit: impl FnMut(&[u8], EntryView<'_>, Option<i64>)) {
+    pub fn walk(
+        &self,
+        database: Database,
+        segment: usize,
+        mut visit: impl FnMut(&[u8], EntryView<'_>, Option<i64>),
+    ) {
         let now = self.now_ms();
         let is_visible = |entry: &Entry| entry.due_at().is_none_or(|at| at > now);
         let mut next = Some(snapshot::first_position(segment));
         while let Some(position) = next {
             let mut guard = self.lock(segment);
-            guard.hide_due_fields(now);
-            let (entries, next_page) = guard.page_from(position);
+            let Some((_, table)) = guard.iter_mut().find(|(other, _)| *other == database) else {
+                return;
+            };
+            table.hide_due_fields(now);
+            let (entries, next_page) = table.page_from(position);
             for (_, entry) in entries.into_iter().filter(|(_, entry)| is_visible(entry)) {
                 visit(entry.key(), entry.view(), entry.expire_at());
             }
@@ -445,14 +433,17 @@ impl Keyspace {
     ) -> (usize, bool) {
         let mut taken: SmallVec<[RemovedEntry; cron::KEYS_AT_ONCE]> = SmallVec::new();
         let mut guard = self.lock(segment);
-        let reclaimed = guard.reclaim(now, limit, |hash, removed| {
-            self.blocked_clients.note_change(changed_keys, hash);
-            taken.push(removed);
-        });
+        let (mut reclaimed, mut expires) = (0, false);
+        for (_, segment) in guard.iter_mut() {
+            reclaimed += segment.reclaim(now, limit - reclaimed, |hash, removed| {
+                self.blocked_clients.note_change(changed_keys, hash);
+                taken.push(removed);
+            });
+            expires |= segment.next_due().is_some();
+        }
         if let Some(budget) = self.budget.as_ref().filter(|_| reclaimed > 0) {
             budget.report(&mut guard);
         }
-        let expires = guard.next_due().is_some();
         drop(guard);
         taken.into_iter().for_each(RemovedEntry::drop_lazily);
         (reclaimed, expires)
@@ -462,7 +453,13 @@ impl Keyspace {
     pub fn next_due(&self) -> Option<i64> {
         let now = self.now_ms();
         let free = self.segments.iter().filter_map(|segment| segment.0.try_lock());
-        free.filter_map(|segment| segment.next_due_after(now)).min()
+        free.filter_map(|stripe| {
+            stripe
+                .iter()
+                .filter_map(|(_, segment)| segment.next_due_after(now))
+                .min()
+        })
+        .min()
     }
 
     /// Replaces the content by that of `other` in one step. Clock, seed and limits do not change. `other`
@@ -479,12 +476,12 @@ impl Keyspace {
         );
     }
 
-    fn replace_segments(&self, segments: Vec<Segment>) {
+    fn replace_segments(&self, segments: Vec<Stripe>) {
         let bytes = self.statistics().memory();
         let mut replaced = Vec::with_capacity(SEGMENTS);
         let mut guards = self.lock_all();
         for (guard, new) in guards.iter_mut().zip(segments) {
-            replaced.extend(guard.replace(new));
+            guard.replace(new, &mut replaced);
             if let Some(budget) = &self.budget {
                 budget.report(guard);
             }
@@ -504,14 +501,10 @@ impl Keyspace {
         };
         for segment in 0..SEGMENTS {
             let guard = self.lock(segment);
-            let (by_type, table) = guard.memory();
-            sum.keys += guard.len();
-            sum.expires += guard.expires();
-            sum.expired += guard.expired();
-            sum.table_bytes += table;
-            for (total, bytes) in sum.memory_by_type.iter_mut().zip(by_type) {
-                *total += bytes;
-            }
+            sum.table_bytes += guard.own_bytes();
+            guard
+                .iter()
+                .for_each(|(database, segment)| sum.add(database, segment));
         }
         sum
     }
@@ -519,13 +512,14 @@ impl Keyspace {
     /// Panics if an invariant is violated.
     pub fn verify(&self) {
         for segment in 0..SEGMENTS {
-            let guard = self.lock(segment);
-            guard.verify();
-            assert!(
-                guard
-                    .iter()
-                    .all(|entry| segment_of(self.hash_of(entry.key())) == segment)
-            );
+            for (_, table) in self.lock(segment).iter() {
+                table.verify();
+                assert!(
+                    table
+                        .iter()
+                        .all(|entry| segment_of(self.hash_of(entry.key())) == segment)
+                );
+            }
         }
     }
 }

@@ -88,8 +88,6 @@ pub struct Segment {
     page_bytes: usize,
     /// Number of keys that were removed because they had expired.
     expired: u64,
-    /// The value of [`Segment::used`] that the budget of the keyspace knows.
-    pub reported: usize,
     /// The state of [`Segment::random_bits`].
     random_bits: Cell<u32>,
 }
@@ -121,9 +119,13 @@ impl Segment {
             memory: [0; TYPES],
             page_bytes: 0,
             expired: 0,
-            reported: 0,
             random_bits: Cell::new(0x9e37_79b9),
         }
+    }
+
+    /// The hash function for keys.
+    pub fn hasher(&self) -> KeyHasher {
+        self.hasher
     }
 
     /// Removes all entries. Returns them, unless a snapshot needs them. Counters keep their values.
@@ -131,16 +133,15 @@ impl Segment {
         self.replace(Segment::new(self.hasher))
     }
 
-    /// Reelements the content by that of `other`. Returns the old content, unless a snapshot needs it. Counters
+    /// Replaces the content by that of `other`. Returns the old content, unless a snapshot needs it. Counters
     /// keep their values.
     pub fn replace(&mut self, other: Segment) -> Option<Segment> {
         let mut replaced = std::mem::replace(self, other);
-        self.reported = replaced.reported;
         self.expired = replaced.expired;
         replaced.release_shared_strings();
         match replaced.snapshot_state.end_snapshot() {
-            Some(snapshot) => {
-                snapshot.keep_segment(replaced);
+            Some((snapshot, database)) => {
+                snapshot.keep_segment(database, replaced);
                 None
             }
             None => Some(replaced),

@@ -48,11 +48,13 @@ pub use shared_string::is_long;
 
 use super::segment::{PAGE_KEYS_MAX, Segment};
 use super::{
-    Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, WallOffset, drop_entry, duplicate, segment_of,
+    Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, WallOffset, drop_entry, duplicate,
+    segment_of,
 };
 use crate::structure::prefetch::Hint;
 use crate::value::{Frozen, Value};
 use preimage_queue::{Content, PreimageQueue};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -103,8 +105,7 @@ pub struct RemovedSegment(Box<Segment>);
 pub struct KeyspaceSnapshot {
     at_ms: i64,
     wall_offset: WallOffset,
-    keys: usize,
-    expires: usize,
+    counts: BTreeMap<Database, (usize, usize)>,
     recorder: Arc<dyn Recorder>,
     preimages: PreimageQueue,
     is_cancelled: AtomicBool,
@@ -114,7 +115,7 @@ impl std::fmt::Debug for KeyspaceSnapshot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("KeyspaceSnapshot")
             .field("at_ms", &self.at_ms)
-            .field("keys", &self.keys)
+            .field("counts", &self.counts)
             .finish()
     }
 }
@@ -169,9 +170,15 @@ impl KeyspaceSnapshot {
         self.wall_offset
     }
 
-    /// Returns the number of keys, and the number of keys with an expiry.
-    pub fn counts(&self) -> (usize, usize) {
-        (self.keys, self.expires)
+    /// Returns the number of keys, and the number of keys with an expiry, for each database with entries.
+    pub fn counts(&self) -> &BTreeMap<Database, (usize, usize)> {
+        &self.counts
+    }
+
+    /// Returns the first position of each segment, one database after the other.
+    pub fn first_positions(&self) -> impl Iterator<Item = (Database, u64)> {
+        let of = |&database| (0..SEGMENTS).map(move |segment| (database, first_position(segment)));
+        self.counts.keys().flat_map(of)
     }
 
     fn contains(&self, entry: &Entry) -> bool {
@@ -180,12 +187,12 @@ impl KeyspaceSnapshot {
 
     /// Stores a segment that was removed from the table. Its memory was part of the data before, so no thread
     /// waits.
-    pub(super) fn keep_segment(&self, segment: Segment) {
+    pub(super) fn keep_segment(&self, database: Database, segment: Segment) {
         if self.is_cancelled.load(Ordering::Relaxed) {
             let bytes = segment.used();
             return crate::lazy_free::drop_lazily(segment, bytes);
         }
-        self.preimages.push(Content::Segment(Box::new(segment)));
+        self.preimages.push(database, Content::Segment(Box::new(segment)));
     }
 
     /// Waits for the encoders if the queue is too full. The caller must hold no lock.
@@ -285,9 +292,12 @@ pub fn begin(
     }
     let begin = |(number, guards): &mut (usize, Vec<Guard<'_>>)| {
         let snapshot = Arc::new(new_snapshot(guards, keyspaces[*number], recorder));
-        guards
-            .iter_mut()
-            .for_each(|guard| guard.snapshot_state().begin_snapshot(snapshot.clone()));
+        let segments = guards.iter_mut().flat_map(|guard| guard.iter_mut());
+        for (database, segment) in segments.filter(|(_, segment)| segment.len() > 0) {
+            segment
+                .snapshot_state()
+                .begin_snapshot(snapshot.clone(), database);
+        }
         snapshot
     };
     Ok(locked.iter_mut().map(begin).collect())
@@ -305,22 +315,24 @@ fn find_unsupported_key(
     let now = keyspace.now_ms();
     guards
         .iter()
-        .find_map(|guard| guard.expiring_field(now).map(<[u8]>::to_vec))
+        .flat_map(|guard| guard.iter())
+        .find_map(|(_, segment)| segment.expiring_field(now).map(<[u8]>::to_vec))
 }
 
 fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Recorder>) -> KeyspaceSnapshot {
     let at_ms = keyspace.now_ms();
-    let (mut keys, mut expires, mut bytes) = (0, 0, 0);
-    for guard in guards {
-        keys += guard.len() - guard.due_count(at_ms);
-        expires += guard.expires() - guard.due_expires(at_ms);
-        bytes += guard.used();
+    let (mut counts, mut bytes) = (BTreeMap::new(), 0);
+    let segments = guards.iter().flat_map(|guard| guard.iter());
+    for (database, segment) in segments.filter(|(_, segment)| segment.len() > 0) {
+        let (keys, expires) = counts.entry(database).or_insert((0, 0));
+        *keys += segment.len() - segment.due_count(at_ms);
+        *expires += segment.expires() - segment.due_expires(at_ms);
+        bytes += segment.used();
     }
     KeyspaceSnapshot {
         at_ms,
         wall_offset: keyspace.wall_offset(),
-        keys,
-        expires,
+        counts,
         recorder: recorder.clone(),
         preimages: PreimageQueue::new(
             PREIMAGE_BYTES_MIN.max(bytes / DATA_PER_PREIMAGE_BYTES),
@@ -341,27 +353,40 @@ impl Keyspace {
     pub fn save_page(
         &self,
         snapshot: &KeyspaceSnapshot,
+        database: Database,
         position: u64,
         mut visit: impl FnMut(SnapshotItem<'_>) -> bool,
     ) -> Option<u64> {
+        self.save_entries(database, position, |entry| {
+            visit_pending(entry, snapshot, &mut visit)
+        })
+    }
+
+    fn save_entries(
+        &self,
+        database: Database,
+        position: u64,
+        save: impl FnMut(&mut Entry) -> bool,
+    ) -> Option<u64> {
         let mut guard = self.lock(segment_of(position));
-        let save = |entry: &mut Entry| visit_pending(entry, snapshot, &mut visit);
-        let next = guard.save_page(position, save);
+        let segment = guard.pending(database)?;
+        let next = segment.save_page(position, save);
         if next.is_none() {
-            guard.snapshot_state().end_snapshot();
+            segment.snapshot_state().end_snapshot();
         }
         next
     }
 
     /// Prefetches the memory that [`Keyspace::save_page`] reads at this position, so that it holds the lock
     /// for less time. Locks the segment twice for a moment.
-    pub fn prefetch_page(&self, position: u64) {
-        let segment = segment_of(position);
+    pub fn prefetch_page(&self, database: Database, position: u64) {
         let mut hints = Vec::with_capacity(PAGE_KEYS_MAX);
-        self.lock(segment).entry_hints(position, &mut hints);
-        hints.drain(..).for_each(Hint::fetch);
-        self.lock(segment).content_hints(position, &mut hints);
-        hints.drain(..).for_each(Hint::fetch);
+        for add_hints in [Segment::entry_hints, Segment::content_hints] {
+            if let Some(segment) = self.lock(segment_of(position)).pending(database) {
+                add_hints(segment, position, &mut hints);
+            }
+            hints.drain(..).for_each(Hint::fetch);
+        }
     }
 
     /// Locks the segment that contains a shared string, or contained it last. Also returns the string's
@@ -381,31 +406,28 @@ impl Keyspace {
     fn copy_shared_string(&self, snapshot: &KeyspaceSnapshot, shared: &SharedString) -> Option<Vec<u8>> {
         let mut copied = Vec::with_capacity(shared.len());
         while copied.len() < shared.len() {
-            let (segment, key) = self.lock_shared_string(shared);
+            let (mut stripe, key) = self.lock_shared_string(shared);
             if snapshot.is_cancelled.load(Ordering::Relaxed) {
                 return None;
             }
-            let live = segment.find(self.hash_of(&key), &key).and_then(Entry::bytes);
+            let segment = stripe
+                .iter_mut()
+                .find_map(|(_, segment)| segment.snapshot_state().shares(shared).then_some(segment));
+            let live = segment.and_then(|segment| segment.find(self.hash_of(&key), &key)?.bytes());
             shared.copy_slice(live, &mut copied);
         }
-        self.lock_shared_string(shared)
-            .0
-            .snapshot_state()
-            .forget_shared_string(shared);
+        for (_, segment) in self.lock_shared_string(shared).0.iter_mut() {
+            segment.snapshot_state().forget_shared_string(shared);
+        }
         shared.take_entry().into_iter().for_each(drop_entry);
         Some(copied)
     }
 
     /// Updates the epoch bits of all entries after a snapshot was cancelled.
-    pub fn finish_cancelled_snapshot(&self) {
-        for segment in 0..SEGMENTS {
-            let mut position = Some(first_position(segment));
-            while let Some(at) = position {
-                let mut guard = self.lock(segment);
-                position = guard.save_page(at, |_| true);
-                if position.is_none() {
-                    guard.snapshot_state().end_snapshot();
-                }
+    pub fn finish_cancelled_snapshot(&self, snapshot: &KeyspaceSnapshot) {
+        for (database, mut position) in snapshot.first_positions() {
+            while let Some(next) = self.save_entries(database, position, |_| true) {
+                position = next;
             }
         }
         self.end_snapshot();

@@ -4,9 +4,12 @@
 use super::access::Tracking;
 use super::segment::{Partitioning, Segment};
 use super::usage::access_bits;
-use super::{Entry, Expiry, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Usage, segment_of};
+use super::{
+    Database, Entry, Expiry, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage, segment_of,
+};
 use crate::lazy_free::drop_lazily;
 use crate::value::{LimitsRef, Value};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The parameters of all staging tables for a keyspace.
 #[derive(Clone, Copy, Debug)]
@@ -37,8 +40,24 @@ impl StagingPlan {
 
     /// Returns the index of the staging table for a key with this hash.
     #[inline]
-    pub fn part_of(&self, hash: u64) -> usize {
-        self.partitioning.part_of(hash)
+    pub fn part_of(&self, database: Database, hash: u64) -> usize {
+        self.partitioning_of(database).part_of(hash)
+    }
+
+    /// Only database 0 reserves memory for the expected keys.
+    #[inline]
+    fn partitioning_of(&self, database: Database) -> Partitioning {
+        match database {
+            0 => self.partitioning,
+            _ => Partitioning::new(self.parts(), 0),
+        }
+    }
+
+    fn segments(&self, database: Database, part: usize) -> Vec<Segment> {
+        let partitioning = self.partitioning_of(database);
+        (0..SEGMENTS)
+            .map(|_| Segment::part(self.hasher, &partitioning, part))
+            .collect()
     }
 
     /// Changes the number of threads and the expected number of keys.
@@ -53,9 +72,10 @@ impl StagingPlan {
     pub fn staging_tables(&self) -> Vec<StagingTable> {
         let staging_table = |part| StagingTable {
             plan: *self,
-            segments: (0..SEGMENTS)
-                .map(|_| Segment::part(self.hasher, &self.partitioning, part))
-                .collect(),
+            part,
+            database: 0,
+            segments: self.segments(0, part),
+            others: BTreeMap::new(),
         };
         (0..self.parts()).map(staging_table).collect()
     }
@@ -64,8 +84,13 @@ impl StagingPlan {
 /// See the module.
 pub struct StagingTable {
     plan: StagingPlan,
-    /// The partition of each segment.
+    part: usize,
+    /// The selected database.
+    database: Database,
+    /// The partition of each of its segments.
     segments: Vec<Segment>,
+    /// The same for the databases that were selected before.
+    others: BTreeMap<Database, Vec<Segment>>,
 }
 
 impl std::fmt::Debug for StagingTable {
@@ -75,6 +100,25 @@ impl std::fmt::Debug for StagingTable {
 }
 
 impl StagingTable {
+    /// Selects the database of the next keys.
+    #[inline]
+    pub fn select(&mut self, database: Database) {
+        if database != self.database {
+            let segments = self
+                .others
+                .remove(&database)
+                .unwrap_or_else(|| self.plan.segments(database, self.part));
+            self.others
+                .insert(self.database, std::mem::replace(&mut self.segments, segments));
+            self.database = database;
+        }
+    }
+
+    fn take(&mut self, database: Database) -> Vec<Segment> {
+        self.select(database);
+        std::mem::take(&mut self.segments)
+    }
+
     /// The limits for compact encodings of collections.
     pub fn limits(&self) -> LimitsRef {
         self.plan.limits
@@ -137,7 +181,10 @@ impl StagingTable {
 
 impl Drop for StagingTable {
     fn drop(&mut self) {
-        let segments = std::mem::take(&mut self.segments);
+        let mut segments = std::mem::take(&mut self.segments);
+        self.others
+            .values_mut()
+            .for_each(|others| segments.append(others));
         let bytes = segments.iter().map(Segment::used).sum();
         drop_lazily(segments, bytes);
     }
@@ -169,15 +216,23 @@ impl Keyspace {
         };
         debug_assert_eq!(self.limits, plan.limits);
         assert_eq!(self.hasher(), plan.hasher);
-        let mut parts: Vec<_> = staging_tables
-            .iter_mut()
-            .map(|staging_table| std::mem::take(&mut staging_table.segments).into_iter())
+        let databases: BTreeSet<Database> = staging_tables
+            .iter()
+            .flat_map(|table| table.others.keys().copied().chain([table.database]))
             .collect();
-        let united = (0..SEGMENTS).map(|_| {
-            let of_one = parts.iter_mut().filter_map(Iterator::next).collect();
-            Segment::join_partitions(plan.hasher, of_one, &plan.partitioning)
-        });
-        self.replace_segments(united.collect());
+        let mut stripes: Vec<Stripe> = (0..SEGMENTS).map(|_| Stripe::default()).collect();
+        for database in databases {
+            let mut parts: Vec<_> = staging_tables
+                .iter_mut()
+                .map(|table| table.take(database).into_iter())
+                .collect();
+            for stripe in &mut stripes {
+                let of_one = parts.iter_mut().filter_map(Iterator::next).collect();
+                *stripe.get_mut(database) =
+                    Segment::join_partitions(plan.hasher, of_one, &plan.partitioning_of(database));
+            }
+        }
+        self.replace_segments(stripes);
     }
 }
 

@@ -220,7 +220,7 @@ fn a_walk_sees_what_is_visible() {
     keyspace.set_log_ms(1005);
     let mut seen = Vec::new();
     for segment in 0..SEGMENTS {
-        keyspace.walk(segment, |key, view, expire_at| {
+        keyspace.walk(0, segment, |key, view, expire_at| {
             let EntryView::Str(bytes) = view else {
                 panic!("a string")
             };

@@ -4,9 +4,10 @@
 use super::event::{Event, KeyHead, Sink};
 use super::filter::Filter;
 use super::format::{self, HASH_METADATA_PRE_GA, Magic, type_name};
-use super::load::refusal;
+use super::load::{database_of, refusal};
 use super::payload::{self, seal};
 use crate::keyspace::slot::slot_of;
+use crate::keyspace::{DATABASE_PREFIX, Database};
 
 /// The version in payloads from a `VALKEY` file: its types are those of version 11. The exception is a hash
 /// with expiring fields, which needs the version of the file.
@@ -19,7 +20,7 @@ pub const REFUSED: u16 = u16::MAX;
 pub struct RequestOptions {
     /// Keys that expire at or before this Unix millisecond are left out.
     pub now_ms: i64,
-    /// Selects keys. Without a database in the filter, a selected key outside database 0 is an error.
+    /// Selects keys. Without a database in the filter, requests name their database unless it is 0.
     pub filter: Filter,
     /// Prefix for every key.
     pub prefix: Vec<u8>,
@@ -59,6 +60,7 @@ pub struct Requests {
     options: RequestOptions,
     version: u16,
     magic: Magic,
+    database: Database,
     key: Vec<u8>,
     expire_at_ms: i64,
     usage: Option<(&'static [u8], u64)>,
@@ -86,6 +88,7 @@ impl Requests {
             options,
             version: 0,
             magic: Magic::Redis,
+            database: 0,
             key: Vec::new(),
             expire_at_ms: 0,
             usage: None,
@@ -120,12 +123,11 @@ impl Requests {
             self.stats.unwanted += 1;
             return Ok(());
         }
-        if filter.db.is_none() && head.db != 0 {
-            return Err(format!(
-                "database {} has keys, and only database 0 can be loaded",
-                head.db
-            ));
-        }
+        self.database = if filter.db.is_some() {
+            0
+        } else {
+            database_of(head)?
+        };
         if head.expire_at_ms.is_some_and(|ms| ms <= self.options.now_ms) {
             self.stats.expired += 1;
             return Ok(());
@@ -178,6 +180,10 @@ impl Requests {
         ];
         if let Some((name, amount)) = self.usage {
             args.extend([name, usage.format(amount).as_bytes()]);
+        }
+        let mut number = itoa::Buffer::new();
+        if self.database != 0 {
+            args.splice(..0, [DATABASE_PREFIX, number.format(self.database).as_bytes()]);
         }
         put_record(&mut self.out, slot_of(&self.key), &args);
         self.stats.keys += 1;

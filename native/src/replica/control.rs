@@ -1,11 +1,12 @@
 //! The requests of session 0, which is the group itself. They exist only in the log, not in the command table.
 
 use super::session::SessionId;
+use crate::keyspace::{DATABASES, Database};
 use crate::resp::{self, Progress};
 
 /// The name of the request that opens sessions and keeps them open.
 const SESSION: &[u8] = b"HOLDFAST.SESSION";
-/// The name of the request that evicts the keys in its arguments.
+/// The name of the request that evicts keys. The first argument has a byte with the database of each key.
 pub const EVICT: &[u8] = b"HOLDFAST.EVICT";
 /// As [`EVICT`], for keys that must still have an expiry when the entry is applied. Earlier requests may have
 /// removed it.
@@ -20,6 +21,8 @@ pub enum Control<'a> {
     Touch(SessionId),
     /// Evicts keys.
     Evict {
+        /// The database of each key.
+        databases: &'a [Database],
         /// The keys.
         keys: Vec<&'a [u8]>,
         /// Whether keys without an expiry remain.
@@ -38,10 +41,15 @@ impl<'a> Control<'a> {
             _ if consumed < bytes.len() => None,
             [SESSION, b"OPEN", text] => id(text).map(Control::Open),
             [SESSION, b"TOUCH", text] => id(text).map(Control::Touch),
-            [name @ (EVICT | EVICT_EXPIRING), keys @ ..] => Some(Control::Evict {
-                keys: keys.to_vec(),
-                only_expiring: *name == EVICT_EXPIRING,
-            }),
+            [name @ (EVICT | EVICT_EXPIRING), databases, keys @ ..]
+                if databases.len() == keys.len() && databases.iter().all(|&n| n < DATABASES) =>
+            {
+                Some(Control::Evict {
+                    databases,
+                    keys: keys.to_vec(),
+                    only_expiring: *name == EVICT_EXPIRING,
+                })
+            }
             _ => None,
         }
     }

@@ -320,9 +320,13 @@ impl Replica {
         match request {
             Control::Open(id) => self.sessions.open(*id, self.session_ms()),
             Control::Touch(id) => self.sessions.touch(*id, self.session_ms()),
-            Control::Evict { keys, only_expiring } => {
-                for key in keys {
-                    self.registered.keyspace.evict_key(key, *only_expiring);
+            Control::Evict {
+                databases,
+                keys,
+                only_expiring,
+            } => {
+                for (database, key) in databases.iter().zip(keys) {
+                    self.registered.keyspace.evict_key(*database, key, *only_expiring);
                 }
             }
         }

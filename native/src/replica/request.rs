@@ -55,7 +55,9 @@ impl<'a> Request<'a> {
         match self {
             Request::Command(argv) => command::writes(argv, version),
             Request::Transaction(requests) => {
-                let commands = requests.iter().map(|argv| command::resolve(argv, version));
+                let commands = requests
+                    .iter()
+                    .map(|argv| command::resolve(command::split_database(argv).1, version));
                 let commands: Result<Vec<_>, _> = commands.collect();
                 commands.is_ok_and(|commands| commands.iter().any(|spec| spec.write))
             }

@@ -168,7 +168,7 @@ fn an_entry_is_fast_if_no_request_can_take_long() {
     let is_fast = |requests: &[&[u8]]| is_fast_after(&open, requests);
     let set = request(&["SET", "k", "v"]);
     assert!(is_fast(&[&set]));
-    assert!(!is_fast_after(&request(&["HOLDFAST.EVICT", "k"]), &[&set]));
+    assert!(!is_fast_after(&request(&["HOLDFAST.EVICT", "\0", "k"]), &[&set]));
     assert!(!is_fast(&[&set, &request(&["ZUNIONSTORE", "d", "1", "k"])]));
     assert!(!is_fast(&[&transaction(&[&["SET", "k", "v"]])]));
     assert!(!is_fast(&[&request(&["SET", "k", &"v".repeat(100_000)])]));

@@ -44,7 +44,7 @@ pub fn repeat(changes: &[Change], keyspace: &Keyspace, begin_ms: i64) -> i64 {
                 keyspace.replace_with(other);
             }
             Change::Reclaim(limit) => drop(keyspace.reclaim(*limit)),
-            Change::Evict(key) => drop(keyspace.evict_key(key, false)),
+            Change::Evict(key) => drop(keyspace.evict_key(0, key, false)),
             Change::Time(at_ms) => {
                 now_ms = *at_ms;
                 keyspace.set_log_ms(now_ms);

@@ -213,6 +213,8 @@ const KEYS: Commands = &[
     ("exists", "<key>+"),
     ("expire", "<key> <seconds> [NX|XX|GT|LT]"),
     ("expireat", "<key> <at-seconds> [NX|XX|GT|LT]"),
+    ("move", "<key> (0|1|15)"),
+    ("swapdb", "(0|1) (1|15)"),
     ("flushall", "[SYNC|ASYNC]"),
     ("flushdb", "[SYNC|ASYNC]"),
     ("persist", "<key>"),

@@ -1,5 +1,6 @@
 /** Restores keys to a running store through one of its peers, or through another one if that fails. */
 import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
 import { connectDataClient, type DataClient } from '../../net/data-client.js';
 import {
   type RestoreKey,
@@ -29,6 +30,7 @@ const CUT_OFF: ReadonlySet<string> = new Set(['NO_QUORUM', 'CLOSED', 'FAULTED'])
 export class PeerTarget implements Target {
   readonly version = undefined;
   readonly hasModules = false;
+  readonly databases = limits.databases;
   readonly keyBytesMax = restoreKeyBytesMax;
   readonly #access: PeerAccess;
   /** The next address to try comes first. */

@@ -28,11 +28,13 @@ function refusedOf([key, reason]: readonly Buffer[]): FileKey {
   return { kind: 'refused', key, reason: reason.toString() };
 }
 
-function keyOf(slot: number, [, key, ttl, payload, , , usage, amount]: readonly Buffer[]): SlottedKey {
+function keyOf(slot: number, argv: readonly Buffer[]): SlottedKey {
+  const database = String(argv[0]) === 'HOLDFAST.DB' ? Number(argv[1]) : 0;
+  const [, key, ttl, payload, , , usage, amount] = database === 0 ? argv : argv.slice(2);
   if (key === undefined || ttl === undefined || payload === undefined)
     throw new RangeError('a record is incomplete');
   const kind = usage?.toString() === 'FREQ' ? 'FREQ' : 'IDLETIME';
-  return { slot, key, ttl, payload, usage: amount && { kind, amount } };
+  return { slot, database, key, ttl, payload, usage: amount && { kind, amount } };
 }
 
 function argvOf(resp: Buffer): Buffer[] {

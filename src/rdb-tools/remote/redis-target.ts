@@ -45,6 +45,7 @@ interface RestoreRoute {
 
 /** Redis as the target of a restore. */
 export class RedisTarget implements Target {
+  readonly databases = 1;
   /** The oldest version among the servers. Set by `open`. */
   version: number | undefined;
   readonly hasModules = true;

@@ -134,13 +134,13 @@ export class RestoreRun {
     try {
       await this.#target.open();
       await readableTwice(this.#path);
-      const { keys, bytes, otherDatabases } = await checkRdb(this.#path, {
+      const { keys, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
         signal: this.#ending.signal,
         onProgress: (done, total) => this.#tell({ stage: 'check', readBytes: done, totalBytes: total }),
       });
       this.#keys = keys;
       this.#bytes = bytes;
-      if (otherDatabases > 0 && this.#options.filter.db === undefined)
+      if (lastDatabase >= this.#target.databases && this.#options.filter.db === undefined)
         throw this.#manyDatabases(otherDatabases);
     } catch (error) {
       if (this.#failure === undefined) throw error;

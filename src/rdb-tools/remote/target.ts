@@ -24,6 +24,8 @@ export interface Target {
   readonly version: number | undefined;
   /** Whether the target may have Redis modules. */
   readonly hasModules: boolean;
+  /** Number of databases that one restore can fill. */
+  readonly databases: number;
   /** Maximum size of a key with its value. */
   readonly keyBytesMax: number;
   /**

@@ -99,7 +99,7 @@ fn main() {
         }
         for segment in 0..SEGMENTS {
             let mut keys = Vec::new();
-            keyspace.walk(segment, |key, _, _| keys.push(key.to_vec()));
+            keyspace.walk(0, segment, |key, _, _| keys.push(key.to_vec()));
             for key in keys {
                 if let Reply::Bulk(payload) = ask(&keyspace, &[b"DUMP", &key]) {
                     value_seeds(folder, &format!("{seed}-{segment}"), &payload);

@@ -159,7 +159,7 @@ fn copy_leaves_the_source() {
         "ERR source and destination objects are the same"
     );
     assert_eq!(
-        db.error(&["COPY", "k", "l", "DB", "1"]),
+        db.error(&["COPY", "k", "l", "DB", "16"]),
         "ERR DB index is out of range"
     );
     assert_eq!(

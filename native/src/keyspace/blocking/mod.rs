@@ -25,7 +25,7 @@ mod wakeup_socket;
 
 pub use wakeup_socket::WakeupSocket;
 
-use super::{EntryView, KeyHasher, Keyspace, SEGMENTS, segment_of};
+use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, SEGMENTS, segment_of};
 use crate::value::Value;
 use crate::value::stream::StreamId;
 use parking_lot::Mutex;
@@ -139,7 +139,7 @@ enum State {
 #[derive(Debug)]
 struct Waiter {
     kind: Kind,
-    keys: SmallVec<[Box<[u8]>; 1]>,
+    keys: SmallVec<[DatabaseKey; 1]>,
     /// The other arguments of the command.
     options: Box<[u8]>,
     /// The content of the keys at the start of the last attempt, for commands that only read.
@@ -178,9 +178,9 @@ impl Waiter {
     }
 
     /// Whether a stream is unchanged since the last attempt.
-    fn has_seen(&self, key: &[u8], found: Found) -> bool {
+    fn has_seen(&self, key: &DatabaseKey, found: Found) -> bool {
         let mut seen = self.keys.iter().zip(&self.seen);
-        matches!(found, Found::Stream(_)) && seen.any(|(other, seen)| **other == *key && *seen == found)
+        matches!(found, Found::Stream(_)) && seen.any(|(other, seen)| other == key && *seen == found)
     }
 }
 
@@ -196,7 +196,7 @@ struct Waiters {
     hasher: KeyHasher,
     waiters: HashMap<WaiterId, Waiter>,
     /// By hash, then by key.
-    queues: HashMap<u64, BTreeMap<Box<[u8]>, Queue>>,
+    queues: HashMap<u64, BTreeMap<DatabaseKey, Queue>>,
 }
 
 /// The waiters of one keyspace.
@@ -259,14 +259,15 @@ impl BlockedClients {
     }
 
     /// Adds `by` to the counters of the keys. -1 works because they wrap around.
-    fn count(&self, hasher: KeyHasher, keys: &[Box<[u8]>], by: isize) {
+    fn count(&self, hasher: KeyHasher, keys: &[DatabaseKey], by: isize) {
         for key in keys {
-            self.waited_keys_by_segment[segment_of(hasher.hash(key))].fetch_add(by as u32, Ordering::Relaxed);
+            self.waited_keys_by_segment[segment_of(hasher.hash(&key.1))]
+                .fetch_add(by as u32, Ordering::Relaxed);
             self.waited_keys.fetch_add(by as usize, Ordering::Relaxed);
         }
     }
 
-    fn keys(&self, changed_keys: &ChangedKeys) -> Vec<Box<[u8]>> {
+    fn keys(&self, changed_keys: &ChangedKeys) -> Vec<DatabaseKey> {
         let table = self.table.lock();
         if changed_keys.all {
             return table.queues.values().flat_map(BTreeMap::keys).cloned().collect();
@@ -280,10 +281,10 @@ impl BlockedClients {
 }
 
 impl Waiters {
-    fn waiters_of(&self, key: &[u8], kind: Kind) -> impl Iterator<Item = (WaiterId, &Waiter)> {
+    fn waiters_of(&self, key: &DatabaseKey, kind: Kind) -> impl Iterator<Item = (WaiterId, &Waiter)> {
         let queue = self
             .queues
-            .get(&self.hasher.hash(key))
+            .get(&self.hasher.hash(&key.1))
             .and_then(|queues| queues.get(key));
         let ids = queue.map(|queue| &queue.waiters_by_kind[kind as usize]);
         ids.into_iter()
@@ -293,7 +294,7 @@ impl Waiters {
 
     fn insert(&mut self, id: WaiterId, waiter: Waiter) {
         for key in &waiter.keys {
-            let queues = self.queues.entry(self.hasher.hash(key)).or_default();
+            let queues = self.queues.entry(self.hasher.hash(&key.1)).or_default();
             let queue = queues.entry(key.clone()).or_default();
             queue.waiters_by_kind[waiter.kind as usize].insert(id);
         }
@@ -303,7 +304,7 @@ impl Waiters {
     fn remove(&mut self, id: WaiterId) -> Option<Waiter> {
         let waiter = self.waiters.remove(&id)?;
         for key in &waiter.keys {
-            let hash = self.hasher.hash(key);
+            let hash = self.hasher.hash(&key.1);
             let Some(queues) = self.queues.get_mut(&hash) else {
                 continue;
             };
@@ -322,7 +323,7 @@ impl Waiters {
 
     /// Returns the waiters to wake when a key has this content. Waiters with the same request are woken
     /// together. Others must wait until the earlier ones are removed.
-    fn next(&self, key: &[u8], found: Found) -> Vec<WaiterId> {
+    fn next(&self, key: &DatabaseKey, found: Found) -> Vec<WaiterId> {
         let mut next = Vec::new();
         for kind in KINDS {
             let mut first = None;
@@ -357,7 +358,14 @@ impl Waiters {
 
     /// Whether a waiter may try to take an element: all earlier waiters must have attempts in progress, or
     /// busy threads.
-    fn may_take(&self, id: WaiterId, waiter: &Waiter, key: &[u8], limit: usize, reason: Reason) -> bool {
+    fn may_take(
+        &self,
+        id: WaiterId,
+        waiter: &Waiter,
+        key: &DatabaseKey,
+        limit: usize,
+        reason: Reason,
+    ) -> bool {
         for (other_id, other) in self.waiters_of(key, waiter.kind).take(limit) {
             if other_id == id {
                 return true;
@@ -370,7 +378,7 @@ impl Waiters {
     }
 
     /// Returns the keys of woken waiters with busy threads.
-    fn keys_of_busy_threads(&self) -> BTreeSet<Box<[u8]>> {
+    fn keys_of_busy_threads(&self) -> BTreeSet<DatabaseKey> {
         let woken = self
             .waiters
             .values()
@@ -389,6 +397,7 @@ impl Keyspace {
     pub fn add_waiter(
         &self,
         kind: Kind,
+        database: Database,
         keys: &[&[u8]],
         options: &[u8],
         socket: &Arc<WakeupSocket>,
@@ -398,7 +407,7 @@ impl Keyspace {
         });
         admitted.map_err(|_| TooManyWaiters)?;
         let blocked_clients = &self.blocked_clients;
-        let keys: SmallVec<[Box<[u8]>; 1]> = keys.iter().map(|&key| key.into()).collect();
+        let keys: SmallVec<[DatabaseKey; 1]> = keys.iter().map(|&key| (database, key.into())).collect();
         blocked_clients.count(self.hasher(), &keys, 1);
         let mut table = blocked_clients.table.lock();
         // Ids are assigned under the lock, so that they are in order of arrival.
@@ -546,7 +555,7 @@ impl Keyspace {
         ids.into_iter().for_each(|id| table.wake(id));
     }
 
-    fn wake_next(&self, key: &[u8]) {
+    fn wake_next(&self, key: &DatabaseKey) {
         let found = self.find(key);
         let mut table = self.blocked_clients.table.lock();
         for id in table.next(key, found) {
@@ -554,7 +563,9 @@ impl Keyspace {
         }
     }
 
-    fn find(&self, key: &[u8]) -> Found {
-        self.db_for(key).view(key).map_or(Found::Nothing, Found::of)
+    fn find(&self, (database, key): &DatabaseKey) -> Found {
+        let mut db = self.db_for(key);
+        db.select(*database);
+        db.view(key).map_or(Found::Nothing, Found::of)
     }
 }

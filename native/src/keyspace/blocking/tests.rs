@@ -18,7 +18,7 @@ fn socket() -> Arc<WakeupSocket> {
 fn blocked_waiter(keyspace: &Keyspace, kind: Kind, keys: &[&str], socket: &Arc<WakeupSocket>) -> WaiterId {
     let keys: Vec<&[u8]> = keys.iter().map(|key| key.as_bytes()).collect();
     let id = keyspace
-        .add_waiter(kind, &keys, b"", socket)
+        .add_waiter(kind, 0, &keys, b"", socket)
         .expect("below the limit");
     keyspace.begin_attempt(id, Reason::First);
     assert!(!keyspace.end_attempt(id));
@@ -92,7 +92,7 @@ fn a_change_during_an_attempt_causes_another_attempt() {
 fn later_waiters_do_not_overtake_an_attempt_in_progress() {
     let (keyspace, socket) = (Keyspace::new(), socket());
     let first = keyspace
-        .add_waiter(Kind::List, &[b"q"], b"", &socket)
+        .add_waiter(Kind::List, 0, &[b"q"], b"", &socket)
         .expect("below the limit");
     keyspace.begin_attempt(first, Reason::First);
     let second = blocked_waiter(&keyspace, Kind::List, &["q"], &socket);
@@ -139,7 +139,7 @@ fn a_busy_thread_delays_no_other_thread() {
     run(&keyspace, "LPOP q");
     keyspace.remove_waiter(second);
     let third = keyspace
-        .add_waiter(Kind::List, &[b"q"], b"", &other)
+        .add_waiter(Kind::List, 0, &[b"q"], b"", &other)
         .expect("below the limit");
     assert_eq!(keyspace.begin_attempt(third, Reason::First), [0; 0]);
     assert_eq!(busy.take_ready(), [first]);
@@ -153,7 +153,7 @@ fn a_busy_thread_keeps_its_place_in_the_order() {
     run(&keyspace, "RPUSH q a b");
     std::thread::sleep(2 * BUSY_AFTER);
     let second = keyspace
-        .add_waiter(Kind::List, &[b"q"], b"", &socket)
+        .add_waiter(Kind::List, 0, &[b"q"], b"", &socket)
         .expect("below the limit");
     assert_eq!(keyspace.begin_attempt(second, Reason::First), [0; 0]);
     assert!(!keyspace.end_attempt(second));
@@ -166,7 +166,7 @@ fn waiters_with_other_requests_wait_for_earlier_ones() {
     let (keyspace, socket) = (Keyspace::new(), socket());
     let ask = |query: &[u8], keys: &[&[u8]]| {
         let id = keyspace
-            .add_waiter(Kind::List, keys, query, &socket)
+            .add_waiter(Kind::List, 0, keys, query, &socket)
             .expect("below the limit");
         keyspace.begin_attempt(id, Reason::First);
         keyspace.end_attempt(id);
@@ -205,7 +205,7 @@ fn the_first_waiter_with_the_same_request_receives_the_reply() {
     let keyspace = Keyspace::new();
     let (one, other) = (socket(), socket());
     let enter = |query: &[u8], keys: &[&[u8]], socket| {
-        let entered = keyspace.add_waiter(Kind::List, keys, query, socket);
+        let entered = keyspace.add_waiter(Kind::List, 0, keys, query, socket);
         entered.expect("below the limit")
     };
     let first = enter(b"left", &[b"q", b"p"], &one);
@@ -309,7 +309,7 @@ fn a_waiter_for_several_keys_uses_those_where_it_is_next() {
 fn a_new_waiter_makes_an_attempt_unless_others_wait() {
     let (keyspace, socket) = (Keyspace::new(), socket());
     let first = keyspace
-        .add_waiter(Kind::List, &[b"q"], b"", &socket)
+        .add_waiter(Kind::List, 0, &[b"q"], b"", &socket)
         .expect("below the limit");
     assert_eq!(
         keyspace.begin_attempt(first, Reason::First).len(),
@@ -318,12 +318,12 @@ fn a_new_waiter_makes_an_attempt_unless_others_wait() {
     );
     keyspace.end_attempt(first);
     let second = keyspace
-        .add_waiter(Kind::List, &[b"q"], b"", &socket)
+        .add_waiter(Kind::List, 0, &[b"q"], b"", &socket)
         .expect("below the limit");
     assert_eq!(keyspace.begin_attempt(second, Reason::First).len(), 0);
     run(&keyspace, "SET s v");
     let third = keyspace
-        .add_waiter(Kind::List, &[b"s"], b"", &socket)
+        .add_waiter(Kind::List, 0, &[b"s"], b"", &socket)
         .expect("below the limit");
     assert_eq!(
         keyspace.begin_attempt(third, Reason::First).len(),
@@ -338,7 +338,7 @@ fn attempts_that_follow_pushes_do_not_wait_for_each_other() {
     let (one, other) = (socket(), socket());
     let ask = |query: &[u8], socket| {
         let id = keyspace
-            .add_waiter(Kind::List, &[b"q"], query, socket)
+            .add_waiter(Kind::List, 0, &[b"q"], query, socket)
             .expect("below the limit");
         keyspace.begin_attempt(id, Reason::First);
         keyspace.end_attempt(id);
@@ -450,7 +450,7 @@ fn take(keyspace: &Keyspace, elements: usize) -> usize {
     let keys: [&[u8]; 3] = [b"q0", b"q1", b"q2"];
     for _ in 0..elements {
         let id = keyspace
-            .add_waiter(Kind::List, &keys, b"", &socket)
+            .add_waiter(Kind::List, 0, &keys, b"", &socket)
             .expect("below the limit");
         let mut reason = Reason::First;
         loop {

@@ -18,7 +18,7 @@ use super::shared_string::SharedString;
 use super::{FrozenEntry, KeyspaceSnapshot, Record, RemovedSegment, SnapshotItem, visit_entry};
 use crate::clock;
 use crate::keyspace::segment::Segment;
-use crate::keyspace::{Entry, EntryView, Keyspace, drop_entry};
+use crate::keyspace::{Database, Entry, EntryView, Keyspace, drop_entry};
 use parking_lot::{Condvar, Mutex};
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -69,9 +69,14 @@ pub enum Selection {
 }
 
 /// One or more pre-images.
-pub struct Preimage(pub(super) Content);
+pub struct Preimage(Content, Database);
 
 impl Preimage {
+    /// The database of the keys.
+    pub fn database(&self) -> Database {
+        self.1
+    }
+
     /// Returns the memory that is not part of the table.
     fn bytes(&self) -> usize {
         match &self.0 {
@@ -175,8 +180,8 @@ impl PreimageQueue {
         self.bytes() as f64 / self.bytes_max as f64
     }
 
-    pub(super) fn push(&self, content: Content) {
-        let preimage = Preimage(content);
+    pub(super) fn push(&self, database: Database, content: Content) {
+        let preimage = Preimage(content, database);
         let bytes = preimage.bytes();
         let mut queues = self.queues.lock();
         queues.push(preimage);

@@ -3,7 +3,7 @@
 use super::preimage_queue::Content;
 use super::shared_string::{SharedString, is_long};
 use super::{FrozenEntry, KeyspaceSnapshot, Record, SnapshotItem, visit_entry};
-use crate::keyspace::{Entry, drop_entry};
+use crate::keyspace::{Database, Entry, drop_entry};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -19,18 +19,24 @@ const RECORDED_BYTES_MAX: usize = 4 * 1024;
 /// A snapshot in progress, with the segment's buffer for pre-images.
 struct ActiveSnapshot {
     snapshot: Arc<KeyspaceSnapshot>,
+    /// The database of the segment at the start of the snapshot.
+    database: Database,
     buffer: Record,
 }
 
 impl ActiveSnapshot {
+    fn push(&self, content: Content) {
+        self.snapshot.preimages.push(self.database, content);
+    }
+
     /// Stores the pre-image of an entry that stays in the table.
     fn keep_copy(&mut self, entry: &mut Entry) {
         if let Some(frozen) = FrozenEntry::of(entry, self.snapshot.at_ms) {
-            return self.snapshot.preimages.push(Content::Frozen(frozen));
+            return self.push(Content::Frozen(frozen));
         }
         if let Some(bytes) = entry.bytes().filter(|bytes| bytes.len() > RECORDED_BYTES_MAX) {
             let copy = Entry::string(entry.key(), bytes, entry.expire_at());
-            return self.snapshot.preimages.push(Content::Entry(copy));
+            return self.push(Content::Entry(copy));
         }
         self.record(entry);
     }
@@ -45,7 +51,7 @@ impl ActiveSnapshot {
             self.record(&entry);
             return Some(entry);
         }
-        self.snapshot.preimages.push(Content::Entry(entry));
+        self.push(Content::Entry(entry));
         None
     }
 
@@ -68,7 +74,7 @@ impl ActiveSnapshot {
     fn flush(&mut self) {
         if self.buffer.keys > 0 {
             let buffer = std::mem::take(&mut self.buffer);
-            self.snapshot.preimages.push(Content::Record(buffer));
+            self.push(Content::Record(buffer));
         }
     }
 }
@@ -129,7 +135,7 @@ impl SegmentState {
             return false;
         };
         let shared = Arc::new(SharedString::of(entry));
-        active.snapshot.preimages.push(Content::Shared(shared.clone()));
+        active.push(Content::Shared(shared.clone()));
         // A cancelled snapshot may have left a string of this key.
         self.shared.retain(|other| !other.is_at(&shared.key));
         self.shared.push(shared);
@@ -164,6 +170,11 @@ impl SegmentState {
             return None;
         }
         self.shared.iter().position(|shared| shared.is_at(entry.key()))
+    }
+
+    /// Whether the segment contains this string.
+    pub(super) fn shares(&self, string: &SharedString) -> bool {
+        self.shared.iter().any(|shared| std::ptr::eq(&**shared, string))
     }
 
     /// Must be called when a string was copied.
@@ -228,21 +239,27 @@ impl SegmentState {
     }
 
     /// Makes all entries pending.
-    pub(super) fn begin_snapshot(&mut self, snapshot: Arc<KeyspaceSnapshot>) {
+    pub(super) fn begin_snapshot(&mut self, snapshot: Arc<KeyspaceSnapshot>, database: Database) {
         self.epoch_bit = !self.epoch_bit;
         self.active = Some(Box::new(ActiveSnapshot {
             snapshot,
+            database,
             buffer: Record::default(),
         }));
     }
 
     /// Must be called when no entry is pending, or when the segment was removed from the table.
-    pub fn end_snapshot(&mut self) -> Option<Arc<KeyspaceSnapshot>> {
+    pub fn end_snapshot(&mut self) -> Option<(Arc<KeyspaceSnapshot>, Database)> {
         self.must_wait = false;
         self.shared.retain(|shared| Arc::strong_count(shared) > 1);
         let mut active = self.active.take()?;
         active.flush();
-        Some(active.snapshot)
+        Some((active.snapshot, active.database))
+    }
+
+    /// The database of the pending entries in the snapshot, or `None` if there are none.
+    pub fn database(&self) -> Option<Database> {
+        self.active.as_ref().map(|active| active.database)
     }
 
     /// Whether entries may be pending.

@@ -214,7 +214,7 @@ fn keys_to_evict_stay_until_the_log_evicts_them() {
         for keyspace in [&left, &right] {
             let (victims, pressure) = keyspace.choose_victims();
             assert_ne!(pressure, Pressure::Full);
-            assert!(victims.iter().all(|key| keyspace.evict_key(key, false)));
+            assert!(victims.iter().all(|(_, key)| keyspace.evict_key(0, key, false)));
         }
     }
     assert!(used(&left) + used(&right) < 2 * MIB + 64 * 1024);
@@ -246,10 +246,10 @@ fn a_chosen_key_that_has_lost_its_expiry_stays() {
     let keyspace = Keyspace::new();
     run(&keyspace, "SET lasting v");
     run(&keyspace, "SET expiring v EX 1000");
-    assert!(!keyspace.evict_key(b"lasting", true));
-    assert!(keyspace.evict_key(b"expiring", true));
+    assert!(!keyspace.evict_key(0, b"lasting", true));
+    assert!(keyspace.evict_key(0, b"expiring", true));
     assert_eq!(keyspace.statistics().keys, 1);
-    assert!(keyspace.evict_key(b"lasting", false));
+    assert!(keyspace.evict_key(0, b"lasting", false));
 }
 
 #[test]

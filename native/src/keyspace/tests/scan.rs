@@ -26,7 +26,7 @@ fn a_read_of_all_keys_locks_one_segment_at_a_time() {
             handler: locked_segments,
             ..*command::known(line.split(' ').next().expect("a name"))
         };
-        execute_resolved(&spec, &keyspace, &words)
+        execute_resolved(&spec, &keyspace, 0, &words)
     };
     for line in ["keys *", "scan 0 COUNT 1000000", "dbsize", "randomkey"] {
         assert_eq!(locked(line), Ok(Reply::Int(1)), "{line}");

@@ -47,7 +47,7 @@ fn run(keyspace: &Keyspace, words: &[&[u8]]) -> Reply {
 fn content(keyspace: &Keyspace) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
     let mut content = Vec::new();
     for segment in 0..SEGMENTS {
-        keyspace.walk(segment, |key, view, expire_at| {
+        keyspace.walk(0, segment, |key, view, expire_at| {
             let EntryView::Str(bytes) = view else { return };
             content.push((key.to_vec(), bytes.to_vec(), expire_at));
         });
@@ -165,7 +165,13 @@ fn rename_copies_no_long_string() {
     }
     assert_eq!(keyspace.preimage_bytes(), 0);
     let shared: Vec<_> = (0..SEGMENTS)
-        .flat_map(|segment| keyspace.lock(segment).snapshot_state().take_shared_strings())
+        .flat_map(|segment| {
+            keyspace
+                .lock(segment)
+                .get_mut(0)
+                .snapshot_state()
+                .take_shared_strings()
+        })
         .collect();
     assert_eq!(shared.len(), 2);
     assert!(shared.iter().all(|shared| shared.take_entry().is_none()));

@@ -21,7 +21,7 @@ fn agrees(parts: usize, expected: usize, keys: usize) {
         } else {
             Expiry::Never
         };
-        let staging_table = &mut staging_tables[plan.part_of(hash)];
+        let staging_table = &mut staging_tables[plan.part_of(0, hash)];
         assert!(!staging_table.contains(hash, &key));
         if i % 7 == 0 {
             let mut set = SetValue::default();

@@ -82,8 +82,8 @@ pub struct Json {
     sorted: Option<Sorted>,
     row_key: Vec<u8>,
     failure: Option<io::Error>,
-    /// Plain format: whether the object of a database is open.
-    database_open: bool,
+    /// Plain format: the database with the open object.
+    database: Option<u64>,
     rdb_type: u8,
     collected: Collected,
 }
@@ -104,7 +104,7 @@ impl Json {
             sorted: None,
             row_key: Vec::new(),
             failure: None,
-            database_open: false,
+            database: None,
             rdb_type: format::STRING,
             collected: Collected::default(),
         }
@@ -145,9 +145,7 @@ impl Json {
     fn begin_key(&mut self, head: &KeyHead<'_>) {
         self.rdb_type = head.rdb_type;
         if self.format == JsonFormat::Plain {
-            if !self.database_open {
-                self.open_database();
-            }
+            self.open_database(head.db);
             self.writer.name_bytes(head.key);
         } else {
             self.row_key.clear();
@@ -200,13 +198,14 @@ impl Json {
         })
     }
 
-    fn open_database(&mut self) {
-        if self.database_open {
-            self.writer.close(b'}');
+    fn open_database(&mut self, db: u64) {
+        match self.database.replace(db) {
+            Some(open) if open == db => return,
+            Some(_) => self.writer.close(b'}'),
+            None => {}
         }
         self.writer.item();
         self.writer.open(b'{');
-        self.database_open = true;
     }
 
     fn begin(&mut self) {
@@ -219,7 +218,7 @@ impl Json {
 
     fn end(&mut self) -> Result<(), String> {
         if self.format == JsonFormat::Plain {
-            if self.database_open {
+            if self.database.is_some() {
                 self.writer.close(b'}');
             }
             self.writer.close(b']');
@@ -256,7 +255,7 @@ impl Sink for Json {
         self.summary.event(&event);
         match event {
             Event::Header { .. } => self.begin(),
-            Event::SelectDb(_) if self.format == JsonFormat::Plain => self.open_database(),
+            Event::SelectDb(db) if self.format == JsonFormat::Plain => self.open_database(db),
             Event::Key(head) => self.begin_key(&head),
             Event::EndKey => self.end_key()?,
             Event::End(_) => self.end()?,

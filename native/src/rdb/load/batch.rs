@@ -1,12 +1,13 @@
 //! Batches of encoded values, which the reader passes to the partition builders.
 
 use super::build::Fidelity;
-use crate::keyspace::{Expiry, Usage};
+use crate::keyspace::{Database, Expiry, Usage};
 use crate::rdb::format::Magic;
 
 /// The header of a key.
 #[derive(Clone, Copy, Debug)]
 pub struct Key {
+    pub database: Database,
     pub hash: u64,
     /// Length of the key, which precedes the value.
     pub bytes: usize,
@@ -37,6 +38,7 @@ struct PackedKey {
     /// Below 2^32, like the key's distance to its value.
     bytes: u32,
     value_distance: u32,
+    database: Database,
     rdb_type: u8,
     magic: Magic,
     fidelity: Fidelity,
@@ -46,6 +48,7 @@ struct PackedKey {
 impl PackedKey {
     fn unpack(self, extras: Option<&Extras>) -> Key {
         Key {
+            database: self.database,
             hash: self.hash,
             bytes: self.bytes as usize,
             rdb_type: self.rdb_type,
@@ -134,6 +137,7 @@ impl Batch {
         }
         self.bytes.extend_from_slice(name);
         let packed = PackedKey {
+            database: key.database,
             hash: key.hash,
             offset: key.offset,
             bytes: name.len() as u32,

@@ -19,7 +19,7 @@ use super::RdbError;
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
 use super::write::{EXACT_FIELD, VERSION_FIELD};
-use crate::keyspace::{Expiry, Keyspace, StagingPlan, Usage};
+use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, StagingPlan, Usage};
 use crate::version;
 use batch::Key;
 use workers::WorkerPool;
@@ -36,7 +36,7 @@ const AUX_BYTES_MAX: usize = 1 << 16;
 /// Selects what to load.
 #[derive(Clone, Copy, Debug)]
 pub struct LoadOptions {
-    /// Loads only this database. `None` loads database 0, and refuses a file with keys in other databases.
+    /// Loads only this database, as database 0. `None` loads all databases.
     pub db: Option<u64>,
     /// Leaves out keys that expire at or before this Unix millisecond, except in an exact snapshot.
     pub now_ms: i64,
@@ -180,19 +180,14 @@ impl Loader {
 
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
         self.is_wanted = false;
-        match self.options.db {
+        let database = match self.options.db {
             Some(db) if db != head.db => {
                 self.stats.other_databases += 1;
                 return Ok(());
             }
-            None if head.db != 0 => {
-                return Err(format!(
-                    "database {} has keys, and only database 0 can be loaded",
-                    head.db
-                ));
-            }
-            _ => {}
-        }
+            Some(_) => 0,
+            None => database_of(head)?,
+        };
         let is_due = head.expire_at_ms.is_some_and(|ms| ms <= self.options.now_ms);
         if is_due && self.fidelity != Fidelity::Exact {
             self.stats.expired += 1;
@@ -202,6 +197,7 @@ impl Loader {
             return Err(reason.into());
         }
         let key = Key {
+            database,
             hash: self.target.hasher().hash(head.key),
             bytes: head.key.len(),
             rdb_type: head.rdb_type,
@@ -213,6 +209,10 @@ impl Loader {
             value_offset: 0,
         };
         self.is_wanted = true;
+        if database != 0 {
+            // The number is only useful for database 0.
+            self.declared_keys = 0;
+        }
         self.pool().begin(key, head.key);
         Ok(())
     }
@@ -240,6 +240,17 @@ impl Loader {
         }
         Ok(())
     }
+}
+
+/// Returns the database of a key, or an error if a keyspace has no such database.
+pub(super) fn database_of(head: &KeyHead<'_>) -> Result<Database, String> {
+    let known = Database::try_from(head.db).ok().filter(|&db| db < DATABASES);
+    known.ok_or_else(|| {
+        format!(
+            "database {} has keys, and only databases 0 to 15 can be loaded",
+            head.db
+        )
+    })
 }
 
 /// Returns the last use of a key. The file contains what the eviction policy of its writer needed.

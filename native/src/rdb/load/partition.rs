@@ -112,6 +112,7 @@ impl PartitionBuilder {
                 offset: key.offset,
                 reason,
             };
+            self.sink.staging_table.select(key.database);
             self.sink.check(&key, name).map_err(at_key)?;
             self.sink.key = Some(key);
             if !task.ends {

@@ -233,7 +233,7 @@ impl WorkerPool {
     /// Starts the value of a key.
     #[inline]
     pub fn begin(&mut self, key: Key, name: &[u8]) {
-        self.current = self.plan.part_of(key.hash);
+        self.current = self.plan.part_of(key.database, key.hash);
         self.batches[self.current].begin(key, name);
     }
 

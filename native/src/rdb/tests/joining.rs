@@ -231,7 +231,7 @@ fn counts_functions_and_module_data() {
 #[test]
 fn counts_excluded_keys() {
     let record = |db: u8, key: &[u8]| [&[0xfe, db, 0xf9, 7][..], &[0], &text(key), &text(b"v")].concat();
-    let bytes = file(&[&record(0, b"a:1"), &record(1, b"a:2"), &record(1, b"b:1")]);
+    let bytes = file(&[&record(0, b"a:1"), &record(1, b"a:2"), &record(16, b"b:1")]);
     let filter = Filter {
         pattern: Some(b"a*".to_vec()),
         db: Some(1),
@@ -252,5 +252,5 @@ fn counts_excluded_keys() {
     let error = reader
         .push(&bytes, &mut Requests::new(0))
         .expect_err("other databases");
-    assert!(error.reason.contains("database 1"), "{error}");
+    assert!(error.reason.contains("database 16"), "{error}");
 }

@@ -21,6 +21,7 @@ const ROUNDS: usize = 2000;
 struct DirectSink {
     keyspace: Keyspace,
     fidelity: Fidelity,
+    database: u8,
     key: Vec<u8>,
     expiry: Expiry,
     builder: Option<Builder>,
@@ -31,16 +32,15 @@ impl Sink for DirectSink {
         match event {
             Event::Aux { key, .. } if key == EXACT_FIELD => self.fidelity = Fidelity::Exact,
             Event::Key(head) => {
-                if head.db != 0 {
-                    return Err(format!(
-                        "database {} has keys, and only database 0 can be loaded",
-                        head.db
-                    ));
-                }
+                self.database = crate::rdb::load::database_of(&head)?;
                 if let Some(reason) = refusal(head.rdb_type) {
                     return Err(reason.into());
                 }
-                if self.keyspace.db_for(head.key).exists(head.key) {
+                if self
+                    .keyspace
+                    .db_for(head.key)
+                    .in_database(self.database, |db| db.exists(head.key))
+                {
                     return Err("key comes twice".into());
                 }
                 self.key = head.key.to_vec();
@@ -51,6 +51,7 @@ impl Sink for DirectSink {
             Event::EndKey => {
                 let key = &self.key[..];
                 let mut db = self.keyspace.db(Scope::Keys(&[key]));
+                db.select(self.database);
                 match self.builder.take().map(Builder::finish) {
                     Some(Built::Str(text)) => db.put_string(key, &text, self.expiry),
                     Some(Built::Value(value)) => db.put(key, value, self.expiry),
@@ -93,6 +94,7 @@ fn load_directly(bytes: &[u8]) -> Result<u128, RdbError> {
         DirectSink {
             keyspace: target(),
             fidelity: Fidelity::Limits,
+            database: 0,
             key: Vec::new(),
             expiry: Expiry::Never,
             builder: None,

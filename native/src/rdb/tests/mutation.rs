@@ -157,7 +157,7 @@ fn values() -> Vec<Vec<u8>> {
     for seed in 0..3 {
         let keyspace = sample_of(18, &[1, 3, 12], seed);
         for segment in 0..SEGMENTS {
-            keyspace.walk(segment, |_, content, _| {
+            keyspace.walk(0, segment, |_, content, _| {
                 values.push(payload::dump(content, Default::default()))
             });
         }

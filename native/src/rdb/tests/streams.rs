@@ -62,7 +62,7 @@ type Nodes = (Vec<u8>, Vec<(StreamId, Vec<u8>)>);
 fn nodes(keyspace: &Keyspace) -> Vec<Nodes> {
     let mut all = Vec::new();
     for segment in 0..SEGMENTS {
-        keyspace.walk(segment, |key, content, _| {
+        keyspace.walk(0, segment, |key, content, _| {
             if let EntryView::Value(Value::Stream(stream)) = content {
                 let nodes = stream.log().nodes();
                 let nodes = nodes.map(|(id, pack)| (id, pack.as_bytes().to_vec())).collect();

@@ -72,7 +72,7 @@ pub type Shown = BTreeMap<Vec<u8>, (String, Option<i64>)>;
 pub fn show(keyspace: &Keyspace, exact: bool) -> Shown {
     let mut shown = Shown::new();
     for segment in 0..SEGMENTS {
-        keyspace.walk(segment, |key, content, expire_at| {
+        keyspace.walk(0, segment, |key, content, expire_at| {
             let content = match content {
                 EntryView::Str(text) => format!("{text:?}"),
                 EntryView::Value(value) if exact => {
@@ -228,14 +228,14 @@ fn a_damaged_file_leaves_the_keyspace_as_it_was() {
 }
 
 #[test]
-fn other_databases_are_refused_or_chosen() {
+fn databases_above_15_are_refused_or_chosen() {
     let key = |name: &[u8]| [&[0, 1][..], name, &[1, b'v']].concat();
-    let bytes = super::file(&[&key(b"a"), &[0xfe, 3], &key(b"b")]);
+    let bytes = super::file(&[&key(b"a"), &[0xfe, 16], &key(b"b")]);
     let target = Keyspace::new();
     let error = load(&bytes, DEFAULTS, &target).expect_err("was loaded");
-    assert!(error.reason.contains("database 3"), "{error}");
+    assert!(error.reason.contains("database 16"), "{error}");
     let chosen = LoadOptions {
-        db: Some(3),
+        db: Some(16),
         now_ms: 0,
     };
     let stats = load(&bytes, chosen, &target).expect("is valid");

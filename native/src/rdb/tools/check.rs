@@ -32,6 +32,8 @@ pub struct Counts {
     pub keys: u64,
     /// Number of keys outside database 0.
     pub other_databases: u64,
+    /// The highest number of a database with keys.
+    pub last_database: u64,
     /// Number of function libraries.
     pub functions: u64,
     /// `None` before the end of the file.
@@ -60,6 +62,7 @@ impl Check {
         self.is_unique = matches!(format::type_name(head.rdb_type), Some("set" | "zset" | "hash"));
         self.offset = head.offset;
         self.counts.other_databases += u64::from(head.db != 0);
+        self.counts.last_database = self.counts.last_database.max(head.db);
         let known = self.keys.add(digest::of_key(head.db, head.key), head.offset);
         if note(known, &mut self.failure)? {
             return Err(format!("key {} comes twice", quoted(head.key)));

@@ -6,7 +6,8 @@
 //! draft without the lock.
 //!
 //! An RDB file can have its keys in any order, so finished chunks are joined as they come. [`Snapshot::read`]
-//! returns them, computes the checksum, and adds the beginning and the end of the file.
+//! returns them, computes the checksum, and adds the beginning and the end of the file. With several databases,
+//! each chunk selects its own, so a database can appear more than once.
 //!
 //! Between two pages a thread may sleep: see [`super::throttle`]. Helper threads have a low priority, and the
 //! scheduler could suspend one for long while it holds a segment lock. Therefore they take no segment locks
@@ -22,11 +23,11 @@ use super::worker::{DRAFT_BYTES, Draft, KEPT_BYTES_MAX, Worker};
 use super::{EXACT_FIELD, Unwritable, WriteOptions};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::snapshot::{self, KeyspaceSnapshot, Record, Recorder, RemovedSegment, Selection};
-use crate::keyspace::{Keyspace, SEGMENTS};
+use crate::keyspace::{Database, Keyspace};
 use crate::rdb::checksum::Checksum;
 use crate::rdb::format;
 use parking_lot::{Condvar, Mutex, MutexGuard};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -89,15 +90,14 @@ pub enum Role {
 
 /// A part of the table that is not encoded yet.
 enum Work {
-    /// The index of a source, and a position in its table.
-    Table(usize, u64),
-    /// The index of a source, a segment that was removed from it, and a position in the segment.
-    Removed(usize, RemovedSegment, u64),
+    /// The index of a source, a database, and a position in its table.
+    Table(usize, Database, u64),
+    /// The index of a source, a database, a segment that was removed from it, and a position in the segment.
+    Removed(usize, Database, RemovedSegment, u64),
 }
 
 struct Progress {
-    /// The next segment that no thread has started, counted through all sources.
-    next: usize,
+    /// A stack with the segments that no thread works on.
     unfinished: Vec<Work>,
     /// Number of encoder threads at work.
     running: usize,
@@ -125,6 +125,9 @@ struct Output {
 /// See the module.
 pub struct Snapshot<S: Source> {
     sources: Vec<(S, Arc<KeyspaceSnapshot>)>,
+    /// The database that the head selects, if no other has keys.
+    only_database: Option<Database>,
+    total_keys: usize,
     options: EncodeOptions,
     throttle: Throttle,
     chunk_bytes: usize,
@@ -158,15 +161,17 @@ impl<S: Source> Snapshot<S> {
                 version: encode_options.version,
             }),
         })?;
+        let counts = counts(&snapshots);
         let head = head(&options, encode_options, &snapshots);
         Ok(Snapshot {
-            sources: sources.into_iter().zip(snapshots).collect(),
+            sources: sources.into_iter().zip(snapshots.clone()).collect(),
+            only_database: counts.keys().next().copied().filter(|_| counts.len() == 1),
+            total_keys: counts.values().map(|(keys, _)| keys).sum(),
             options: encode_options,
             throttle: Throttle::default(),
             chunk_bytes: options.chunk_bytes.max(1),
             progress: Mutex::new(Progress {
-                next: 0,
-                unfinished: Vec::new(),
+                unfinished: all_segments(&snapshots),
                 running: 0,
                 over: false,
                 finished: VecDeque::from([head]),
@@ -199,8 +204,7 @@ impl<S: Source> Snapshot<S> {
 
     /// The encoded part, from 0 to 1.
     pub fn progress(&self) -> f64 {
-        let total: usize = self.sources.iter().map(|(_, snapshot)| snapshot.counts().0).sum();
-        (self.keys() as f64 / total.max(1) as f64).min(1.0)
+        (self.keys() as f64 / self.total_keys.max(1) as f64).min(1.0)
     }
 
     /// Cancels the snapshot. Encoder threads stop after their current page.
@@ -257,6 +261,7 @@ impl<S: Source> Snapshot<S> {
         let mut chunk = chunk.unwrap_or_default();
         chunk.reserve((self.chunk_bytes + DRAFT_BYTES).saturating_sub(chunk.len()));
         worker.encoder.out = chunk;
+        worker.selected = self.only_database;
         Ok(worker)
     }
 
@@ -314,7 +319,7 @@ impl<S: Source> Snapshot<S> {
         if !may_copy {
             return false;
         }
-        let Some(work_item) = work.take().or_else(|| self.claim()) else {
+        let Some(work_item) = work.take().or_else(|| self.progress.lock().unfinished.pop()) else {
             return self.complete_queued(worker, 1, on_yield);
         };
         *work = self.copy_page(worker, work_item);
@@ -329,23 +334,23 @@ impl<S: Source> Snapshot<S> {
     /// Copies a page, or the part that fits into a draft. Returns the rest of the segment.
     fn copy_page(&self, worker: &mut Worker, work: Work) -> Option<Work> {
         match work {
-            Work::Table(number, position) => {
+            Work::Table(number, database, position) => {
                 let (source, snapshot) = &self.sources[number];
                 let keyspace = source.keyspace();
-                worker.set_wall_offset(snapshot.wall_offset());
+                worker.set_source(database, snapshot.wall_offset());
                 // If the scheduler suspends this thread while it holds the lock, writers block. So page
                 // faults happen before.
                 if self.throttle.is_contended() {
-                    keyspace.prefetch_page(position);
+                    keyspace.prefetch_page(database, position);
                 }
-                let next = keyspace.save_page(snapshot, position, |item| worker.draft(item));
-                next.map(|next| Work::Table(number, next))
+                let next = keyspace.save_page(snapshot, database, position, |item| worker.draft(item));
+                next.map(|next| Work::Table(number, database, next))
             }
-            Work::Removed(number, mut segment, position) => {
+            Work::Removed(number, database, mut segment, position) => {
                 let snapshot = &self.sources[number].1;
-                worker.set_wall_offset(snapshot.wall_offset());
+                worker.set_source(database, snapshot.wall_offset());
                 let next = segment.save_page(snapshot, position, |item| worker.draft(item));
-                next.map(|next| Work::Removed(number, segment, next))
+                next.map(|next| Work::Removed(number, database, segment, next))
             }
         }
     }
@@ -383,13 +388,14 @@ impl<S: Source> Snapshot<S> {
             let mut preimages = std::mem::take(&mut worker.preimages);
             snapshot.take(PREIMAGES_BYTES, selection, &mut preimages);
             let found = !preimages.is_empty();
-            worker.set_wall_offset(snapshot.wall_offset());
             for preimage in preimages.drain(..) {
+                let database = preimage.database();
+                worker.set_source(database, snapshot.wall_offset());
                 if let Some(segment) =
                     preimage.visit(source.keyspace(), snapshot, |item| worker.encode(item, on_yield))
                 {
                     self.progress.lock().unfinished.extend(work.take());
-                    *work = Some(Work::Removed(number, segment, 0));
+                    *work = Some(Work::Removed(number, database, segment, 0));
                 }
             }
             worker.preimages = preimages;
@@ -400,22 +406,11 @@ impl<S: Source> Snapshot<S> {
         false
     }
 
-    fn claim(&self) -> Option<Work> {
-        let mut progress = self.progress.lock();
-        progress.unfinished.pop().or_else(|| {
-            let next = progress.next;
-            (next < self.sources.len() * SEGMENTS).then(|| {
-                progress.next += 1;
-                Work::Table(next / SEGMENTS, snapshot::first_position(next % SEGMENTS))
-            })
-        })
-    }
-
     /// Ends the snapshot when everything is encoded. The pre-image queues stay empty after all segments are
     /// saved.
     fn finish_if_done(&self, progress: &mut MutexGuard<'_, Progress>) {
         let is_idle = progress.running == 0 && progress.unfinished.is_empty() && progress.drafts.is_empty();
-        if progress.over || !is_idle || progress.next < self.sources.len() * SEGMENTS {
+        if progress.over || !is_idle {
             return;
         }
         if self
@@ -513,9 +508,35 @@ impl<S: Source> Drop for Snapshot<S> {
             self.sources.iter().for_each(|(_, snapshot)| snapshot.cancel());
             self.sources
                 .iter()
-                .for_each(|(source, _)| source.keyspace().finish_cancelled_snapshot());
+                .for_each(|(source, snapshot)| source.keyspace().finish_cancelled_snapshot(snapshot));
         }
     }
+}
+
+/// Returns all segments as a stack, with those of the lowest database on top.
+fn all_segments(snapshots: &[Arc<KeyspaceSnapshot>]) -> Vec<Work> {
+    let mut all = Vec::new();
+    for (number, snapshot) in snapshots.iter().enumerate() {
+        all.extend(
+            snapshot
+                .first_positions()
+                .map(|(database, position)| (database, number, position)),
+        );
+    }
+    all.sort_unstable();
+    let work = |(database, number, position)| Work::Table(number, database, position);
+    all.into_iter().rev().map(work).collect()
+}
+
+/// Returns the number of keys, and the number of keys with an expiry, for each database with keys.
+fn counts(snapshots: &[Arc<KeyspaceSnapshot>]) -> BTreeMap<Database, (usize, usize)> {
+    let mut sums = BTreeMap::new();
+    for (&database, &(keys, expires)) in snapshots.iter().flat_map(|snapshot| snapshot.counts()) {
+        let sum = sums.entry(database).or_insert((0, 0));
+        *sum = (sum.0 + keys, sum.1 + expires);
+    }
+    sums.retain(|_, (keys, _)| *keys > 0);
+    sums
 }
 
 fn head(
@@ -535,16 +556,12 @@ fn head(
         encoder.text(key);
         encoder.text(value);
     }
-    let count = |of: fn(&KeyspaceSnapshot) -> usize| {
-        snapshots.iter().map(|snapshot| of(snapshot) as u64).sum::<u64>()
-    };
-    let keys = count(|snapshot| snapshot.counts().0);
-    if keys > 0 {
+    if let Some((database, (keys, expires))) = counts(snapshots).pop_first() {
         encoder
             .out
-            .extend_from_slice(&[format::SELECT_DB, 0, format::RESIZE_DB]);
-        encoder.length(keys);
-        encoder.length(count(|snapshot| snapshot.counts().1));
+            .extend_from_slice(&[format::SELECT_DB, database, format::RESIZE_DB]);
+        encoder.length(keys as u64);
+        encoder.length(expires as u64);
     }
     encoder.out
 }

@@ -1,8 +1,9 @@
 //! The state of an encoder thread, and drafts of pages.
 
 use super::encode::{EncodeOptions, Encoder, YieldCallback};
-use crate::keyspace::WallOffset;
 use crate::keyspace::snapshot::{FrozenEntry, Preimage, Record, SnapshotItem};
+use crate::keyspace::{Database, WallOffset};
+use crate::rdb::format;
 
 /// Maximum size of a draft, not including its last key. It limits the time that a segment is locked.
 pub(super) const DRAFT_BYTES: usize = 64 * 1024;
@@ -17,6 +18,7 @@ pub(super) struct Draft {
     /// The last key of the draft, if it is large.
     frozen: Option<Box<FrozenEntry>>,
     wall_offset: WallOffset,
+    database: Database,
 }
 
 /// The state of an encoder thread.
@@ -27,6 +29,10 @@ pub(super) struct Worker {
     /// The last key of the current draft, if it is large.
     frozen: Option<Box<FrozenEntry>>,
     pub(super) keys: u64,
+    /// The database of the next keys.
+    database: Database,
+    /// The database that is selected at the end of the chunk, or `None` if that depends on other chunks.
+    pub(super) selected: Option<Database>,
 }
 
 /// Allocates a draft and writes to its memory, so that page faults do not happen under a segment lock.
@@ -47,17 +53,27 @@ impl Worker {
             preimages: Vec::new(),
             frozen: None,
             keys: 0,
+            database: 0,
+            selected: None,
         }
     }
 
-    /// Sets the difference between the clock of the keyspace and the wall clock.
-    pub(super) fn set_wall_offset(&mut self, offset: WallOffset) {
+    /// Sets the database of the next keys, and the difference between their clock and the wall clock.
+    pub(super) fn set_source(&mut self, database: Database, offset: WallOffset) {
+        self.database = database;
         self.encoder.wall_offset = offset;
         self.drafts.wall_offset = offset;
     }
 
+    fn select(&mut self, database: Database) {
+        if self.selected.replace(database) != Some(database) {
+            self.encoder.out.extend_from_slice(&[format::SELECT_DB, database]);
+        }
+    }
+
     /// Encodes a pre-image. No segment is locked.
     pub(super) fn encode(&mut self, item: SnapshotItem<'_>, on_yield: YieldCallback<'_>) {
+        self.select(self.database);
         let mut keys = 1;
         match item {
             SnapshotItem::Entry(key, content, expire_at) => self.encoder.entry(key, content, expire_at),
@@ -89,6 +105,7 @@ impl Worker {
             record,
             frozen: self.frozen.take(),
             wall_offset: self.drafts.wall_offset,
+            database: self.database,
         }
     }
 
@@ -98,7 +115,11 @@ impl Worker {
             mut record,
             frozen,
             wall_offset,
+            database,
         } = draft;
+        if !record.bytes.is_empty() || frozen.is_some() {
+            self.select(database);
+        }
         self.encoder.complete(&record);
         record.clear();
         if let Some(entry) = frozen {
