@@ -23,6 +23,7 @@ const SLOW = [
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',
   'test/package.test.ts',
+  'test/pubsub/*.test.ts',
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',

@@ -24,6 +24,10 @@ export type ErrorCode =
   | 'TIMEOUT'
   /** Too many calls are waiting. This one was not sent. */
   | 'BUSY'
+  /** A subscriber has read too slowly, so messages are lost. */
+  | 'OVERFLOW'
+  /** `changes`: the changes after the position are no longer known. The caller has to read the keys again. */
+  | 'POSITION_LOST'
   /** The request was repeated after its session had expired. It may have taken effect. */
   | 'SESSION_EXPIRED'
   /** An invariant is broken. The store refuses all further calls. */

@@ -123,9 +123,12 @@ export type {
 } from './commands/variants.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
 export type { StoreEvents } from './events.js';
+export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
+export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
 export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
+export type { NotificationOptions } from './native/keyspace-events.js';
 export type { MemoryOptions } from './native/memory-options.js';
 export type { OpenOptions, RespOptions, StoreListeners } from './options.js';
 export type { Role, Timers } from './raft/types.js';

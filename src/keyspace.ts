@@ -1,11 +1,17 @@
 /** A keyspace that belongs to this process, without a log. */
 
+import type { OneOrMore } from './commands/arguments.js';
 import { BlockedClients } from './commands/blocked-clients.js';
 import { checkNames, checkPath } from './commands/options.js';
 import { SyncCommands } from './commands/sync.js';
+import type { Flag } from './commands/variants.js';
 import { HoldfastError } from './errors.js';
-import { type NativeStatistics, native } from './native/addon.js';
+import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
+import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
+import { localSources } from './feeds/local-sources.js';
+import { type Bytes, type NativeStatistics, native } from './native/addon.js';
 import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
+import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
 import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
 import {
   Jobs,
@@ -18,7 +24,7 @@ import {
 } from './rdb/index.js';
 
 /** Options of a {@link Keyspace}. Unknown options throw. */
-export interface KeyspaceOptions extends MemoryOptions {
+export interface KeyspaceOptions extends MemoryOptions, NotificationOptions {
   /** Size limits for compact encodings. Default: those of Redis. */
   limits?: Partial<CollectionLimits> | undefined;
 }
@@ -59,6 +65,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   readonly #release: () => void;
   readonly #created: boolean;
   readonly #jobs = new Jobs();
+  readonly #feeds: Feeds;
   #closed = false;
 
   /** @throws TypeError or RangeError for an unknown option or an invalid value. */
@@ -75,6 +82,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     this.id = id;
     this.bytes = new SyncCommands({ handle: buffers, bytes: true, refusal: closed, blockedClients });
     this.#created = !attached;
+    this.#feeds = new Feeds(() => localSources([id]));
     this.#release = () => {
       blockedClients.refuse(closed());
       strings.release();
@@ -91,6 +99,41 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   static attach(id: number): Keyspace {
     if (!Number.isSafeInteger(id)) throw new TypeError('id must be the id of a keyspace');
     return new Keyspace(new Attachment(id));
+  }
+
+  /**
+   * Subscribes to channels. The result iterates over the messages that any thread publishes from now on.
+   *
+   * Redis: `SUBSCRIBE`.
+   * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   */
+  subscribe<Binary extends Flag = false>(
+    channels: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('channel', channels, options);
+  }
+
+  /** Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`. */
+  psubscribe<Binary extends Flag = false>(
+    patterns: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('pattern', patterns, options);
+  }
+
+  /**
+   * Iterates over the changes that any thread makes to the keys that match a glob pattern. After the first call,
+   * the keyspace keeps the newest 64 MiB of changed key names.
+   *
+   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
+   * without `after` then, and read the keys again.
+   */
+  changes<Binary extends Flag = false>(
+    pattern: Bytes = '*',
+    options: ChangesOptions<Binary> = {},
+  ): ChangeFeed<FeedBulk<Binary>> {
+    return this.#feeds.changes(pattern, options);
   }
 
   /**
@@ -158,6 +201,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     if (this.#closed) return;
     this.#closed = true;
     void this.#jobs.close(closed());
+    void this.#feeds.close();
     if (this.#created) native.keyspaceClose(this.id);
     this.#release();
   }
@@ -173,8 +217,11 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 }
 
 function create(options: KeyspaceOptions): number {
-  checkNames('Keyspace', options, [...MEMORY_OPTIONS, 'limits']);
-  return native.keyspaceCreate(checkMemoryOptions(options), checkLimits(options.limits));
+  checkNames('Keyspace', options, [...MEMORY_OPTIONS, 'limits', 'notifyKeyspaceEvents']);
+  const events = checkKeyspaceEvents(options);
+  const id = native.keyspaceCreate(checkMemoryOptions(options), checkLimits(options.limits));
+  native.setKeyspaceEvents(id, events);
+  return id;
 }
 
 function closed(): HoldfastError {

@@ -115,6 +115,8 @@ export const limits = {
   respOutputBytesMax: 1 * MiB,
   /** Unread bytes above which a subscriber or monitor is disconnected, as the hard limit of Redis. */
   respPushBytesMax: 32 * MiB,
+  /** How long a request of a light client waits for a changed key. */
+  respChangesWaitMs: 500,
   /** Size of the commands between `MULTI` and `EXEC`, with {@link limits.respArgumentBytes} for each argument. */
   respTransactionBytesMax: 64 * MiB,
   /** Estimated overhead of a queued argument. */

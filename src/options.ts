@@ -8,6 +8,7 @@ import { limits } from './limits.js';
 import type { FsyncMode } from './log/disk-protocol.js';
 import type { NativeMemoryLimit } from './native/addon.js';
 import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
+import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
 import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
 import { parseAddress } from './net/address.js';
 import type { PeerRole } from './net/handshake.js';
@@ -18,7 +19,7 @@ import type { Timers } from './raft/types.js';
  * Options of {@link open}. The memory options apply to all shards of a process together. They must be the
  * same on every peer, because the leader of a shard selects the keys to evict for all peers.
  */
-export interface OpenOptions extends MemoryOptions {
+export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal` and
@@ -150,6 +151,7 @@ export interface CheckedOptions {
   readonly givenTimers: Partial<Timers>;
   readonly limits: CollectionLimits;
   readonly snapshotLogBytes: number;
+  readonly notifyKeyspaceEvents: string;
   readonly memoryLimit: NativeMemoryLimit | undefined;
   readonly resp: CheckedRespOptions | undefined;
   readonly backup: Required<BackupOptions> | undefined;
@@ -173,6 +175,7 @@ const NAMES = [
   'timers',
   'limits',
   'snapshotLogBytes',
+  'notifyKeyspaceEvents',
   ...MEMORY_OPTIONS,
   'resp',
   'backup',
@@ -217,6 +220,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     timers: checkTimers(options.timers ?? {}, defaultTimers),
     givenTimers: options.timers ?? {},
     limits: checkLimits(options.limits),
+    notifyKeyspaceEvents: checkKeyspaceEvents(options),
     snapshotLogBytes: whole(options.snapshotLogBytes ?? 64 * 1024 * 1024, 'snapshotLogBytes', 1024, 2 ** 40),
     memoryLimit: checkMemoryOptions(options),
     resp: checkResp(options.resp),

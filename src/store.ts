@@ -9,12 +9,16 @@ import type { StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
 import { Members, untilDone } from './cluster/members.js';
 import { memoryEngine } from './cluster/memory-engine.js';
 import { canRepair } from './cluster/repair.js';
+import type { OneOrMore } from './commands/arguments.js';
 import { AsyncCommands } from './commands/async.js';
 import { checkNames, checkPath } from './commands/options.js';
+import type { Flag } from './commands/variants.js';
 import { HoldfastError } from './errors.js';
 import { EVENTS, type StoreEvents } from './events.js';
+import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
+import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { isMisuse } from './kinds.js';
-import { native } from './native/addon.js';
+import { type Bytes, native } from './native/addon.js';
 import {
   type CheckedOptions,
   type CheckedRespOptions,
@@ -59,6 +63,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #engine: Engine;
   readonly #events: EventEmitter<StoreEvents>;
   readonly #jobs = new Jobs();
+  readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
   #settings: Settings = new Map();
   #resp: Endpoint | undefined;
@@ -80,9 +85,11 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     );
     this.#engine = engine;
     this.#events = events;
+    this.#feeds = new Feeds(() => engine.sources());
     // The data may be wrong, so it must not replace older backups.
     events.once('fault', (fault) => {
       this.#fault = fault;
+      this.#feeds.fail(fault);
       void this.#backups?.stop();
     });
   }
@@ -103,6 +110,42 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   off<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
     (this.#events as EventEmitter).off(event, listener);
     return this;
+  }
+
+  /**
+   * Subscribes to channels. The result iterates over the messages that any peer publishes from now on. Each
+   * message arrives at most once: it is lost if this process needs a snapshot, or reconnects as a light client.
+   *
+   * Redis: `SUBSCRIBE`.
+   * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   */
+  subscribe<Binary extends Flag = false>(
+    channels: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('channel', channels, options);
+  }
+
+  /** Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`. */
+  psubscribe<Binary extends Flag = false>(
+    patterns: OneOrMore<Bytes>,
+    options: FeedOptions<Binary> = {},
+  ): Promise<Feed<Message<FeedBulk<Binary>>>> {
+    return this.#feeds.subscribe('pattern', patterns, options);
+  }
+
+  /**
+   * Iterates over the changes of the keys that match a glob pattern, as this process applies them. The option
+   * `after` continues at the position of a change, also after a restart and on another peer.
+   *
+   * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
+   * without `after` then, and read the keys again.
+   */
+  changes<Binary extends Flag = false>(
+    pattern: Bytes = '*',
+    options: ChangesOptions<Binary> = {},
+  ): ChangeFeed<FeedBulk<Binary>> {
+    return this.#feeds.changes(pattern, options);
   }
 
   /** Address for Redis clients, if the option `resp` has a port. */
@@ -208,7 +251,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   #close(): Promise<void> {
     const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
-    return this.#engine.close(Promise.all(others));
+    return this.#engine.close(Promise.all([...others, this.#feeds.close()]));
   }
 
   /** Runs `ask`, or rejects with `CLOSED`. Only misuse is thrown at once. */

@@ -5,6 +5,7 @@ import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import { ReadOnlyCommands } from '../commands/sync.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
+import type { Sources } from '../feeds/sources.js';
 import type { Argument, NativeHandle } from '../native/addon.js';
 import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
@@ -94,6 +95,8 @@ export interface Engine {
   dial?(): Duplex;
   /** With a log and the option `resp`: a port to each shard worker, for the worker of the Redis clients. */
   readonly shardPorts?: readonly MessagePort[];
+  /** Returns the sources of messages and changed keys. */
+  sources(): Sources;
   readonly local: StoreReads;
   readonly leased: StoreReads;
   /** Ids of the keyspaces, in the order of the shards. */

@@ -4,6 +4,7 @@ import { BlockedClients } from '../commands/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
+import { localSources } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
@@ -11,8 +12,9 @@ import { argvOfRequest, loadKeys } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 
 /** Creates a store that consists of a single keyspace of this process. */
-export function memoryEngine({ self, memoryLimit, limits }: CheckedOptions): Engine {
+export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }: CheckedOptions): Engine {
   const id = native.keyspaceCreate(memoryLimit, limits);
+  native.setKeyspaceEvents(id, notifyKeyspaceEvents);
   const strings = native.attach([id], 'plain', false);
   const buffers = native.attach([id], 'plain', true);
   const clients = native.attach([id], 'plain', false);
@@ -25,6 +27,7 @@ export function memoryEngine({ self, memoryLimit, limits }: CheckedOptions): Eng
     local: reads,
     leased: reads,
     keyspaces: [id],
+    sources: () => localSources([id]),
     start: async () => {},
     load: (path, options) => loadKeys(path, 1, async (_, resp) => buffers.call(argvOfRequest(resp)), options),
     status: async () => {

@@ -6,6 +6,8 @@ import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus, StoreEvents } from '../events.js';
+import { localSources } from '../feeds/local-sources.js';
+import type { Sources } from '../feeds/sources.js';
 import { type HandleMode, type NativeHandle, native } from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
 import { saveFile } from '../rdb/index.js';
@@ -62,6 +64,7 @@ export class PeerEngine implements Engine {
     });
     const refusal = options.role === 'witness' ? () => noData(options.self.name) : undefined;
     if (refusal !== undefined) for (const client of this.#peer.clients) client.close(refusal());
+    for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     this.local = this.#reads('local', refusal ?? (() => this.#peer.notReady()), () =>
       refusal === undefined ? this.#peer.staleness() : Number.POSITIVE_INFINITY,
     );
@@ -75,6 +78,10 @@ export class PeerEngine implements Engine {
 
   get shardPorts(): readonly MessagePort[] {
     return this.#peer.shardPorts;
+  }
+
+  sources(): Sources {
+    return localSources(this.keyspaces);
   }
 
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {

@@ -299,8 +299,8 @@ export class ShardHost {
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
   compact(mark: SnapshotMark, logBytesMax: number, sent: SentSnapshots): void {
-    const raft = withoutReplicas(this.raft, this.#deps.transport);
-    this.raft.compact(compactIndex(raft, mark, logBytesMax, sent));
+    const index = compactIndex(withoutReplicas(this.raft, this.#deps.transport), mark, logBytesMax, sent);
+    for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
   /** Slows writes down while a follower lags. See {@link lowestWriteRate}. */

@@ -29,6 +29,7 @@ import type {
   WorkerSetup,
 } from './protocol.js';
 import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
+import { SubscriberCounts } from './subscriber-counts.js';
 import type { ConnectedPeer, Network } from './transport.js';
 import { memberOf } from './witness-members.js';
 
@@ -69,6 +70,7 @@ export class Sockets implements Network {
   readonly #relayed = new Map<MessagePort, readonly HostStatus[]>();
   readonly connected = new Map<MemberId, ConnectedPeer>();
   readonly #placement = new Placement();
+  readonly #subscribers: SubscriberCounts;
   readonly #self: Member;
   /** From the options: where to look for the cluster. */
   readonly #entrances: readonly LinkPeer[];
@@ -97,6 +99,10 @@ export class Sockets implements Network {
       now: () => native.boottimeMs(),
     });
     this.#owner = owner;
+    this.#subscribers = new SubscriberCounts(
+      setup.shards.map(({ replica }) => replica),
+      this,
+    );
     this.#relays = sockets.relays;
     for (const { port, shards } of sockets.relays) {
       for (const shard of shards) this.#relayOf.set(shard, port);
@@ -112,12 +118,14 @@ export class Sockets implements Network {
     this.#placementTimer = setInterval(() => {
       this.#transferShards();
       this.#membership.admit();
+      this.#subscribers.send();
     }, PLACEMENT_EVERY_MS);
   }
 
   /** Closes all connections. */
   async close(): Promise<void> {
     clearInterval(this.#placementTimer);
+    this.#subscribers.close();
     for (const { port } of this.#relays) port.close();
     await this.#link?.close();
   }
@@ -279,6 +287,7 @@ export class Sockets implements Network {
     this.announce();
     this.#toRelays({ type: 'up', peer });
     this.#owner.up(peer);
+    this.#subscribers.up(peer);
   }
 
   #disconnect(id: MemberId): void {
@@ -286,6 +295,7 @@ export class Sockets implements Network {
     if (peer === undefined) return;
     this.connected.delete(id);
     this.#placement.down(id);
+    this.#subscribers.down(id);
     this.#membership.down(id);
     this.#toRelays({ type: 'down', peer: id });
     this.#owner.down(peer);
@@ -322,6 +332,9 @@ export class Sockets implements Network {
         break;
       case FrameKind.memberReply:
         this.service.replied(frame.body);
+        break;
+      case FrameKind.subscribers:
+        this.#subscribers.received(from, frame.body);
         break;
       case FrameKind.founding:
         this.#founding(from, decodeJson(frame.body));

@@ -47,6 +47,8 @@ export interface StateMachine {
   save(): MachineState;
   /** Continues after a snapshot. The keyspace must already contain its keys. */
   restore(mark: SnapshotMark, state: MachineState): void;
+  /** Frees the recorded changes of the entries up to `index`. */
+  compact(index: LogIndex): void;
   /** Publishes the end of the lease, or 0. Leased reads of all threads compare it with their clock. */
   publishLease(untilMs: number): void;
   /** Allows or refuses local reads. */
@@ -141,6 +143,10 @@ export class Replica implements StateMachine {
   restore(mark: SnapshotMark, state: MachineState): void {
     this.#native.replicaRestore(this.id, mark.index, state);
     this.#applied = mark;
+  }
+
+  compact(index: LogIndex): void {
+    this.#native.compactChanges(this.id, index);
   }
 
   publishLease(untilMs: number): void {

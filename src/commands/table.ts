@@ -12,6 +12,7 @@ import {
 } from './hyperloglogs.js';
 import { type KeyReads, type KeyScanOptions, type KeyWrites, keyReads, keyWrites } from './keys.js';
 import { type ListReads, type ListWrites, listReads, listWrites } from './lists.js';
+import { type PubsubWrites, pubsubWrites } from './pubsub.js';
 import type { ScanOptions } from './scan.js';
 import { type SetReads, type SetWrites, setReads, setWrites } from './sets.js';
 import {
@@ -60,6 +61,7 @@ export interface WriteCommands<F extends Variant>
     BitmapWrites<F>,
     HyperloglogWrites<F>,
     GeoWrites<F>,
+    PubsubWrites<F>,
     HashWrites<F>,
     ListWrites<F>,
     SetWrites<F>,
@@ -111,6 +113,7 @@ export const writes = {
   ...bitmapWrites,
   ...hyperloglogWrites,
   ...geoWrites,
+  ...pubsubWrites,
   ...hashWrites,
   ...listWrites,
   ...setWrites,

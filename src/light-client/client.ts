@@ -25,6 +25,8 @@ export interface LightClientEvents {
   onPeer(address: string, up: boolean): void;
   /** The server at an address cannot be used. */
   onRefused(address: string, error: HoldfastError): void;
+  /** Receives the messages of a client that only subscribes. */
+  onPush?: (push: Buffer) => void;
 }
 
 export class LightClient {
@@ -163,6 +165,7 @@ export class LightClient {
   #connect(): void {
     const { addresses, name } = this.#options;
     const address = addresses[this.#next++ % addresses.length] ?? '';
+    const { onPush } = this.#events;
     let wasOpen = false;
     const connection: Connection = new Connection(address, name, {
       onOpen: () => {
@@ -171,6 +174,8 @@ export class LightClient {
         this.#onOpen();
         this.#flush();
       },
+      // A connection that is being left could repeat the messages of the new one.
+      onPush: onPush && ((push) => connection === this.#connection && onPush(push)),
       onResult: (call, result) => this.#accept(connection, call, result),
       onClosed: (reason, pending) => {
         if (wasOpen) this.#events.onPeer(address, false);

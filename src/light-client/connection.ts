@@ -13,6 +13,7 @@ import { ReplySplitter } from './reply-splitter.js';
 
 /** The first byte of the line with the id of a wait. */
 const WAIT_ID = 0x28;
+const PUSH = 0x3e;
 const OK = '+OK\r\n';
 /** Number of settled calls that are kept at the start of the queue. */
 const SETTLED_MAX = 1024;
@@ -21,6 +22,8 @@ const SETTLED_MAX = 1024;
 export interface ConnectionEvents {
   /** The peer accepts calls. */
   onOpen(): void;
+  /** Receives messages. Only for subscribers, because some replies have the same encoding. */
+  onPush?: ((push: Buffer) => void) | undefined;
   /** A call has a result, or an error. */
   onResult(call: Call, result: ReplyValue): void;
   /** The connection is closed. `pending`: the calls without a result, in the order in which they were sent. */
@@ -146,6 +149,8 @@ export class Connection {
   #accept(reply: Buffer): void {
     if (!this.#isOpen) {
       this.#greeted(reply);
+    } else if (reply[0] === PUSH && this.#events.onPush !== undefined) {
+      this.#events.onPush(reply);
     } else if (reply[0] === WAIT_ID) {
       this.#ended = Number(reply.toString('latin1', 1));
       if (reply.toString('latin1') === GOODBYE) this.#isRefused = true;

@@ -9,12 +9,14 @@ import type { EncodedExecutor, Executor, Request } from '../commands/executor.js
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
+import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import { LightClient } from './client.js';
 import { dial } from './connection.js';
 import type { ConnectOptions } from './options.js';
 import { encodeCommand, encodeTransaction } from './request.js';
+import { lightSources } from './sources.js';
 import { Waits } from './waits.js';
 
 export { checkConnectOptions } from './options.js';
@@ -72,6 +74,10 @@ export class LightEngine implements Engine {
 
   executor(bytes: boolean): Executor {
     return new LightExecutor(this.#client, this.#waits, bytes);
+  }
+
+  sources(): Sources {
+    return lightSources(this.#options, this.#client);
   }
 
   async start(): Promise<void> {

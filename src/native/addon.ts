@@ -2,6 +2,7 @@
  * The interface of the native addon. Only this file loads it. Its functions check their arguments, and throw
  * `TypeError`, `RangeError` or `HoldfastError`.
  */
+
 import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
@@ -19,6 +20,7 @@ import type {
   NativeRdbRequestOptions,
   NativeRdbRequests,
 } from './addon-rdb.js';
+import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
 import { type Makers, makers } from './reply-makers.js';
@@ -331,7 +333,7 @@ export interface NativeNewFile {
 }
 
 /** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native {
+export interface Native extends NativeSubscribers {
   /**
    * Sets the class for errors of commands and the functions that build replies. `isMain`: whether this is the
    * main thread.

@@ -18,6 +18,11 @@ export function decodeReply(resp: Buffer, bytes: boolean, start = 0): ReplyValue
   return smallInteger(resp, start) ?? new ReplyReader(resp, bytes, start).read();
 }
 
+/** Decodes consecutive replies. */
+export function decodeReplies(resp: Buffer, bytes: boolean): ReplyValue[] {
+  return new ReplyReader(resp, bytes, 0).readAll();
+}
+
 /** Splits an encoded array into its encoded items. */
 export function splitArray(resp: Buffer): Buffer[] {
   return new ReplyReader(resp, true, 0).split();
@@ -96,6 +101,12 @@ class ReplyReader {
       default:
         throw new RangeError(`unknown type of reply: byte ${kind}`);
     }
+  }
+
+  readAll(): ReplyValue[] {
+    const values: ReplyValue[] = [];
+    while (this.#at < this.#resp.length) values.push(this.read());
+    return values;
   }
 
   split(): Buffer[] {

@@ -1,10 +1,12 @@
 /**
  * The wake-up socket of a thread. Native code writes to it when a blocked client of this thread may make an attempt,
- * whichever thread changed the key. The socket keeps the process alive only while clients are blocked.
+ * whichever thread changed the key. It also reports new messages for subscribers. The socket keeps the process alive
+ * only while there are blocked clients or subscribers.
  */
 import { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
+import type { NativeSubscriber } from './addon-subscriber.js';
 
 /** Receives the events of a waiter id. */
 export interface Waiter {
@@ -39,6 +41,21 @@ class WakeUpSocket {
     if (this.#waiters.size === 0) this.#socket.ref();
     this.#waiters.set(id, waiter);
     return id;
+  }
+
+  /** Creates a subscriber for the store with these keyspaces. Throws `CLOSED` or `IO`. */
+  subscriber(keyspaces: readonly number[], waiter: Waiter): NativeSubscriber {
+    this.#socket ??= this.#open();
+    const subscriber = native.subscriberOpen(keyspaces, this.#id);
+    this.#socket.ref();
+    this.#waiters.set(subscriber.id, waiter);
+    return subscriber;
+  }
+
+  /** Closes a subscriber. Further calls do nothing. */
+  close(subscriber: NativeSubscriber): void {
+    subscriber.close();
+    this.remove(subscriber.id);
   }
 
   /** Returns the waiter with this id, or `undefined` if it was removed. */

@@ -63,6 +63,8 @@ export const FrameKind = {
   /** Requests a change of the members from the leader of shard 0. */
   memberRequest: 24,
   memberReply: 25,
+  /** The numbers of the sender's subscribers. */
+  subscribers: 26,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

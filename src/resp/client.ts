@@ -4,6 +4,7 @@ import type { StoreStatus } from '../cluster/engine.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Settings } from './config.js';
 import type { SharedCounters } from './shared-counters.js';
+import type { Subscriptions } from './subscriptions.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';
@@ -49,6 +50,8 @@ export class Client {
   queued = -1;
   /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */
   unblock: ((kind: UnblockKind) => void) | undefined;
+  /** `undefined` if the client has none. */
+  subscriptions: Subscriptions | undefined;
   /** The server sets it before the first request. */
   connection!: ClientConnection;
 
@@ -60,8 +63,14 @@ export class Client {
     this.lastCommandAtMs = nowMs;
   }
 
+  /** Ends all messages that are not replies. */
+  stopListening(): void {
+    this.subscriptions?.close();
+  }
+
   /** Restores the state of a new connection. */
   reset(): void {
+    this.stopListening();
     this.protocol = 2;
     this.database = 0;
     this.name = '';

@@ -6,6 +6,7 @@ import { settingsLike } from './config.js';
 import * as encode from './encode.js';
 import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
+import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
 import { onEveryThread } from './threads.js';
 
 /** Runs a command. */
@@ -261,6 +262,7 @@ const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, Connect
   ['ECHO', { arity: 2, run: ([, message = '']) => encode.bulk(message) }],
   ['HELLO', { arity: -1, run: hello }],
   ['AUTH', { arity: -2, run: auth }],
+  ...SUBSCRIPTION_COMMANDS,
   ['SELECT', { arity: 2, run: select }],
   // WATCH is not supported, so there is nothing to do.
   ['UNWATCH', { arity: 1, run: () => encode.OK }],
@@ -281,6 +283,7 @@ const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, Connect
     },
   ],
   // For light clients.
+  ['HOLDFAST.CHANGES', { arity: -2, run: changesPage }],
   [
     'HOLDFAST.STATUS',
     { arity: 1, run: async (_, __, { status }) => encode.bulk(JSON.stringify(await status())) },

@@ -13,6 +13,7 @@ import { BlockedRequest } from './blocked.js';
 import type { Client, ServerContext } from './client.js';
 import { connectionCommand, databaseOf, fitsArity, nameOf, wrongArity } from './connection-commands.js';
 import * as encode from './encode.js';
+import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
 
@@ -76,6 +77,7 @@ export class Dispatcher {
 
   /** Ends the waits of a client that has disconnected. */
   leave(): void {
+    this.#client.stopListening();
     this.#blocked?.cancel();
     this.waits.cancel();
   }
@@ -99,6 +101,13 @@ export class Dispatcher {
   #dispatch(argv: readonly Buffer[]): Dispatched {
     const name = nameOf(argv[0]);
     this.#client.lastCommand = name;
+    const { subscriptions, protocol } = this.#client;
+    subscriptions?.inbox.flush();
+    const restricted =
+      subscriptions !== undefined && protocol === 2 ? subscriberReply(name, argv) : undefined;
+    if (restricted !== undefined) return restricted;
+    // Earlier requests may publish messages, or count the subscribers.
+    if (this.#logRequests + this.#barrierReads > 0 && SUBSCRIPTION_COMMANDS.has(name)) return undefined;
     const controlArity = CONTROLS.get(name);
     if (controlArity !== undefined) {
       return fitsArity(controlArity, argv.length) ? this.#control(name, argv) : this.#refuseControl(name);

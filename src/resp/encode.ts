@@ -41,6 +41,11 @@ export function array(replies: readonly string[]): string {
   return `*${replies.length}\r\n${replies.join('')}`;
 }
 
+/** A message that is not a reply: a push in RESP3, otherwise an array. */
+export function push(parts: readonly string[], protocol: ReplyEncoding): string {
+  return `${protocol === 3 ? '>' : '*'}${parts.length}\r\n${parts.join('')}`;
+}
+
 /** A set of encoded replies: an array in RESP2. */
 export function set(replies: readonly string[], protocol: ReplyEncoding): string {
   return `${protocol === 2 ? '*' : '~'}${replies.length}\r\n${replies.join('')}`;

@@ -72,7 +72,9 @@ describe.skipIf(missing)(`facts of redis-server${missing ? `: ${REDIS_MISSING}` 
 
   test('so is whether a command writes, and whether it may need memory', () => {
     const differing = both().filter(
-      ({ fact, known }) => fact.write !== known.write || fact.grows !== known.grows,
+      // Messages go through the log.
+      ({ fact, known }) =>
+        fact.write !== (known.write || fact.name.endsWith('publish')) || fact.grows !== known.grows,
     );
     expect(differing.map(({ fact, known }) => ({ ...fact, known }))).toEqual([]);
   });

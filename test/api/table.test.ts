@@ -30,6 +30,8 @@ const UNTYPED: Readonly<Record<string, string>> = {
   flushdb: 'methods do not select databases: call',
   move: 'methods do not select databases: call',
   swapdb: 'methods do not select databases: call',
+  pubsub: 'answers differ by subcommand: call',
+  spublish: 'for clients of the Redis endpoint',
   memory: 'answers differ by subcommand: call',
   object: 'answers differ by subcommand: call',
   dump: 'a payload for other servers, of bytes only: call',

@@ -10,6 +10,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['raft', 'errors', 'limits', 'kinds'],
   ['native'],
   ['events', 'commands', 'rdb', 'log'],
+  ['feeds'],
   ['keyspace', 'backups', 'net'],
   ['options', 'rdb-tools'],
   ['cluster'],

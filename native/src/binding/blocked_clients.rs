@@ -61,7 +61,11 @@ pub fn close_wakeup_socket(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 
 /// Finds a wake-up socket.
 fn socket(env: napi_env, id: napi_value) -> Result<Arc<WakeupSocket>, Failure> {
-    let id = argument::integer(env, id, "socket")?;
+    socket_by_id(env, argument::integer(env, id, "socket")?)
+}
+
+/// Finds a wake-up socket of this thread.
+pub fn socket_by_id(env: napi_env, id: i64) -> Result<Arc<WakeupSocket>, Failure> {
     blocked_clients(env)?
         .borrow()
         .sockets

@@ -6,7 +6,7 @@ use super::env::{FAULTED, Failure, Outcome};
 use super::handle::{Call, Handle, add_function};
 use super::js::{self, check_system};
 use crate::command::{self, Spec, string, zset};
-use crate::keyspace::{Db, Expiry, Keyspace};
+use crate::keyspace::{Class, Db, Expiry, Keyspace};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, HashValue, ZSetValue};
@@ -43,6 +43,7 @@ pub(super) fn read<const N: usize, R>(
     }
     let mut db = shard.keyspace.db_for(key);
     check_not_faulted(&shard.keyspace)?;
+    db.announce_misses(&[key]);
     Ok(Some(op(&mut db)?))
 }
 
@@ -150,7 +151,7 @@ fn set(call: &Call<'_, 2>) -> Outcome {
     let key = key_before_args(call, &mut key)?;
     let bytes = value.read(call.env, call.args[1], Accept::Any, "value")?;
     grow(call, key, |db| {
-        db.put_string(key, bytes, Expiry::Never);
+        string::assign(db, key, bytes, Expiry::Never);
         Ok(())
     })?;
     js::undefined(call.env)
@@ -271,7 +272,11 @@ fn zadd(call: &Call<'_, 3>) -> Outcome {
         return Err(Status::NotFloat.into());
     }
     let new = grow(call, key, |db| {
-        db.upsert(key, |zset: &mut ZSetValue| zset.insert(score, member).is_none())
+        let old = db.upsert(key, |zset: &mut ZSetValue| zset.insert(score, member))?;
+        if old != Some(score) {
+            db.notify(Class::ZSet, "zadd", key);
+        }
+        Ok(old.is_none())
     })?;
     js::integer(call.env, i64::from(new))
 }

@@ -26,6 +26,7 @@ mod rdb_tools;
 mod replica;
 mod resp_reply;
 mod snapshot;
+mod subscriber;
 
 use crate::heap;
 use napi::bindgen_prelude::{Env, JsValue, Object};

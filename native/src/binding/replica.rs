@@ -92,7 +92,10 @@ pub fn replica_create(
     sibling: Option<u32>,
     collections: Option<CollectionLimits>,
 ) -> Result<u32, Refused> {
-    let keyspace = with_limits(Keyspace::with_log_clock(0), collections)?;
+    let mut keyspace = with_limits(Keyspace::with_log_clock(0), collections)?;
+    if let Some(sibling) = sibling.and_then(registry::get) {
+        keyspace.share_broker(&sibling.keyspace);
+    }
     let shared = sibling
         .and_then(registry::get)
         .and_then(|registered| registered.keyspace.share_budget());

@@ -2,7 +2,7 @@
 
 use super::args::{int, is_option};
 use super::{Args, CommandResult, bitmap};
-use crate::keyspace::{Db, STRING_BYTES_MAX};
+use crate::keyspace::{Class, Db, STRING_BYTES_MAX};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::bits;
@@ -152,7 +152,7 @@ impl Step {
         Reply::Int(self.field.get(bytes))
     }
 
-    fn run(self, bytes: &mut [u8]) -> Reply {
+    fn run(self, bytes: &mut [u8], changed: &mut bool) -> Reply {
         let Field { offset, width, .. } = self.field;
         let old = self.field.get(bytes);
         let new = match self.action {
@@ -161,6 +161,7 @@ impl Step {
             Action::Increment(by) => self.field.fit(old, by, self.overflow),
         };
         let Some(new) = new else { return Reply::Null };
+        *changed |= new != old;
         bits::set_field(bytes, offset, width, new as u64);
         Reply::Int(if matches!(self.action, Action::Set(_)) {
             old
@@ -223,9 +224,13 @@ pub(super) fn bitfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if len > STRING_BYTES_MAX {
         return Err(bitmap::BAD_OFFSET);
     }
+    let mut changed = db.string(argv[1])?.is_none_or(|bytes| bytes.len() < len);
     let replies = db.edit_string(argv[1], len, &ranges, |bytes| {
-        steps.iter().map(|step| step.run(bytes)).collect()
+        steps.iter().map(|step| step.run(bytes, &mut changed)).collect()
     })?;
+    if changed {
+        db.notify(Class::String, "setbit", argv[1]);
+    }
     Ok(Reply::Array(replies))
 }
 

@@ -2,7 +2,7 @@
 
 use super::args::{int, is_option};
 use super::{Args, CommandResult, Keys, ONE, Spec, bitfield, grow, read};
-use crate::keyspace::{Db, STRING_BYTES_MAX};
+use crate::keyspace::{Class, Db, STRING_BYTES_MAX};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::bits;
@@ -49,9 +49,13 @@ fn setbit(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     let byte = offset / 8;
     let range = byte..byte + 1;
+    let grows = db.string(argv[1])?.is_none_or(|bytes| bytes.len() <= byte);
     let old = db.edit_string(argv[1], byte + 1, from_ref(&range), |bytes| {
         bits::set(bytes, offset, bit)
     })?;
+    if grows || old != bit {
+        db.notify(Class::String, "setbit", argv[1]);
+    }
     Ok(Reply::flag(old))
 }
 
@@ -175,7 +179,7 @@ fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         len = len.max(db.string(source)?.map_or(0, <[u8]>::len));
     }
     if len == 0 {
-        db.remove(destination);
+        db.delete(destination);
         return Ok(Reply::Int(0));
     }
     let (first, others) = sources.split_first().ok_or(Status::Syntax)?;
@@ -188,6 +192,7 @@ fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
         Ok(())
     })?;
+    db.notify(Class::String, "set", destination);
     Ok(Reply::count(len))
 }
 

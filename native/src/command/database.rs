@@ -5,7 +5,7 @@
 
 use super::args::int;
 use super::{Args, CommandResult, Keys, ONE, Spec, write};
-use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, Db};
+use crate::keyspace::{Class, DATABASE_PREFIX, DATABASES, Database, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 
@@ -50,6 +50,8 @@ fn move_(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let moves = db.exists(key) && !db.in_database(target, |db| db.exists(key));
     if moves {
         db.move_to(key, target, key);
+        db.notify(Class::Generic, "move_from", key);
+        db.in_database(target, |db| db.notify(Class::Generic, "move_to", key));
     }
     Ok(Reply::flag(moves))
 }

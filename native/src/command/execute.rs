@@ -159,7 +159,7 @@ pub fn writes(argv: Args<'_>, version: u16) -> bool {
 const FAST: &[&str] = &[
     "set", "incr", "incrby", "decr", "decrby", "setex", "psetex", "setnx", "getdel", "getex", "hset", "hdel",
     "hincrby", "sadd", "srem", "zadd", "zrem", "zincrby", "lpush", "rpush", "expire", "pexpire", "persist",
-    "xadd",
+    "xadd", "publish", "spublish",
 ];
 
 /// Returns the key of a request that takes microseconds; `None` if the request may take longer.
@@ -245,6 +245,9 @@ fn run(
     if database != 0 {
         db.select(database);
         db.hide_due_fields(&keys);
+    }
+    if !spec.write {
+        db.announce_misses(&keys);
     }
     (spec.handler)(&mut db, argv)
 }

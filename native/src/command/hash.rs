@@ -5,7 +5,7 @@ pub mod expiry;
 use super::args::int;
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, ONE, Spec, grow, read, sample, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -37,13 +37,15 @@ fn set_fields(db: &mut Db<'_>, argv: Args<'_>, name: &str) -> Result<usize, Stat
     if !fields.len().is_multiple_of(2) {
         return Err(Status::Arity(name.into()));
     }
-    db.upsert(argv[1], |hash: &mut HashValue| {
+    let added = db.upsert(argv[1], |hash: &mut HashValue| {
         hash.prepare(fields.len() / 2);
         fields
             .chunks_exact(2)
             .filter(|pair| hash.set(pair[0], pair[1]))
             .count()
-    })
+    })?;
+    db.notify(Class::Hash, "hset", argv[1]);
+    Ok(added)
 }
 
 fn hset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -58,6 +60,9 @@ fn hsetnx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let set = db.upsert(argv[1], |hash: &mut HashValue| {
         hash.get(argv[2]).is_none() && hash.set(argv[2], argv[3])
     })?;
+    if set {
+        db.notify(Class::Hash, "hset", argv[1]);
+    }
     Ok(Reply::flag(set))
 }
 
@@ -109,6 +114,7 @@ fn hdel(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let removed = db.edit(argv[1], |hash: &mut HashValue| {
         argv[2..].iter().filter(|field| hash.remove(field)).count()
     })?;
+    db.notify_removal(Class::Hash, "hdel", argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
 
@@ -140,6 +146,9 @@ fn hincrby(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         hash.set_value(field, itoa::Buffer::new().format(sum).as_bytes());
         Ok(sum)
     })?;
+    if sum.is_ok() {
+        db.notify(Class::Hash, "hincrby", argv[1]);
+    }
     sum.map(Reply::Int)
 }
 
@@ -167,6 +176,9 @@ fn hincrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         hash.set_value(field, &sum);
         Ok(sum)
     })?;
+    if sum.is_ok() {
+        db.notify(Class::Hash, "hincrbyfloat", argv[1]);
+    }
     sum.map(Reply::Bulk)
 }
 

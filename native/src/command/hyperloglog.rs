@@ -5,7 +5,7 @@
 //! peer, and all peers must have the same bytes.
 
 use super::{Args, CommandResult, ONE, REST, Spec, grow, read};
-use crate::keyspace::{Db, Expiry};
+use crate::keyspace::{Class, Db, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::hyperloglog::{self as sketch, Encoding, Fault, REGISTERS, Sketch};
@@ -33,6 +33,9 @@ fn pfadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         Some(bytes) if sketch::encoding(bytes).map_err(refused)? == Encoding::Dense => {
             let (len, range) = (bytes.len(), 0..bytes.len());
             let changed = db.edit_string(key, len, from_ref(&range), |bytes| add_dense(bytes, elements))?;
+            if changed {
+                db.notify(Class::String, "pfadd", key);
+            }
             return Ok(Reply::flag(changed));
         }
         Some(bytes) => Sketch::read(bytes).map_err(refused)?,
@@ -45,6 +48,7 @@ fn pfadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if changed {
         sketch.invalidate_cardinality();
         db.put_string(key, sketch.bytes(), Expiry::Keep);
+        db.notify(Class::String, "pfadd", key);
     }
     Ok(Reply::flag(changed))
 }
@@ -97,6 +101,7 @@ fn pfmerge(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     }
     merged.invalidate_cardinality();
     db.put_string(destination, merged.bytes(), Expiry::Keep);
+    db.notify(Class::String, "pfadd", destination);
     Ok(Reply::OK)
 }
 

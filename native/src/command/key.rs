@@ -10,7 +10,7 @@ use super::expiry::{self, Unit};
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
 use crate::glob;
-use crate::keyspace::{Db, EntryView, Expiry};
+use crate::keyspace::{Class, Db, EntryView, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
 use smallvec::SmallVec;
@@ -49,7 +49,7 @@ pub const COMMANDS: &[Spec] = &[
 
 fn del(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::count(
-        argv[1..].iter().filter(|key| db.remove(key)).count(),
+        argv[1..].iter().filter(|key| db.delete(key)).count(),
     ))
 }
 
@@ -125,9 +125,10 @@ fn op_expire(db: &mut Db<'_>, key: &[u8], at: i64, condition: &Condition) -> boo
         return false;
     }
     if at <= db.now_ms() {
-        db.remove(key);
+        db.delete(key);
     } else {
         db.set_expiry(key, Expiry::At(at));
+        db.notify(Class::Generic, "expire", key);
     }
     true
 }
@@ -182,6 +183,7 @@ fn persist(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let expires = matches!(db.expire_at(argv[1]), Some(Expiry::At(_)));
     if expires {
         db.set_expiry(argv[1], Expiry::Never);
+        db.notify(Class::Generic, "persist", argv[1]);
     }
     Ok(Reply::flag(expires))
 }
@@ -224,6 +226,7 @@ fn copy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return Ok(Reply::Int(0));
     }
     db.copy(argv[1], target, argv[2]);
+    db.in_database(target, |db| db.notify(Class::Generic, "copy_to", argv[2]));
     Ok(Reply::Int(1))
 }
 

@@ -5,7 +5,7 @@ mod tests;
 
 use super::numkeys::Pop;
 use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::listpack::packed_form;
@@ -33,6 +33,21 @@ pub const COMMANDS: &[Spec] = &[
     read("lpos", -3, ONE, lpos),
 ];
 
+fn push_event(end: End) -> &'static str {
+    match end {
+        End::Head => "lpush",
+        End::Tail => "rpush",
+    }
+}
+
+fn notify_pop(db: &mut Db<'_>, key: &[u8], end: End, count: usize) {
+    let event = match end {
+        End::Head => "lpop",
+        End::Tail => "rpop",
+    };
+    db.notify_removal(Class::List, event, key, count);
+}
+
 fn push_all(list: &mut ListValue, texts: &[&[u8]], end: End) -> usize {
     texts.iter().for_each(|text| list.push(end, text));
     list.len()
@@ -40,11 +55,15 @@ fn push_all(list: &mut ListValue, texts: &[&[u8]], end: End) -> usize {
 
 fn push(db: &mut Db<'_>, argv: Args<'_>, end: End) -> CommandResult {
     let len = db.upsert(argv[1], |list| push_all(list, &argv[2..], end))?;
+    db.notify(Class::List, push_event(end), argv[1]);
     Ok(Reply::count(len))
 }
 
 fn push_if_there(db: &mut Db<'_>, argv: Args<'_>, end: End) -> CommandResult {
     let len = db.edit(argv[1], |list| push_all(list, &argv[2..], end))?;
+    if len.is_some() {
+        db.notify(Class::List, push_event(end), argv[1]);
+    }
     Ok(Reply::count(len.unwrap_or(0)))
 }
 
@@ -52,12 +71,14 @@ fn pop(db: &mut Db<'_>, argv: Args<'_>, name: &str, end: End) -> CommandResult {
     let count = match argv[2..] {
         [] => {
             let taken = db.edit(argv[1], |list: &mut ListValue| list.pop(end))?;
+            notify_pop(db, argv[1], end, usize::from(taken.is_some()));
             return Ok(taken.flatten().map_or(Reply::Null, Reply::Bulk));
         }
         [count] => index_range::count(count)?,
         _ => return Err(Status::Arity(name.into())),
     };
     let taken = db.edit(argv[1], |list: &mut ListValue| op_pop(list, count, end))?;
+    notify_pop(db, argv[1], end, taken.as_ref().map_or(0, Vec::len));
     Ok(taken.map_or(Reply::NullArray, Reply::Array))
 }
 
@@ -79,6 +100,7 @@ pub(super) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
     for key in pop.keys {
         let taken = db.edit(key, |list: &mut ListValue| op_pop(list, pop.count, end))?;
         if let Some(taken) = taken {
+            notify_pop(db, key, end, taken.len());
             return Ok(Reply::Array(vec![Reply::bulk(key), Reply::Array(taken)]));
         }
     }
@@ -117,6 +139,7 @@ fn lset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     let index = index_range::index(args::int(argv[2])?, list.len()).ok_or(Status::IndexOutOfRange)?;
     db.edit(argv[1], |list: &mut ListValue| list.set(index, argv[3]))?;
+    db.notify(Class::List, "lset", argv[1]);
     Ok(Reply::OK)
 }
 
@@ -130,16 +153,18 @@ fn lrem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let removed = db.edit(argv[1], |list: &mut ListValue| {
         list.remove_equal(argv[3], limit, end)
     })?;
+    db.notify_removal(Class::List, "lrem", argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
 
 fn ltrim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let ends = index_range::ends(argv[2], argv[3])?;
-    db.edit(argv[1], |list: &mut ListValue| {
+    let trimmed = db.edit(argv[1], |list: &mut ListValue| {
         let kept = index_range::indexes(ends, list.len());
         list.remove_range(kept.end, usize::MAX);
         list.remove_range(0, kept.start);
     })?;
+    db.notify_removal(Class::List, "ltrim", argv[1], usize::from(trimmed.is_some()));
     Ok(Reply::OK)
 }
 
@@ -155,6 +180,9 @@ fn linsert(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         list.insert(found + offset, argv[4]);
         Some(list.len())
     })?;
+    if len.flatten().is_some() {
+        db.notify(Class::List, "linsert", argv[1]);
+    }
     Ok(match len {
         None => Reply::Int(0),
         Some(None) => Reply::Int(-1),
@@ -206,6 +234,8 @@ fn op_move(db: &mut Db<'_>, source: &[u8], target: &[u8], from: End, to: End) ->
         db.upsert(target, |list: &mut ListValue| list.push(to, &text))?;
         db.edit(source, |list: &mut ListValue| list.pop(from))?;
     }
+    db.notify(Class::List, push_event(to), target);
+    notify_pop(db, source, from, 1);
     Ok(Reply::Bulk(text))
 }
 

@@ -23,6 +23,7 @@ mod limits;
 mod list;
 pub mod numkeys;
 mod object;
+mod pubsub;
 mod rdb;
 pub mod route;
 mod sample;
@@ -214,6 +215,7 @@ const FAMILIES: &[&[Spec]] = &[
     database::COMMANDS,
     sort::COMMANDS,
     object::COMMANDS,
+    pubsub::COMMANDS,
     rdb::COMMANDS,
     server::COMMANDS,
 ];

@@ -2,7 +2,7 @@
 
 use super::args::{int, is_option};
 use super::{Args, CommandResult, ONE, Spec, grow, read};
-use crate::keyspace::{Db, Expiry, Usage};
+use crate::keyspace::{Class, Db, Expiry, Usage};
 use crate::rdb::load::Built;
 use crate::rdb::payload::{self, PayloadError};
 use crate::reply::Reply;
@@ -39,7 +39,7 @@ fn restore(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
             PayloadError::Value(_) => Status::Text("ERR Bad data format"),
         })?;
     if matches!(expiry, Expiry::At(ms) if ms <= db.now_ms()) {
-        db.remove(key);
+        db.delete(key);
         return Ok(Reply::OK);
     }
     match built {
@@ -47,6 +47,7 @@ fn restore(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
         Built::Value(value) => db.put(key, value, expiry),
         Built::Nothing => return Err(Status::Text("ERR Bad data format")),
     }
+    db.notify(Class::Generic, "restore", key);
     if let Some(usage) = options.usage {
         db.set_usage(key, usage);
     }

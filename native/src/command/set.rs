@@ -3,7 +3,7 @@
 use super::numkeys::{self, Miscount};
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write};
-use crate::keyspace::{Db, Expiry};
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Collection, Element, SetValue};
@@ -35,6 +35,9 @@ fn sadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         set.prepare(members);
         members.iter().filter(|member| set.add(member)).count()
     })?;
+    if added > 0 {
+        db.notify(Class::Set, "sadd", argv[1]);
+    }
     Ok(Reply::count(added))
 }
 
@@ -42,6 +45,7 @@ fn srem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let removed = db.edit(argv[1], |set: &mut SetValue| {
         argv[2..].iter().filter(|member| set.remove(member)).count()
     })?;
+    db.notify_removal(Class::Set, "srem", argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
 
@@ -81,8 +85,11 @@ fn smove(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let there = set.contains(member);
     db.get::<SetValue>(destination)?;
     if there && source != destination {
-        db.upsert(destination, |set: &mut SetValue| set.add(member))?;
         db.edit(source, |set: &mut SetValue| set.remove(member))?;
+        db.notify_removal(Class::Set, "srem", source, 1);
+        if db.upsert(destination, |set: &mut SetValue| set.add(member))? {
+            db.notify(Class::Set, "sadd", destination);
+        }
     }
     Ok(Reply::flag(there))
 }
@@ -92,7 +99,11 @@ fn spop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         [] => pop_one(db, argv[1]),
         [count] => {
             let count = index_range::count(count)?;
-            pop_many(db, argv[1], count)
+            let popped = pop_many(db, argv[1], count)?;
+            if let Reply::Set(members) = &popped {
+                db.notify_removal(Class::Set, "spop", argv[1], members.len());
+            }
+            Ok(popped)
         }
         _ => Err(Status::Syntax),
     }
@@ -104,6 +115,7 @@ fn pop_one(db: &mut Db<'_>, key: &[u8]) -> CommandResult {
     };
     let position = db.rng().below(len);
     let member = db.edit(key, |set: &mut SetValue| set.remove_at(position))?;
+    db.notify_removal(Class::Set, "spop", key, 1);
     Ok(member.flatten().map_or(Reply::Null, Reply::Bulk))
 }
 
@@ -243,15 +255,15 @@ fn sdiff(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::Set(found))
 }
 
-fn store(db: &mut Db<'_>, key: &[u8], result: SetValue) -> CommandResult {
+fn store(db: &mut Db<'_>, event: &str, key: &[u8], result: SetValue) -> CommandResult {
     let len = result.len();
-    db.put(key, result.into_value(), Expiry::Never);
+    db.store(Class::Set, event, key, result.into_value());
     Ok(Reply::count(len))
 }
 
 fn sunionstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let result = union(db, &argv[2..])?;
-    store(db, argv[1], result)
+    store(db, "sunionstore", argv[1], result)
 }
 
 fn sinterstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -259,7 +271,7 @@ fn sinterstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     intersect(sets(db, &argv[2..])?, usize::MAX, |member| {
         add(&mut result, member)
     });
-    store(db, argv[1], result)
+    store(db, "sinterstore", argv[1], result)
 }
 
 /// Selects the algorithm of `SDIFFSTORE`: copy the first set and remove the members of the others, or look up
@@ -288,7 +300,7 @@ fn sdiffstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     } else {
         subtract(&sets, |member| add(&mut result, member));
     }
-    store(db, argv[1], result)
+    store(db, "sdiffstore", argv[1], result)
 }
 
 fn sintercard(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -4,7 +4,7 @@
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
 use super::{Args, CommandResult, FoundKeys, Keys, Spec, args, grow, index_range, read};
-use crate::keyspace::{Db, EntryView, Expiry};
+use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, ListValue, Value};
@@ -230,7 +230,7 @@ fn sort(db: &mut Db<'_>, argv: Args<'_>, store_allowed: bool) -> CommandResult {
         .iter()
         .for_each(|value| list.push_back(value.as_deref().unwrap_or_default()));
     let count = list.len();
-    db.put(argv[destination], Value::List(list), Expiry::Never);
+    db.store(Class::List, "sortstore", argv[destination], Value::List(list));
     Ok(Reply::count(count))
 }
 

@@ -13,9 +13,11 @@ mod read;
 #[cfg(test)]
 mod tests;
 
+pub(super) use group::{Subcommand, dispatch, help, misused};
+
 use super::args::{int, is_option};
 use super::{Args, CommandResult, Grows, Keys, ONE, Spec, grow, read, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -94,7 +96,11 @@ fn op_add(db: &mut Db<'_>, key: &[u8], options: &Options<'_>) -> CommandResult {
         Ok((id, freed))
     })?;
     let (id, freed) = added?;
+    db.notify(Class::Stream, "xadd", key);
     if let Some(freed) = freed {
+        if freed.entries > 0 {
+            db.announce(Class::Stream, "xtrim", key);
+        }
         drop_lazily(freed.nodes, freed.bytes);
     }
     Ok(id_reply(id))
@@ -142,6 +148,7 @@ fn xdel(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let log = stream.log_mut();
         ids.into_iter().filter(|&id| log.delete(id)).count()
     })?;
+    db.notify_removal(Class::Stream, "xdel", argv[1], deleted.unwrap_or(0));
     Ok(Reply::count(deleted.unwrap_or(0)))
 }
 
@@ -154,6 +161,7 @@ fn xtrim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return Ok(Reply::Int(0));
     };
     drop_lazily(freed.nodes, freed.bytes);
+    db.notify_removal(Class::Stream, "xtrim", argv[1], freed.entries);
     Ok(Reply::count(freed.entries))
 }
 
@@ -234,5 +242,6 @@ fn xsetid(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let max_deleted_id = counters.max_deleted_id.unwrap_or(log.max_deleted_id());
         log.set_counters(counters.last_id, max_deleted_id, entries_added);
     })?;
+    db.announce(Class::Stream, "xsetid", argv[1]);
     Ok(Reply::OK)
 }

@@ -2,7 +2,7 @@
 
 use super::args::{int, is_option};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, expiry, grow, lcs, read, write};
-use crate::keyspace::{Db, Expiry};
+use crate::keyspace::{Class, Db, Expiry};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -45,6 +45,16 @@ pub const COMMANDS: &[Spec] = &[
 /// The string as a reply, null if the key does not exist.
 fn bulk(db: &Db<'_>, key: &[u8]) -> CommandResult {
     Ok(db.string(key)?.map_or(Reply::Null, Reply::bulk))
+}
+
+/// Stores a string, and reports the events of `SET`.
+#[inline]
+pub fn assign(db: &mut Db<'_>, key: &[u8], value: &[u8], expiry: Expiry) {
+    db.put_string(key, value, expiry);
+    db.notify(Class::String, "set", key);
+    if matches!(expiry, Expiry::At(_)) {
+        db.announce(Class::Generic, "expire", key);
+    }
 }
 
 fn get(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -113,7 +123,7 @@ impl<'a> SetOptions<'a> {
 fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let (key, value) = (argv[1], argv[2]);
     if argv.len() == 3 {
-        db.put_string(key, value, Expiry::Never);
+        assign(db, key, value, Expiry::Never);
         return Ok(Reply::OK);
     }
     let options = SetOptions::parse(&argv[3..], false)?;
@@ -129,7 +139,7 @@ fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         Condition::IfPresent => db.exists(key),
     };
     if wanted {
-        db.put_string(key, value, expiry);
+        assign(db, key, value, expiry);
     }
     Ok(old.unwrap_or(if wanted { Reply::OK } else { Reply::Null }))
 }
@@ -137,14 +147,14 @@ fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 fn setnx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let missing = !db.exists(argv[1]);
     if missing {
-        db.put_string(argv[1], argv[2], Expiry::Never);
+        assign(db, argv[1], argv[2], Expiry::Never);
     }
     Ok(Reply::flag(missing))
 }
 
 fn set_for(db: &mut Db<'_>, argv: Args<'_>, unit: expiry::Unit, command: &'static str) -> CommandResult {
     let at = expiry::future(int(argv[2])?, unit, db, command)?;
-    db.put_string(argv[1], argv[3], Expiry::At(at));
+    assign(db, argv[1], argv[3], Expiry::At(at));
     Ok(Reply::OK)
 }
 
@@ -158,13 +168,13 @@ fn psetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn getset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let old = bulk(db, argv[1])?;
-    db.put_string(argv[1], argv[2], Expiry::Never);
+    assign(db, argv[1], argv[2], Expiry::Never);
     Ok(old)
 }
 
 fn getdel(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let old = bulk(db, argv[1])?;
-    db.remove(argv[1]);
+    db.delete(argv[1]);
     Ok(old)
 }
 
@@ -176,13 +186,15 @@ fn getex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     }
     match options.expire_at(db, "getex")? {
         Some(at) if at <= db.now_ms() => {
-            db.remove(argv[1]);
+            db.delete(argv[1]);
         }
         Some(at) => {
             db.set_expiry(argv[1], Expiry::At(at));
+            db.notify(Class::Generic, "expire", argv[1]);
         }
-        None if options.persist => {
+        None if options.persist && db.expire_at(argv[1]) != Some(Expiry::Never) => {
             db.set_expiry(argv[1], Expiry::Never);
+            db.notify(Class::Generic, "persist", argv[1]);
         }
         None => {}
     }
@@ -215,16 +227,19 @@ fn msetnx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn put_pairs(db: &mut Db<'_>, argv: Args<'_>) {
     for pair in argv[1..].chunks_exact(2) {
-        db.put_string(pair[0], pair[1], Expiry::Never);
+        assign(db, pair[0], pair[1], Expiry::Never);
     }
 }
 
 fn append(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if !db.exists(argv[1]) {
         db.put_string(argv[1], argv[2], Expiry::Never);
+        db.notify(Class::String, "append", argv[1]);
         return Ok(Reply::count(argv[2].len()));
     }
-    db.patch_string(argv[1], None, argv[2]).map(Reply::count)
+    let len = db.patch_string(argv[1], None, argv[2])?;
+    db.notify(Class::String, "append", argv[1]);
+    Ok(Reply::count(len))
 }
 
 fn strlen(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -251,7 +266,9 @@ fn setrange(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if argv[3].is_empty() {
         return strlen(db, argv);
     }
-    db.patch_string(argv[1], Some(offset), argv[3]).map(Reply::count)
+    let len = db.patch_string(argv[1], Some(offset), argv[3])?;
+    db.notify(Class::String, "setrange", argv[1]);
+    Ok(Reply::count(len))
 }
 
 /// Adds `by` to the integer at `key`, which starts at 0, and keeps the expiry.
@@ -262,6 +279,7 @@ pub fn increment(db: &mut Db<'_>, key: &[u8], by: i64) -> Result<i64, Status> {
     let old = db.string(key)?.map_or(Ok(0), int)?;
     let new = old.checked_add(by).ok_or(Status::Overflow)?;
     db.put_string(key, itoa::Buffer::new().format(new).as_bytes(), Expiry::Keep);
+    db.notify(Class::String, "incrby", key);
     Ok(new)
 }
 
@@ -293,6 +311,7 @@ fn incrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     let text = sum.ok_or(Status::NotFinite)?.format().into_bytes();
     db.put_string(argv[1], &text, Expiry::Keep);
+    db.notify(Class::String, "incrbyfloat", argv[1]);
     Ok(Reply::Bulk(text))
 }
 

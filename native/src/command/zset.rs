@@ -11,7 +11,7 @@ mod tests;
 
 use super::numkeys::Pop;
 use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::number::format_double;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -21,6 +21,7 @@ use combine::{reply, store};
 use smallvec::SmallVec;
 
 const NUMKEYS: Keys = Keys::Counted { at: 1 };
+const POP_EVENTS: [&str; 2] = ["zpopmin", "zpopmax"];
 
 /// The destination, and the counted keys.
 const STORE_KEYS: Keys = Keys::Found(combine::keys_after_destination);
@@ -181,7 +182,7 @@ fn op_add(
     pairs: &[(f64, &[u8])],
     conditions: Conditions,
 ) -> Result<(usize, usize), Status> {
-    db.upsert(key, |zset: &mut ZSetValue| {
+    let counts = db.upsert(key, |zset: &mut ZSetValue| {
         zset.prepare(pairs.len());
         let (mut added, mut changed) = (0, 0);
         for &(score, member) in pairs {
@@ -196,7 +197,11 @@ fn op_add(
             });
         }
         (added, changed)
-    })
+    })?;
+    if counts != (0, 0) {
+        db.notify(Class::ZSet, "zadd", key);
+    }
+    Ok(counts)
 }
 
 /// Adds `by` to a score. Returns the new score, or `None` if the conditions are not met.
@@ -207,14 +212,20 @@ fn op_increment(
     member: &[u8],
     conditions: Conditions,
 ) -> Result<Option<f64>, Status> {
-    db.upsert(key, |zset: &mut ZSetValue| {
+    let mut before = None;
+    let score = db.upsert(key, |zset: &mut ZSetValue| {
         let mut decided = Ok(None);
         zset.update(member, |old| {
+            before = old;
             decided = conditions.decide(old, true, by);
             decided.as_ref().ok().copied().flatten()
         });
         decided
-    })?
+    })??;
+    if score.is_some() && score != before {
+        db.notify(Class::ZSet, "zincr", key);
+    }
+    Ok(score)
 }
 
 /// Adds `by` to the score of a member, which starts at 0. Returns the new score.
@@ -237,6 +248,7 @@ fn zrem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
             .filter(|member| zset.remove(member).is_some())
             .count()
     })?;
+    db.notify_removal(Class::ZSet, "zrem", argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
 
@@ -290,6 +302,12 @@ fn pop(db: &mut Db<'_>, argv: Args<'_>, from_end: bool) -> CommandResult {
         op_pop(zset, count.unwrap_or(1), from_end)
     })?;
     let taken = taken.unwrap_or_default();
+    db.notify_removal(
+        Class::ZSet,
+        POP_EVENTS[usize::from(from_end)],
+        argv[1],
+        taken.len(),
+    );
     Ok(match count {
         Some(_) => Reply::Pairs(taken),
         None => Reply::Array(
@@ -329,6 +347,12 @@ pub(super) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
             op_pop(zset, pop.count, pop.from_second)
         })?;
         if let Some(taken) = taken {
+            db.notify_removal(
+                Class::ZSet,
+                POP_EVENTS[usize::from(pop.from_second)],
+                key,
+                taken.len(),
+            );
             // Here pairs are nested in both protocols.
             let pairs = taken
                 .into_iter()

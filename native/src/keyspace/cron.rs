@@ -124,17 +124,20 @@ impl Keyspace {
         }
     }
 
-    /// Whether to skip the search for expired keys. It is never skipped for blocked clients, because they may
-    /// wait for a key to expire.
+    /// Whether to skip the search for expired keys. It is never skipped for blocked clients and subscribers,
+    /// because they may wait for a key to expire.
     fn skips_tick(&self) -> bool {
         let skips = self.cron_skips.load(Ordering::Relaxed);
         self.cron_skips.store(skips.saturating_sub(1), Ordering::Relaxed);
-        (skips > 0 || !self.is_written.load(Ordering::Relaxed)) && !self.blocked_clients.any()
+        let is_awaited = self.blocked_clients.any() || self.listeners.await_expiry();
+        (skips > 0 || !self.is_written.load(Ordering::Relaxed)) && !is_awaited
     }
 
     /// Removes expired keys, a few of each segment in turn. Returns whether some may be left. It visits the
     /// segments in descending order, because commands that lock all segments ascend. So both meet only once.
     fn reclaim_for(&self, slice: Duration) -> bool {
+        // Before the clock is read, so that the sweep covers the time of this entry.
+        let applied = self.listeners.history.applied();
         let (now, started) = (self.now_ms(), Instant::now());
         let first = self.cron_segment.load(Ordering::Relaxed);
         let (mut drained, mut expires, mut changed_keys) = (0, false, None);
@@ -151,6 +154,9 @@ impl Keyspace {
             }
         }
         self.wake_for_noted_changes(changed_keys);
+        if drained >= SEGMENTS {
+            self.listeners.history.record_sweep(applied);
+        }
         if drained >= SEGMENTS && !expires {
             self.cron_skips.store(SKIPPED_TICKS, Ordering::Relaxed);
         } else {

@@ -3,9 +3,10 @@
 //! Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
 
 use super::blocking::ChangedKeys;
+use super::notify::Expired;
 use super::strings::string_encoding;
 use super::{
-    Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,
+    Class, Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,
     WallOffset, segment_of,
 };
 use crate::random::Rng;
@@ -142,10 +143,11 @@ impl<'k> Db<'k> {
 
     #[cold]
     fn hide_found_fields(&mut self, keys: &[&[u8]]) {
-        let now_ms = self.now_ms();
+        let (now_ms, notifier) = (self.now_ms(), self.notifier());
         for key in keys {
             let hash = self.hash_of(key);
-            self.locked_mut(hash).hide_due_fields_of(hash, key, now_ms);
+            self.locked_mut(hash)
+                .hide_due_fields_of(hash, key, now_ms, notifier);
         }
     }
 
@@ -310,6 +312,13 @@ impl<'k> Db<'k> {
     /// Inserts an entry. The key must not exist.
     #[inline]
     pub(super) fn insert(&mut self, hash: u64, entry: Entry) {
+        self.announce(Class::New, "new", entry.key());
+        self.reinsert(hash, entry);
+    }
+
+    /// Inserts an entry for a key that the command has removed.
+    #[inline]
+    fn reinsert(&mut self, hash: u64, entry: Entry) {
         entry.set_access(self.keyspace.tracking.fresh(self.keyspace.access_s()));
         self.segment_mut(hash).insert(hash, entry);
     }
@@ -326,15 +335,16 @@ impl<'k> Db<'k> {
             if exists {
                 self.touch_entry(segment, entry);
             } else if let Some(removed) = self.segment_mut(hash).delete_expired(hash, key) {
+                self.notifier().expired(key, Expired::Key);
                 removed.drop_lazily();
             }
         }
         let may_reclaim = |segment: &Segment| segment.next_due().is_some() || segment.has_hidden_fields();
         if !self.keyspace.follows_log() && self.segment(hash).is_some_and(may_reclaim) {
-            let now_ms = self.now_ms();
+            let (now_ms, notifier) = (self.now_ms(), self.notifier());
             let mut others: SmallVec<[u64; RECLAIMED_PER_WRITE]> = SmallVec::new();
             self.segment_mut(hash)
-                .reclaim(now_ms, RECLAIMED_PER_WRITE, |hash, removed| {
+                .reclaim(now_ms, RECLAIMED_PER_WRITE, notifier, |hash, removed| {
                     others.push(hash);
                     removed.drop_lazily();
                 });
@@ -428,7 +438,11 @@ impl<'k> Db<'k> {
         }
         debug_assert_eq!(value.limits(), self.limits());
         let expire_at = self.resolve(key, expiry);
-        self.remove(key);
+        let insert = if self.remove(key) {
+            Db::reinsert
+        } else {
+            Db::insert
+        };
         let empty = match &value {
             Value::Hash(hash) => hash.is_empty(),
             Value::List(list) => list.is_empty(),
@@ -438,7 +452,7 @@ impl<'k> Db<'k> {
         };
         if !empty {
             let hash = self.hash_of(key);
-            self.insert(hash, Entry::collection(key, value, expire_at));
+            insert(self, hash, Entry::collection(key, value, expire_at));
         }
     }
 
@@ -517,6 +531,10 @@ impl<'k> Db<'k> {
     /// Moves the value and the expiry of `from` to `to`, and replaces any value there. `from` must exist.
     pub fn rename(&mut self, from: &[u8], to: &[u8]) {
         self.move_to(from, self.database, to);
+        if from != to {
+            self.notify(Class::Generic, "rename_from", from);
+            self.notify(Class::Generic, "rename_to", to);
+        }
     }
 
     /// Like [`Db::rename`], to any database.
@@ -532,6 +550,7 @@ impl<'k> Db<'k> {
             db.remove(to);
             let hash = db.hash_of(to);
             db.segment_mut(hash).put_back(hash, entry.rename(to), shared);
+            db.announce(Class::New, "new", to);
         });
     }
 }

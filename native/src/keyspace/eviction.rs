@@ -2,6 +2,7 @@
 
 use super::access::{self, Tracking};
 use super::budget::{Budget, Policy, Pressure};
+use super::notify::Expired;
 use super::snapshot::KeyspaceSnapshot;
 use super::{Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of};
 use crate::random::Rng;
@@ -202,9 +203,16 @@ impl Keyspace {
         {
             return (false, None);
         }
+        let due_at = segment.find(hash, key).and_then(Entry::due_at);
         let Some(removed) = segment.delete(hash, key) else {
             return (false, None);
         };
+        // Other peers may have removed an expired key already, and all peers must report the same evictions.
+        if due_at.is_some_and(|at| at <= self.now_ms()) {
+            self.notifier(database).expired(key, Expired::Key);
+        } else {
+            self.notifier(database).evicted(key);
+        }
         if let Some(budget) = &self.budget {
             budget.report(&mut guard);
         }

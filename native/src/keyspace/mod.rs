@@ -14,10 +14,12 @@
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
 //! - `registry`, `replica_state`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
+//! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
 
 mod access;
 pub mod blocking;
+pub mod broker;
 mod budget;
 mod cron;
 mod db;
@@ -27,6 +29,8 @@ mod entry;
 mod eviction;
 mod expiry_index;
 mod hasher;
+pub mod history;
+mod notify;
 pub mod registry;
 mod replica_state;
 mod scan;
@@ -46,6 +50,7 @@ pub use db::{Db, Expiry};
 pub use entry::{STRING_BYTES_MAX, StringBuilder};
 pub use eviction::OUT_OF_MEMORY;
 pub use hasher::KeyHasher;
+pub use notify::{Class, Classes, Listeners};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use staging::{StagingPlan, StagingTable};
@@ -169,6 +174,7 @@ pub struct Keyspace {
     /// The next seed for commands without a seed from a log.
     seed: AtomicU64,
     blocked_clients: BlockedClients,
+    listeners: Listeners,
     pool: Mutex<Pool>,
     evicted: AtomicU64,
     /// The segment with which the cron thread continues.
@@ -213,6 +219,7 @@ impl Keyspace {
             faulted: AtomicBool::new(false),
             seed: AtomicU64::new(clock::boottime_ns()),
             blocked_clients: BlockedClients::default(),
+            listeners: Listeners::default(),
             pool: Mutex::default(),
             evicted: AtomicU64::new(0),
             cron_segment: AtomicUsize::new(0),
@@ -398,7 +405,7 @@ impl Keyspace {
             let Some((_, table)) = guard.iter_mut().find(|(other, _)| *other == database) else {
                 return;
             };
-            table.hide_due_fields(now);
+            table.hide_due_fields(now, self.notifier(database));
             let (entries, next_page) = table.page_from(position);
             for (_, entry) in entries.into_iter().filter(|(_, entry)| is_visible(entry)) {
                 visit(entry.key(), entry.view(), entry.expire_at());
@@ -434,11 +441,16 @@ impl Keyspace {
         let mut taken: SmallVec<[RemovedEntry; cron::KEYS_AT_ONCE]> = SmallVec::new();
         let mut guard = self.lock(segment);
         let (mut reclaimed, mut expires) = (0, false);
-        for (_, segment) in guard.iter_mut() {
-            reclaimed += segment.reclaim(now, limit - reclaimed, |hash, removed| {
-                self.blocked_clients.note_change(changed_keys, hash);
-                taken.push(removed);
-            });
+        for (database, segment) in guard.iter_mut() {
+            reclaimed += segment.reclaim(
+                now,
+                limit - reclaimed,
+                self.notifier(database),
+                |hash, removed| {
+                    self.blocked_clients.note_change(changed_keys, hash);
+                    taken.push(removed);
+                },
+            );
             expires |= segment.next_due().is_some();
         }
         if let Some(budget) = self.budget.as_ref().filter(|_| reclaimed > 0) {
@@ -487,6 +499,7 @@ impl Keyspace {
             }
         }
         self.note_write();
+        self.notifier(0).flushed();
         drop(guards);
         self.wake_for_any_change();
         drop_lazily(replaced, bytes);

@@ -24,6 +24,7 @@ mod snapshot;
 use super::Entry;
 use super::expiry_index::ExpiryIndex;
 use super::hasher::KeyHasher;
+use super::notify::{Expired, Notifier};
 use super::snapshot::{RemovedEntry, SegmentState};
 use crate::structure::chunk_table::ChunkTable;
 use crate::structure::prefetch;
@@ -360,23 +361,40 @@ impl Segment {
 
     /// Removes up to `limit` keys and fields that have expired at `now`. Returns their number. Keys are
     /// passed to `taken`, so that the caller can drop them without the lock.
-    pub fn reclaim(&mut self, now: i64, limit: usize, mut taken: impl FnMut(u64, RemovedEntry)) -> usize {
-        let fields = self.remove_due_fields(now, limit);
+    pub fn reclaim(
+        &mut self,
+        now: i64,
+        limit: usize,
+        notifier: Notifier<'_>,
+        mut taken: impl FnMut(u64, RemovedEntry),
+    ) -> usize {
+        let fields = self.remove_due_fields(now, limit, notifier);
         for reclaimed in fields..limit {
             let Some((at, hash)) = self.due.first().filter(|&(at, _)| at <= now) else {
                 return reclaimed;
             };
             let hash_of = entry_hash(self.hasher);
             let due = |entry: &Entry| removal(entry) == Some((true, at)) && hash_of(entry) == hash;
-            let removed = self.delete_where(hash, due);
+            let removed = self.expire_where(hash, due, notifier);
             debug_assert!(
                 removed.is_some(),
                 "the index of due keys names only keys that are there"
             );
-            self.expired += 1;
             removed.into_iter().for_each(|removed| taken(hash, removed));
         }
         limit
+    }
+
+    fn expire_where(
+        &mut self,
+        hash: u64,
+        matches: impl Fn(&Entry) -> bool,
+        notifier: Notifier<'_>,
+    ) -> Option<RemovedEntry> {
+        let entry = self.remove_where(hash, matches)?;
+        self.expired += 1;
+        notifier.expired(entry.key(), Expired::Key);
+        Some(self.snapshot_state.delete(entry))
     }
 
     /// Deletes a key that has expired.

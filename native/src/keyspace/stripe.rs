@@ -150,12 +150,14 @@ impl Db<'_> {
         let emptied: Vec<Segment> = selected.filter_map(|(_, segment)| segment.clear()).collect();
         let bytes = emptied.iter().map(Segment::used).sum();
         drop_lazily(emptied, bytes);
+        self.keyspace.notifier(only.unwrap_or(0)).flushed();
     }
 
     /// Exchanges the keys of two databases. The command must have locked all segments.
     pub fn swap(&mut self, a: Database, b: Database) {
         if a != b {
             self.all().iter_mut().for_each(|stripe| stripe.swap(a, b));
+            self.keyspace.notifier(a.min(b)).flushed();
         }
     }
 }

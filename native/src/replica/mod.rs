@@ -21,6 +21,7 @@ pub use session::{IDLE_MS, SessionId, Sessions};
 use std::sync::Arc;
 
 use crate::command;
+use crate::keyspace::history::History;
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{SEGMENTS, WallOffset};
 use crate::reply::Reply;
@@ -85,6 +86,7 @@ pub struct Replica {
 impl Replica {
     /// Creates a replica that has applied nothing. The keyspace must be empty and use the clock of the log.
     pub fn new(registered: Arc<Registered>) -> Replica {
+        registered.keyspace.listeners().history.restart(0, 0);
         Replica {
             registered,
             applied: 0,
@@ -138,7 +140,9 @@ impl Replica {
     /// # Errors
     /// As [`Replica::apply`].
     pub fn skip(&mut self, index: u64) -> Result<(), ApplyError> {
-        self.advance_index(index)
+        self.advance_index(index)?;
+        self.history().end_entry(index);
+        Ok(())
     }
 
     /// Applies an entry. Adds the outcomes of the requests of the session `own` to `outcomes`.
@@ -154,12 +158,15 @@ impl Replica {
     ) -> Result<(), ApplyError> {
         self.advance_index(index)?;
         self.version = self.version.max(payload.version);
+        self.history()
+            .begin_entry(index, self.clocks.group_ms.max(payload.clocks.group_ms));
         self.advance_clocks(payload.clocks);
         let mut ordinal = 0u64;
         for run in &payload.runs {
             let outcomes = (run.session == own).then_some(&mut *outcomes);
             self.apply_session_run(run, payload, &mut ordinal, outcomes);
         }
+        self.history().end_entry(index);
         Ok(())
     }
 
@@ -201,7 +208,12 @@ impl Replica {
         self.applied = index;
         self.version = version;
         self.set_clocks(clocks);
+        self.history().restart(index, clocks.group_ms);
         Ok(())
+    }
+
+    fn history(&self) -> &History {
+        &self.registered.keyspace.listeners().history
     }
 
     fn advance_index(&mut self, index: u64) -> Result<(), ApplyError> {

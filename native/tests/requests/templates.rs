@@ -221,6 +221,8 @@ const KEYS: Commands = &[
     ("pexpire", "<key> <ms> [NX|XX|GT|LT]"),
     ("pexpireat", "<key> <at-ms> [NX|XX|GT|LT]"),
     ("pttl", "<key>"),
+    ("publish", "<key> <text>"),
+    ("spublish", "<key> <text>"),
     ("rename", "<key> <key>"),
     ("renamenx", "<key> <key>"),
     (

@@ -8,7 +8,7 @@ mod search;
 mod tests;
 
 use super::{Args, CommandResult, FoundKeys, Keys, ONE, Spec, TWO, args, grow, read};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::geohash::{self, LATITUDE, LONGITUDE, Position};
@@ -116,6 +116,9 @@ fn geoadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
         (added, changed)
     })?;
+    if added + changed > 0 {
+        db.notify(Class::ZSet, "zadd", argv[1]);
+    }
     Ok(Reply::count(if has("CH") { added + changed } else { added }))
 }
 

@@ -4,7 +4,7 @@
 use super::query::{CommandKind, Order, Query};
 use super::{distance_reply, position_reply};
 use crate::command::{Args, CommandResult};
-use crate::keyspace::{Db, Expiry};
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::structure::geohash::{self, Cell, Position};
 use crate::value::zset::{Bounds, ScoreBound};
@@ -127,7 +127,11 @@ fn run(db: &mut Db<'_>, argv: Args<'_>, key: &[u8], kind: CommandKind) -> Comman
     };
     let zset = stored(found, &query, db.create());
     let count = zset.len();
-    db.put(destination, Value::ZSet(zset), Expiry::Never);
+    let event = match kind {
+        CommandKind::SearchStore => "geosearchstore",
+        _ => "georadiusstore",
+    };
+    db.store(Class::ZSet, event, destination, Value::ZSet(zset));
     Ok(Reply::count(count))
 }
 

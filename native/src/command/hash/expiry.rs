@@ -7,7 +7,7 @@ use crate::command::args::{int, is_option};
 use crate::command::expiry::{self, Unit};
 use crate::command::key::remaining_ms;
 use crate::command::{Args, CommandResult, ONE, Spec, grow, read, write};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::HashValue;
@@ -129,20 +129,27 @@ fn expire(db: &mut Db<'_>, argv: Args<'_>, unit: Unit, command: &'static str) ->
         hash.set_expiry(field, Some(expire_at));
         CHANGED
     };
-    change_each(db, argv[1], fields, change)
+    let event = if expire_at <= now_ms { "hdel" } else { "hexpire" };
+    change_each(db, event, argv[1], fields, change)
 }
 
 /// Runs `change` for each field and returns an array of the results.
 fn change_each(
     db: &mut Db<'_>,
+    event: &str,
     key: &[u8],
     fields: &[&[u8]],
     change: impl Fn(&mut HashValue, &[u8]) -> i64,
 ) -> CommandResult {
     let replies = db.edit(key, |hash: &mut HashValue| {
         let replies = fields.iter().map(|field| Reply::Int(change(hash, field)));
-        replies.collect()
+        replies.collect::<Vec<_>>()
     })?;
+    let changed = replies
+        .iter()
+        .flatten()
+        .filter(|reply| matches!(reply, Reply::Int(CHANGED | REMOVED)));
+    db.notify_removal(Class::Hash, event, key, changed.count());
     Ok(Reply::Array(
         replies.unwrap_or_else(|| vec![Reply::Int(NO_FIELD); fields.len()]),
     ))
@@ -169,12 +176,14 @@ const WRONG_COUNT: &str = "ERR Number of fields must be a positive integer";
 fn hpersist(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     db.get::<HashValue>(argv[1])?;
     let fields = fields(&argv[2..], WRONG_COUNT)?;
-    change_each(db, argv[1], fields, |hash, field| match hash.expiry(field) {
-        None => NO_FIELD,
-        Some(None) => NO_EXPIRY,
-        Some(Some(_)) => {
-            hash.set_expiry(field, None);
-            CHANGED
+    change_each(db, "hpersist", argv[1], fields, |hash, field| {
+        match hash.expiry(field) {
+            None => NO_FIELD,
+            Some(None) => NO_EXPIRY,
+            Some(Some(_)) => {
+                hash.set_expiry(field, None);
+                CHANGED
+            }
         }
     })
 }

@@ -3,6 +3,7 @@
 use super::super::args::{self, int, is_option};
 use super::super::{Args, CommandResult};
 use super::args::{entry_reply, id, id_reply, interval_start, no_key_or_group};
+use super::group::consume;
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -167,10 +168,8 @@ fn check_group(db: &Db<'_>, argv: Args<'_>) -> Result<(), Status> {
 pub fn xclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     check_group(db, argv)?;
     let claim = Claim::parse(argv, db)?;
-    let claimed = db.edit(argv[1], |stream: &mut StreamValue| {
-        stream.edit_group(argv[2], |log, group| claim.run(log, group, argv[3]))
-    })?;
-    Ok(Reply::Array(claimed.flatten().unwrap_or_default()))
+    let claimed = consume(db, argv[1], argv[2], |log, group| claim.run(log, group, argv[3]))?;
+    Ok(Reply::Array(claimed.unwrap_or_default()))
 }
 
 /// The arguments of `XAUTOCLAIM`.
@@ -247,14 +246,12 @@ fn next_pending(group: &Group, from: Option<StreamId>) -> Option<(StreamId, Pend
 pub fn xautoclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let claim = AutoClaim::parse(argv, db.now_ms())?;
     check_group(db, argv)?;
-    let result = db.edit(argv[1], |stream: &mut StreamValue| {
-        stream.edit_group(argv[2], |log, group| claim.run(log, group, argv[3]))
-    })?;
+    let result = consume(db, argv[1], argv[2], |log, group| claim.run(log, group, argv[3]))?;
     let AutoClaimed {
         next,
         claimed,
         deleted,
-    } = result.flatten().unwrap_or_default();
+    } = result.unwrap_or_default();
     Ok(Reply::Array(vec![
         id_reply(next),
         Reply::Array(claimed),

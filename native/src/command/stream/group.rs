@@ -3,7 +3,7 @@
 use super::super::args::{self, int, is_option};
 use super::super::{Args, CommandResult};
 use super::args::{id, id_or_end, ids, no_group};
-use crate::keyspace::Db;
+use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -137,9 +137,15 @@ fn create(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         b"$" => stream.map_or(StreamId::MIN, |stream| stream.log().last_id()),
         arg => id(arg, 0)?,
     };
+    let is_new = stream.is_none();
     let group = Group::new(name, last_id, options.entries_read);
     let added = db.upsert(key, |stream: &mut StreamValue| stream.add_group(group))?;
     if added {
+        if is_new {
+            db.notify(Class::Stream, "xgroup-create", key);
+        } else {
+            db.announce(Class::Stream, "xgroup-create", key);
+        }
         Ok(Reply::OK)
     } else {
         Err(Status::Text("BUSYGROUP Consumer Group name already exists"))
@@ -157,6 +163,31 @@ fn edit<R>(
     edited.ok_or(KEY_MISSING)?.ok_or_else(|| no_group(key, name))
 }
 
+/// Changes a group for a command that may create a consumer. Returns `None` if the group does not exist.
+///
+/// # Errors
+/// [`Status::WrongType`] if the key has another type.
+pub fn consume<R>(
+    db: &mut Db<'_>,
+    key: &[u8],
+    name: &[u8],
+    change: impl FnOnce(&EntryLog, &mut Group) -> R,
+) -> Result<Option<R>, Status> {
+    let mut created = false;
+    let result = db.edit(key, |stream: &mut StreamValue| {
+        stream.edit_group(name, |log, group| {
+            let before = group.consumer_count();
+            let result = change(log, group);
+            created = group.consumer_count() > before;
+            result
+        })
+    })?;
+    if created {
+        db.announce(Class::Stream, "xgroup-createconsumer", key);
+    }
+    Ok(result.flatten())
+}
+
 fn set_id(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let options = Options::parse(argv, false)?;
     edit(db, argv, |_, _| ())?;
@@ -171,6 +202,7 @@ fn set_id(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         group.last_id = given.unwrap_or(log.last_id());
         group.entries_read = options.entries_read;
     })?;
+    db.announce(Class::Stream, "xgroup-setid", argv[2]);
     Ok(Reply::OK)
 }
 
@@ -180,6 +212,7 @@ fn destroy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         Some(group) => {
             let bytes = group.memory();
             drop_lazily(group, bytes);
+            db.announce(Class::Stream, "xgroup-destroy", argv[2]);
             Ok(Reply::Int(1))
         }
         None => Ok(Reply::Int(0)),
@@ -189,6 +222,9 @@ fn destroy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 fn create_consumer(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let now_ms = db.now_ms();
     let (_, created) = edit(db, argv, |_, group| group.create_consumer(argv[4], now_ms))?;
+    if created {
+        db.announce(Class::Stream, "xgroup-createconsumer", argv[2]);
+    }
     Ok(Reply::flag(created))
 }
 
@@ -198,6 +234,7 @@ fn delete_consumer(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     let (count, bytes) = (removed.pending_count(), removed.memory());
     drop_lazily(removed, bytes);
+    db.announce(Class::Stream, "xgroup-delconsumer", argv[2]);
     Ok(Reply::count(count))
 }
 

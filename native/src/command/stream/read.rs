@@ -4,6 +4,7 @@
 use super::super::args::{int, is_option};
 use super::super::{Args, CommandResult, FoundKeys};
 use super::args::{entry_reply, id, id_reply, no_key_or_group};
+use super::group::consume;
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -214,19 +215,15 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let now_ms = db.now_ms();
     let mut found = Vec::new();
     for (key, from) in request.keys.iter().zip(asked) {
-        let served = db.edit(key, |stream: &mut StreamValue| {
-            stream.edit_group(group, |log, group| {
-                let (slot, _) = group.create_consumer(consumer, now_ms);
-                group.touch_seen(slot, now_ms);
-                match from {
-                    From::New => deliver(log, group, slot, &request, now_ms),
-                    From::History(after) => {
-                        Some(deliver_again(log, group, slot, after, request.limit(), now_ms))
-                    }
-                }
-            })
+        let served = consume(db, key, group, |log, group| {
+            let (slot, _) = group.create_consumer(consumer, now_ms);
+            group.touch_seen(slot, now_ms);
+            match from {
+                From::New => deliver(log, group, slot, &request, now_ms),
+                From::History(after) => Some(deliver_again(log, group, slot, after, request.limit(), now_ms)),
+            }
         })?;
-        if let Some(entries) = served.flatten().flatten() {
+        if let Some(entries) = served.flatten() {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
     }

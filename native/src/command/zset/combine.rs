@@ -7,7 +7,7 @@
 use super::{member_reply, pair_reply};
 use crate::command::numkeys::{self, ArgSlice, Miscount};
 use crate::command::{Args, CommandResult, FoundKeys, args};
-use crate::keyspace::{Db, EntryView, Expiry};
+use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::index_map::{Entry as _, IndexMap, Keyed};
@@ -283,7 +283,12 @@ pub(super) fn reply(db: &mut Db<'_>, argv: Args<'_>, operation: Operation) -> Co
 pub(super) fn store(db: &mut Db<'_>, argv: Args<'_>, operation: Operation) -> CommandResult {
     let (result, _) = op_combine(db, argv, 2, operation, false)?;
     let count = result.len();
-    db.put(argv[1], Value::ZSet(result), Expiry::Never);
+    let event = match operation {
+        Operation::Union => "zunionstore",
+        Operation::Inter => "zinterstore",
+        Operation::Diff => "zdiffstore",
+    };
+    db.store(Class::ZSet, event, argv[1], Value::ZSet(result));
     Ok(Reply::count(count))
 }
 

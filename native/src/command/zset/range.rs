@@ -2,7 +2,7 @@
 
 use super::{member_reply, pair_reply};
 use crate::command::{Args, CommandResult, args, index_range};
-use crate::keyspace::{Db, Expiry};
+use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::zset::{Bounds, LexBound, ScoreBound};
@@ -221,7 +221,7 @@ pub(super) fn zrangestore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
     }
     let count = stored.len();
-    db.put(argv[1], Value::ZSet(stored), Expiry::Never);
+    db.store(Class::ZSet, "zrangestore", argv[1], Value::ZSet(stored));
     Ok(Reply::count(count))
 }
 
@@ -250,6 +250,12 @@ fn remove(db: &mut Db<'_>, argv: Args<'_>, by: By) -> CommandResult {
         };
         zset.remove_range(ranks)
     })?;
+    let event = match by {
+        By::Rank => "zremrangebyrank",
+        By::Score => "zremrangebyscore",
+        By::Lex => "zremrangebylex",
+    };
+    db.notify_removal(Class::ZSet, event, argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
 

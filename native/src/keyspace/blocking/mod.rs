@@ -45,6 +45,10 @@ const TRYING_MAX: usize = 64;
 static LAST_WAITER_ID: AtomicU64 = AtomicU64::new(0);
 static WAITERS: AtomicUsize = AtomicUsize::new(0);
 
+pub(super) fn next_waiter_id() -> WaiterId {
+    LAST_WAITER_ID.fetch_add(1, Ordering::Relaxed) + 1
+}
+
 /// The kind of a blocking command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -411,7 +415,7 @@ impl Keyspace {
         blocked_clients.count(self.hasher(), &keys, 1);
         let mut table = blocked_clients.table.lock();
         // Ids are assigned under the lock, so that they are in order of arrival.
-        let id = LAST_WAITER_ID.fetch_add(1, Ordering::Relaxed) + 1;
+        let id = next_waiter_id();
         let waiter = Waiter {
             kind,
             keys,

@@ -58,7 +58,7 @@ impl WakeupSocket {
             .any(|socket| socket.is_busy())
     }
 
-    pub(super) fn wake(&self, waiter: WaiterId) {
+    pub(in crate::keyspace) fn wake(&self, waiter: WaiterId) {
         if self.ready.add(waiter, boottime_ns()) {
             // If the socket is full, the event loop will wake up anyway. If it is closed, the thread has
             // ended.

@@ -1,6 +1,6 @@
 //! Expired fields of hashes. They are hidden before a command reads the hash, and removed in small steps.
 
-use super::{Entry, Segment, entry_hash, has_due_field};
+use super::{Entry, Expired, Notifier, Segment, entry_hash, has_due_field};
 use crate::keyspace::snapshot::RemovedEntry;
 use crate::value::HashValue;
 
@@ -15,19 +15,19 @@ impl Segment {
     }
 
     /// Hides all fields that have expired at `now`. Removes keys without other fields.
-    pub fn hide_due_fields(&mut self, now: i64) {
+    pub fn hide_due_fields(&mut self, now: i64, notifier: Notifier<'_>) {
         while self.next_due_field <= now {
-            self.update_first_due(now, |hash| hash.hide_due(now));
+            self.update_first_due(now, notifier, |hash| hash.hide_due(now));
         }
     }
 
     /// Hides the expired fields of a key, and removes a few of them. A key without other fields is invisible
     /// anyway.
-    pub fn hide_due_fields_of(&mut self, hash: u64, key: &[u8], now: i64) {
+    pub fn hide_due_fields_of(&mut self, hash: u64, key: &[u8], now: i64, notifier: Notifier<'_>) {
         let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now);
         let matches =
             |entry: &Entry| is_due(entry.next_due_field()) && !is_due(entry.due_at()) && entry.key() == key;
-        self.update_hash(hash, matches, |fields| {
+        self.update_hash(hash, matches, notifier, |fields| {
             let removed = fields.hide_due(now);
             removed + fields.sweep(HIDDEN_FIELDS_PER_COMMAND)
         });
@@ -35,41 +35,47 @@ impl Segment {
 
     /// Like [`Segment::hide_due_fields`], for up to `limit` hashes. Also removes up to `limit` hidden fields.
     /// Returns the number of removed fields and keys.
-    pub(super) fn remove_due_fields(&mut self, now: i64, limit: usize) -> usize {
+    pub(super) fn remove_due_fields(&mut self, now: i64, limit: usize, notifier: Notifier<'_>) -> usize {
         let mut removed = 0;
         for _ in 0..limit {
             if removed >= limit || self.next_due_field > now {
                 break;
             }
-            removed += self.update_first_due(now, |hash| hash.remove_due(now, limit - removed));
+            removed += self.update_first_due(now, notifier, |hash| hash.remove_due(now, limit - removed));
         }
         removed + self.remove_hidden_fields(limit - removed)
     }
 
     /// Calls `change` with the hash with the next field to expire. If the whole key has expired, removes the
     /// key instead. Returns the number of removed fields or keys.
-    fn update_first_due(&mut self, now: i64, change: impl FnOnce(&mut HashValue) -> usize) -> usize {
+    fn update_first_due(
+        &mut self,
+        now: i64,
+        notifier: Notifier<'_>,
+        change: impl FnOnce(&mut HashValue) -> usize,
+    ) -> usize {
         let Some((at, hash)) = self.due_fields.first() else {
             return 0;
         };
         let matches = has_due_field(self.hasher, at, hash);
         let due_at = self.find_where(hash, matches).and_then(Entry::due_at);
         if due_at.is_none_or(|at| at > now) {
-            return self.update_hash(hash, matches, change);
+            return self.update_hash(hash, matches, notifier, change);
         }
-        let removed = self.delete_where(hash, matches);
-        self.expired += u64::from(removed.is_some());
+        let removed = self.expire_where(hash, matches, notifier);
         removed.into_iter().map(RemovedEntry::drop_lazily).count()
     }
 
-    /// Calls `change` with a hash, and returns its result.
+    /// Calls `change` with a hash that has expired fields, and returns its result.
     fn update_hash(
         &mut self,
         hash: u64,
         matches: impl Fn(&Entry) -> bool,
+        notifier: Notifier<'_>,
         change: impl FnOnce(&mut HashValue) -> usize,
     ) -> usize {
         let updated = self.update_where(hash, matches, None, |entry| {
+            notifier.expired(entry.key(), Expired::Fields);
             let Some(fields) = entry.hash_mut() else {
                 return (0, false);
             };

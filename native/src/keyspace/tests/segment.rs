@@ -23,7 +23,15 @@ fn pages_split_and_everything_stays_reachable() {
     segment.verify();
     assert_eq!(segment.len(), 10_000);
     let due = segment.due_count(500);
-    assert_eq!(segment.reclaim(500, 1 << 20, |_, _| ()), due);
+    assert_eq!(
+        segment.reclaim(
+            500,
+            1 << 20,
+            crate::keyspace::Keyspace::new().notifier(0),
+            |_, _| ()
+        ),
+        due
+    );
     assert_eq!(segment.expired(), due as u64);
     segment.verify();
 }

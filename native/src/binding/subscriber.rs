@@ -1,0 +1,202 @@
+//! Subscribers to messages and changed keys. `src/native/addon-subscriber.ts` documents the methods.
+
+use super::blocked_clients::socket_by_id;
+use super::guard::{Refused, finalize};
+use super::handle::keyspaces;
+use crate::command;
+use crate::keyspace::Classes;
+use crate::keyspace::broker::{Broker, Inbox, Topic};
+use crate::keyspace::history::{self, ReadError};
+use crate::keyspace::registry::{self, Registered};
+use crate::resp::encode_request;
+use crate::version::LOCAL;
+use napi::Env;
+use napi::bindgen_prelude::Buffer;
+use napi_derive::napi;
+use std::sync::Arc;
+
+finalize!(Subscriber);
+
+fn closed() -> Refused {
+    Refused::new("CLOSED", "the store is closed".to_string())
+}
+
+fn topic_of(number: u32) -> Topic {
+    Topic::ALL[number as usize]
+}
+
+/// An inbox and its subscriptions. They end with `close`, or with the thread.
+#[napi(custom_finalize)]
+pub struct Subscriber {
+    /// Empty after `close`.
+    shards: Vec<Arc<Registered>>,
+    broker: Arc<Broker>,
+    inbox: Arc<Inbox>,
+}
+
+impl Drop for Subscriber {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+#[napi]
+impl Subscriber {
+    /// The id that the wake-up socket reports.
+    #[napi(getter, catch_unwind)]
+    pub fn id(&self) -> f64 {
+        self.inbox.id() as f64
+    }
+
+    /// See [`Inbox::bytes`].
+    #[napi(getter, catch_unwind)]
+    pub fn unread_bytes(&self) -> f64 {
+        self.inbox.bytes() as f64
+    }
+
+    /// See [`Broker::subscribe`].
+    #[napi(catch_unwind)]
+    pub fn subscribe(&self, topic: u32, name: &[u8]) -> bool {
+        !self.shards.is_empty() && self.broker.subscribe(&self.inbox, topic_of(topic), name)
+    }
+
+    /// Subscribes to the keys of a request. Returns false if there are too many subscriptions.
+    #[napi(catch_unwind)]
+    pub fn track(&self, argv: Vec<Buffer>) -> bool {
+        let argv: Vec<&[u8]> = argv.iter().map(|arg| &**arg).collect();
+        let keys = command::resolve(&argv, LOCAL).map(|spec| spec.keys_of(&argv));
+        keys.iter()
+            .flatten()
+            .all(|key| self.subscribe(Topic::Key as u32, key))
+    }
+
+    /// See [`Broker::unsubscribe`].
+    #[napi(catch_unwind)]
+    pub fn unsubscribe(&self, topic: u32, name: &[u8]) {
+        self.broker.unsubscribe(&self.inbox, topic_of(topic), name);
+    }
+
+    /// See [`Inbox::mute`].
+    #[napi(catch_unwind)]
+    pub fn mute(&self, is_muted: bool) {
+        self.inbox.mute(is_muted);
+    }
+
+    /// Removes the oldest messages. Returns null after an overflow.
+    #[napi(catch_unwind)]
+    pub fn take(&self, as_push: bool) -> Option<Buffer> {
+        self.inbox
+            .take(if as_push { b'>' } else { b'*' })
+            .map(Buffer::from)
+    }
+
+    /// Returns a page of [`history::read`] as RESP: an array with the position and the key of each change, and
+    /// with the position of the next page.
+    #[napi(catch_unwind)]
+    pub fn read_changes(&self, pattern: &[u8], after: Option<String>) -> Result<Buffer, Refused> {
+        let page =
+            history::read(&keyspaces(&self.shards), pattern, after.as_deref(), &self.inbox).map_err(lost)?;
+        let mut resp = format!("*{}\r\n", page.changes.len() + 1).into_bytes();
+        for change in &page.changes {
+            match &change.key {
+                Some(key) => encode_request(&[change.position.as_bytes(), key], &mut resp),
+                None => encode_request(&[change.position.as_bytes()], &mut resp),
+            }
+        }
+        encode_request(&[page.position.as_bytes()], &mut resp);
+        Ok(resp.into())
+    }
+
+    /// See [`Broker::take_unreported`].
+    #[napi(catch_unwind)]
+    pub fn take_counts(&self) -> Vec<SubscriberCount> {
+        let counts = self.broker.take_unreported(&self.inbox).into_iter();
+        let counts = counts.map(|(topic, name, count)| SubscriberCount {
+            topic: topic as u32,
+            name: name.to_vec().into(),
+            count: count as u32,
+        });
+        counts.collect()
+    }
+
+    /// See [`Broker::set_remote`].
+    #[napi(catch_unwind)]
+    pub fn set_remote_count(&self, topic: u32, name: &[u8], count: u32) {
+        self.broker.set_remote(topic_of(topic), name, count as usize);
+    }
+
+    /// Ends all subscriptions, and frees the unread messages.
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) {
+        self.broker.leave(&self.inbox);
+        self.inbox.clear();
+        for shard in self.shards.drain(..) {
+            shard.keyspace.listeners().history.leave(&self.inbox);
+        }
+    }
+}
+
+fn lost(error: ReadError) -> Refused {
+    let reason = match error {
+        ReadError::Malformed => "is damaged",
+        ReadError::Foreign => "belongs to another store, or to writes that this store has lost",
+        ReadError::TooOld => "is older than the changes that this process has",
+    };
+    let text = format!("the position {reason}; call changes() without `after`, then read the keys again");
+    Refused::new("POSITION_LOST", text)
+}
+
+/// The number of subscribers to a name in this process.
+#[napi(object)]
+pub struct SubscriberCount {
+    /// The number of a [`Topic`].
+    pub topic: u32,
+    /// The channel or pattern.
+    pub name: Buffer,
+    /// The number of subscribers.
+    pub count: u32,
+}
+
+/// Creates a subscriber for the store with these keyspaces. It wakes this thread through `socket`.
+#[napi(catch_unwind)]
+pub fn subscriber_open(env: Env, ids: Vec<u32>, socket: i64) -> Result<Subscriber, Refused> {
+    let shards: Option<Vec<_>> = ids.into_iter().map(registry::in_use).collect();
+    let shards = shards.unwrap_or_default();
+    let broker = shards
+        .first()
+        .ok_or_else(closed)?
+        .keyspace
+        .listeners()
+        .broker
+        .clone();
+    let inbox = Inbox::new(socket_by_id(env.raw(), socket).map_err(|_| closed())?);
+    Ok(Subscriber {
+        shards,
+        broker,
+        inbox,
+    })
+}
+
+/// See [`Broker::name_count`].
+#[napi(catch_unwind)]
+pub fn subscribed_names(id: u32, topic: u32) -> u32 {
+    registry::in_use(id).map_or(0, |shard| {
+        shard.keyspace.listeners().broker.name_count(topic_of(topic)) as u32
+    })
+}
+
+/// Sets `notify-keyspace-events`. JavaScript has checked the letters.
+#[napi(catch_unwind)]
+pub fn set_keyspace_events(id: u32, letters: String) {
+    if let (Some(shard), Some(classes)) = (registry::get(id), Classes::parse(letters.as_bytes())) {
+        shard.keyspace.listeners().set_classes(classes);
+    }
+}
+
+/// Frees the changes of the log entries up to `index`.
+#[napi(catch_unwind)]
+pub fn compact_changes(id: u32, index: f64) {
+    if let Some(shard) = registry::get(id) {
+        shard.keyspace.listeners().history.compact(index as u64);
+    }
+}

@@ -1,0 +1,65 @@
+//! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
+
+use super::stream::{Subcommand, dispatch, help, misused};
+use super::{Args, CommandResult, Keys, ONE, Spec, read, write};
+use crate::glob;
+use crate::keyspace::Db;
+use crate::keyspace::broker::Topic::{self, Channel, Pattern, ShardChannel};
+use crate::reply::Reply;
+
+/// The family's rows.
+pub const COMMANDS: &[Spec] = &[
+    write("publish", 3, Keys::None, |db, argv| publish(db, argv, Channel)),
+    write("spublish", 3, ONE, |db, argv| publish(db, argv, ShardChannel)),
+    read("pubsub", -2, Keys::None, pubsub),
+];
+
+const HELP: &[&str] = &[
+    "PUBSUB <subcommand> [<argument> ...]. Subcommands are:",
+    "CHANNELS [<pattern>]",
+    "    List the channels that have a subscriber on any peer.",
+    "NUMSUB [<channel> ...]",
+    "    Count the subscribers of each channel on all peers, without patterns.",
+    "NUMPAT",
+    "    Count the patterns that have a subscriber on any peer.",
+    "SHARDCHANNELS [<pattern>]",
+    "    Like CHANNELS, for SSUBSCRIBE.",
+    "SHARDNUMSUB [<channel> ...]",
+    "    Like NUMSUB, for SSUBSCRIBE.",
+    "HELP",
+    "    Print this text.",
+];
+
+fn publish(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
+    Ok(Reply::count(db.broker().publish(topic, argv[1], argv[2])))
+}
+
+fn pubsub(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let known: [Subcommand; 6] = [
+        ("CHANNELS", -2, |db, argv| channels(db, argv, Channel)),
+        ("NUMSUB", -2, |db, argv| counts(db, argv, Channel)),
+        ("NUMPAT", 2, |db, _| {
+            Ok(Reply::count(db.broker().name_count(Pattern)))
+        }),
+        ("SHARDCHANNELS", -2, |db, argv| channels(db, argv, ShardChannel)),
+        ("SHARDNUMSUB", -2, |db, argv| counts(db, argv, ShardChannel)),
+        ("HELP", 2, |_, _| help(HELP)),
+    ];
+    dispatch(db, argv, "PUBSUB", &known)
+}
+
+fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
+    let pattern = match argv[2..] {
+        [] => b"*",
+        [pattern] => pattern,
+        _ => return Err(misused(argv, "PUBSUB")),
+    };
+    let names = db.broker().names(topic);
+    let matching = names.iter().filter(|name| glob::matches(pattern, name));
+    Ok(Reply::Array(matching.map(|name| Reply::bulk(name)).collect()))
+}
+
+fn counts(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
+    let counted = |name: &&[u8]| [Reply::bulk(name), Reply::count(db.broker().count(topic, name))];
+    Ok(Reply::Array(argv[2..].iter().flat_map(counted).collect()))
+}

@@ -1,0 +1,296 @@
+//! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
+//!
+//! Each peer delivers a message to its own subscribers when it applies the `PUBLISH`. The broker knows only the
+//! number of subscribers on other peers. These numbers are not in the log, so no data may depend on them.
+
+mod inbox;
+
+pub use inbox::Inbox;
+
+use super::blocking::WaiterId;
+use crate::glob;
+use inbox::encode;
+use parking_lot::Mutex;
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Maximum memory for the subscriptions of an inbox.
+const SUBSCRIPTIONS_BYTES_MAX: usize = 128 * 1024 * 1024;
+/// The approximate memory of a subscription in addition to its name.
+const SUBSCRIPTION_BYTES: usize = 256;
+
+/// The meaning of the name in a subscription.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Topic {
+    /// A channel of `SUBSCRIBE`.
+    Channel,
+    /// A pattern of `PSUBSCRIBE`.
+    Pattern,
+    /// A channel of `SSUBSCRIBE`.
+    ShardChannel,
+    /// A key in a client-side cache. Its first change ends the subscription.
+    Key,
+    /// The start of the keys in a client-side cache.
+    Prefix,
+    /// Changes of all keys at once. The name is empty.
+    Flush,
+}
+
+impl Topic {
+    /// All topics, in the order of their numbers.
+    pub const ALL: [Topic; 6] = [
+        Topic::Channel,
+        Topic::Pattern,
+        Topic::ShardChannel,
+        Topic::Key,
+        Topic::Prefix,
+        Topic::Flush,
+    ];
+
+    /// Whether other peers count the subscribers.
+    fn is_reported(self) -> bool {
+        matches!(self, Topic::Channel | Topic::Pattern | Topic::ShardChannel)
+    }
+}
+
+type Name = Arc<[u8]>;
+
+/// The subscribers to a name.
+#[derive(Debug, Default)]
+struct Subscribers {
+    local: HashMap<WaiterId, Arc<Inbox>>,
+    remote: usize,
+}
+
+impl Subscribers {
+    fn count(&self) -> usize {
+        self.local.len() + self.remote
+    }
+
+    /// Returns the number of subscribers on all peers.
+    fn send(&self, parts: &[&[u8]]) -> usize {
+        if !self.local.is_empty() {
+            let message = encode(parts);
+            self.local.values().for_each(|inbox| inbox.push(&message));
+        }
+        self.count()
+    }
+
+    /// Sends a changed key. Returns the ids of the receivers.
+    fn invalidate(&self, key: &[u8], by_command: bool) -> Vec<WaiterId> {
+        let message = encode(&[key]);
+        let mut receivers = Vec::new();
+        for inbox in self
+            .local
+            .values()
+            .filter(|inbox| !(by_command && inbox.is_muted()))
+        {
+            inbox.push(&message);
+            receivers.push(inbox.id());
+        }
+        receivers
+    }
+}
+
+/// The subscriptions of an inbox.
+#[derive(Debug, Default)]
+struct Subscriptions {
+    names: HashSet<(Topic, Name)>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Table {
+    by_name: [HashMap<Name, Subscribers>; Topic::ALL.len()],
+    by_inbox: HashMap<WaiterId, Subscriptions>,
+    /// Wakes the thread that sends the numbers of subscribers to other peers.
+    reporter: Option<Arc<Inbox>>,
+    unreported: HashSet<(Topic, Name)>,
+}
+
+impl Table {
+    fn of(&self, topic: Topic) -> &HashMap<Name, Subscribers> {
+        &self.by_name[topic as usize]
+    }
+
+    fn update(&mut self, topic: Topic, name: Name, change: impl FnOnce(&mut Subscribers)) {
+        let names = &mut self.by_name[topic as usize];
+        let subscribers = names.entry(name.clone()).or_default();
+        let before = subscribers.local.len();
+        change(subscribers);
+        let is_changed = subscribers.local.len() != before;
+        if subscribers.count() == 0 {
+            names.remove(&name);
+        }
+        if let Some(reporter) = self
+            .reporter
+            .as_ref()
+            .filter(|_| is_changed && topic.is_reported())
+        {
+            if self.unreported.is_empty() {
+                reporter.wake();
+            }
+            self.unreported.insert((topic, name));
+        }
+    }
+
+    fn remove(&mut self, id: WaiterId, topic: Topic, name: Name) {
+        if let Some(own) = self.by_inbox.get_mut(&id)
+            && own.names.remove(&(topic, name.clone()))
+        {
+            own.bytes -= name.len() + SUBSCRIPTION_BYTES;
+        }
+        self.update(topic, name, |subscribers| drop(subscribers.local.remove(&id)));
+    }
+}
+
+/// See the module.
+#[derive(Debug, Default)]
+pub struct Broker {
+    table: Mutex<Table>,
+    has_subscribers: AtomicBool,
+    is_tracking: AtomicBool,
+}
+
+impl Broker {
+    /// Whether this process has any subscriber. Needs no lock.
+    #[inline]
+    pub(super) fn has_subscribers(&self) -> bool {
+        self.has_subscribers.load(Ordering::Relaxed)
+    }
+
+    /// Whether a client-side cache depends on any key. Needs no lock.
+    #[inline]
+    pub(super) fn is_tracking(&self) -> bool {
+        self.is_tracking.load(Ordering::Relaxed)
+    }
+
+    fn edit<R>(&self, change: impl FnOnce(&mut Table) -> R) -> R {
+        let mut table = self.table.lock();
+        let result = change(&mut table);
+        let is_tracking = !table.of(Topic::Key).is_empty() || !table.of(Topic::Prefix).is_empty();
+        self.is_tracking.store(is_tracking, Ordering::Relaxed);
+        self.has_subscribers
+            .store(!table.by_inbox.is_empty(), Ordering::Relaxed);
+        result
+    }
+
+    /// Adds a subscription unless it exists. Returns false if the inbox has too many.
+    pub fn subscribe(&self, inbox: &Arc<Inbox>, topic: Topic, name: &[u8]) -> bool {
+        self.edit(|table| {
+            let own = table.by_inbox.entry(inbox.id()).or_default();
+            let bytes = own.bytes + name.len() + SUBSCRIPTION_BYTES;
+            if bytes > SUBSCRIPTIONS_BYTES_MAX {
+                return false;
+            }
+            let name = Name::from(name);
+            if own.names.insert((topic, name.clone())) {
+                own.bytes = bytes;
+                table.update(topic, name, |all| {
+                    drop(all.local.insert(inbox.id(), inbox.clone()))
+                });
+            }
+            true
+        })
+    }
+
+    /// Removes a subscription if it exists.
+    pub fn unsubscribe(&self, inbox: &Inbox, topic: Topic, name: &[u8]) {
+        self.edit(|table| table.remove(inbox.id(), topic, name.into()));
+    }
+
+    /// Removes all subscriptions of an inbox. Writers can continue between two of them.
+    pub fn leave(&self, inbox: &Inbox) {
+        let own = self.edit(|table| {
+            table.reporter.take_if(|reporter| reporter.id() == inbox.id());
+            table.by_inbox.remove(&inbox.id())
+        });
+        for (topic, name) in own.unwrap_or_default().names {
+            self.edit(|table| table.remove(inbox.id(), topic, name));
+        }
+    }
+
+    /// Delivers a message to the subscribers in this process. Returns the number of receivers on all peers.
+    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+        let table = self.table.lock();
+        let send = |kind| {
+            table
+                .of(topic)
+                .get(channel)
+                .map_or(0, |all| all.send(&[kind, channel, message]))
+        };
+        if topic == Topic::ShardChannel {
+            return send(b"smessage");
+        }
+        let mut count = send(b"message");
+        for (pattern, subscribers) in table.of(Topic::Pattern) {
+            if glob::matches(pattern, channel) {
+                count += subscribers.send(&[b"pmessage", pattern, channel, message]);
+            }
+        }
+        count
+    }
+
+    /// Sends a changed key to the caches that may contain it. Expiry and eviction also reach muted inboxes.
+    #[cold]
+    pub(super) fn invalidate(&self, key: &[u8], by_command: bool) {
+        let mut table = self.table.lock();
+        for (prefix, subscribers) in table.of(Topic::Prefix) {
+            if key.starts_with(prefix) {
+                subscribers.invalidate(key, by_command);
+            }
+        }
+        let receivers = table
+            .of(Topic::Key)
+            .get(key)
+            .map(|all| all.invalidate(key, by_command));
+        for id in receivers.unwrap_or_default() {
+            table.remove(id, Topic::Key, key.into());
+        }
+    }
+
+    /// Sends a message without a key to all caches.
+    pub(super) fn invalidate_all(&self) {
+        for subscribers in self.table.lock().of(Topic::Flush).values() {
+            subscribers.send(&[]);
+        }
+    }
+
+    /// Returns the number of subscribers to a name on all peers.
+    pub fn count(&self, topic: Topic, name: &[u8]) -> usize {
+        self.table
+            .lock()
+            .of(topic)
+            .get(name)
+            .map_or(0, Subscribers::count)
+    }
+
+    /// Returns the number of names with a subscriber on any peer.
+    pub fn name_count(&self, topic: Topic) -> usize {
+        self.table.lock().of(topic).len()
+    }
+
+    /// Returns the names with a subscriber on any peer, in no particular order.
+    pub fn names(&self, topic: Topic) -> Vec<Name> {
+        self.table.lock().of(topic).keys().cloned().collect()
+    }
+
+    /// Sets the number of subscribers on all other peers.
+    pub fn set_remote(&self, topic: Topic, name: &[u8], count: usize) {
+        self.edit(|table| table.update(topic, name.into(), |subscribers| subscribers.remote = count));
+    }
+
+    /// Returns the numbers of local subscribers that have changed since the previous call. Wakes `reporter` at
+    /// the next change.
+    pub fn take_unreported(&self, reporter: &Arc<Inbox>) -> Vec<(Topic, Name, usize)> {
+        let mut table = self.table.lock();
+        table.reporter = Some(reporter.clone());
+        let unreported = std::mem::take(&mut table.unreported);
+        let counted = |(topic, name): (Topic, Name)| {
+            let count = table.of(topic).get(&name).map_or(0, |all| all.local.len());
+            (topic, name, count)
+        };
+        unreported.into_iter().map(counted).collect()
+    }
+}

@@ -1,0 +1,123 @@
+//! The messages that the thread of a subscriber has not read yet.
+
+use crate::keyspace::blocking::{WaiterId, WakeupSocket, next_waiter_id};
+use parking_lot::Mutex;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::thread::{self, ThreadId};
+
+/// An inbox with more bytes overflows at the next message. This is the limit of Redis for subscribers.
+const BYTES_MAX: usize = 32 * 1024 * 1024;
+/// [`Inbox::take`] adds no message to a result of this size.
+const TAKEN_BYTES: usize = 64 * 1024;
+/// The approximate memory of a message in addition to its bytes.
+const OVERHEAD_BYTES: usize = 32;
+
+/// A RESP array of bulk strings without its first byte, which depends on the protocol. Subscribers share it.
+pub(super) type Message = Arc<[u8]>;
+
+pub(super) fn encode(parts: &[&[u8]]) -> Message {
+    let mut digits = itoa::Buffer::new();
+    let mut bytes = Vec::with_capacity(parts.iter().map(|part| part.len() + 16).sum());
+    bytes.extend_from_slice(digits.format(parts.len()).as_bytes());
+    for part in parts {
+        for piece in [b"\r\n$", digits.format(part.len()).as_bytes(), b"\r\n", part] {
+            bytes.extend_from_slice(piece);
+        }
+    }
+    bytes.extend_from_slice(b"\r\n");
+    bytes.into()
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    messages: VecDeque<Message>,
+    bytes: usize,
+    has_overflowed: bool,
+    muted: Option<ThreadId>,
+}
+
+/// See the module.
+#[derive(Debug)]
+pub struct Inbox {
+    id: WaiterId,
+    socket: Arc<WakeupSocket>,
+    queue: Mutex<Queue>,
+}
+
+impl Inbox {
+    /// Creates an inbox for the thread that polls `socket`.
+    pub fn new(socket: Arc<WakeupSocket>) -> Arc<Inbox> {
+        Arc::new(Inbox {
+            id: next_waiter_id(),
+            socket,
+            queue: Mutex::default(),
+        })
+    }
+
+    /// The id that the wake-up socket reports.
+    pub fn id(&self) -> WaiterId {
+        self.id
+    }
+
+    /// Wakes the thread.
+    pub fn wake(&self) {
+        self.socket.wake(self.id);
+    }
+
+    /// Sets whether writes of the calling thread cause no invalidations, for `CLIENT TRACKING NOLOOP`.
+    pub fn mute(&self, is_muted: bool) {
+        self.queue.lock().muted = is_muted.then(|| thread::current().id());
+    }
+
+    pub(super) fn is_muted(&self) -> bool {
+        self.queue
+            .lock()
+            .muted
+            .is_some_and(|muted| muted == thread::current().id())
+    }
+
+    pub(super) fn push(&self, message: &Message) {
+        let mut queue = self.queue.lock();
+        if queue.has_overflowed {
+            return;
+        }
+        if queue.bytes > BYTES_MAX {
+            *queue = Queue {
+                has_overflowed: true,
+                ..Queue::default()
+            };
+        } else {
+            queue.bytes += message.len() + OVERHEAD_BYTES;
+            queue.messages.push_back(message.clone());
+        }
+        if queue.messages.len() <= 1 {
+            self.wake();
+        }
+    }
+
+    /// Removes the oldest messages, and returns each after the byte `marker`. Returns `None` after an overflow.
+    /// The thread is woken again only after the inbox was empty.
+    pub fn take(&self, marker: u8) -> Option<Vec<u8>> {
+        let mut queue = self.queue.lock();
+        let mut bytes = Vec::new();
+        while bytes.len() < TAKEN_BYTES
+            && let Some(message) = queue.messages.pop_front()
+        {
+            queue.bytes -= message.len() + OVERHEAD_BYTES;
+            bytes.push(marker);
+            bytes.extend_from_slice(&message);
+        }
+        (!queue.has_overflowed).then_some(bytes)
+    }
+
+    /// Frees the unread messages.
+    pub fn clear(&self) {
+        *self.queue.lock() = Queue::default();
+    }
+
+    /// The memory of the unread messages.
+    pub fn bytes(&self) -> usize {
+        self.queue.lock().bytes
+    }
+}

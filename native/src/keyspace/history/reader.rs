@@ -1,0 +1,256 @@
+//! Reads the histories of all shards. The position is the whole state of a reader.
+
+use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp};
+use crate::glob;
+use crate::keyspace::Keyspace;
+use crate::keyspace::broker::Inbox;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// Maximum number of changes in a page. Each shard has an equal part.
+const PAGE_CHANGES_MAX: usize = 1024;
+/// Maximum number of chunks that are searched for a page. Each shard has an equal part.
+const PAGE_CHUNKS_MAX: usize = 32;
+
+/// Why the changes after a position are unknown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadError {
+    /// The text is no position.
+    Malformed,
+    /// The position belongs to another store, or to entries that the log has lost.
+    Foreign,
+    /// The history begins after the position.
+    TooOld,
+}
+
+/// A changed key.
+#[derive(Debug)]
+pub struct Change {
+    /// `None` if all keys may have changed.
+    pub key: Option<Vec<u8>>,
+    /// The position after this change.
+    pub position: String,
+}
+
+/// The result of [`read`].
+#[derive(Debug)]
+pub struct Page {
+    /// The changes of each shard in their order.
+    pub changes: Vec<Change>,
+    /// The position of the next page.
+    pub position: String,
+}
+
+/// The position in the history of a shard.
+#[derive(Clone, Copy, Debug)]
+struct Cursor {
+    /// Equal on all peers of a cluster.
+    store: u64,
+    /// The id of the history in which `next` is valid.
+    history: u64,
+    /// The sequence number of the next record.
+    next: u64,
+    /// The reader has all writes up to this one.
+    stamp: Stamp,
+    /// The reader has all keys that were due at this index.
+    swept: u64,
+}
+
+fn store_of(shard: &Keyspace) -> u64 {
+    if shard.follows_log() {
+        shard.hash_of(b"history") >> 32
+    } else {
+        shard.listeners.history.id.into()
+    }
+}
+
+impl Cursor {
+    fn end_of(shard: &Keyspace) -> Cursor {
+        let history = &shard.listeners.history;
+        let records = history.records.lock();
+        history.is_recording.store(true, Ordering::Relaxed);
+        Cursor {
+            store: store_of(shard),
+            history: history.id.into(),
+            next: records.next,
+            stamp: records.stamp,
+            swept: records.swept,
+        }
+    }
+
+    fn parse(text: &str) -> Option<Cursor> {
+        let numbers = text.split('.').map(|digits| u64::from_str_radix(digits, 16).ok());
+        let [store, history, next, index, ordinal, time_ms, swept] = numbers.collect::<Option<Vec<_>>>()?[..]
+        else {
+            return None;
+        };
+        Some(Cursor {
+            store,
+            history,
+            next,
+            stamp: Stamp {
+                index,
+                ordinal,
+                time_ms,
+            },
+            swept,
+        })
+    }
+
+    fn format(&self) -> String {
+        let Cursor {
+            store,
+            history,
+            next,
+            stamp,
+            swept,
+        } = self;
+        let Stamp {
+            index,
+            ordinal,
+            time_ms,
+        } = stamp;
+        format!("{store:x}.{history:x}.{next:x}.{index:x}.{ordinal:x}.{time_ms:x}.{swept:x}")
+    }
+
+    /// Returns a copy of the chunk with the next record, so that writers do not wait for the reader. Returns
+    /// `None` at the end of the history: the next change wakes `reader`.
+    fn next_chunk(&mut self, shard: &Keyspace, reader: &Arc<Inbox>) -> Result<Option<Chunk>, ReadError> {
+        if self.store != store_of(shard) {
+            return Err(ReadError::Foreign);
+        }
+        let history = &shard.listeners.history;
+        history.has_readers.store(true, Ordering::Relaxed);
+        let mut records = history.records.lock();
+        let chunks = &records.chunks;
+        let start_of = |at| {
+            chunks
+                .get(at)
+                .map_or((records.next, records.stamp), |c: &Chunk| (c.first, c.stamp))
+        };
+        if self.history != u64::from(history.id) || self.next < start_of(0).0 {
+            let known = chunks.partition_point(|chunk| chunk.stamp.index <= self.swept);
+            let (first, stamp) = start_of(known.saturating_sub(1));
+            if stamp.index > self.swept || !shard.follows_log() {
+                return Err(ReadError::TooOld);
+            }
+            (self.history, self.next) = (history.id.into(), first);
+        }
+        if self.next < records.next {
+            let after = chunks.partition_point(|chunk| chunk.first <= self.next);
+            return Ok(chunks.get(after - 1).cloned());
+        }
+        if records.waiting.iter().all(|other| other.id() != reader.id()) {
+            records.waiting.push(reader.clone());
+        }
+        Ok(None)
+    }
+
+    /// Advances through a chunk. Calls `visit` for each new change, until it returns false.
+    fn scan(
+        &mut self,
+        chunk: &Chunk,
+        mut visit: impl FnMut(&Cursor, Option<&[u8]>) -> bool,
+    ) -> Result<(), ReadError> {
+        let (mut rest, mut stamp, mut next) = (&chunk.records[..], chunk.stamp, chunk.first);
+        while let Some((&[tag, ref length @ ..], tail)) = rest.split_first_chunk::<HEADER_BYTES>() {
+            let content;
+            (content, rest) = tail.split_at(u32::from_le_bytes(*length) as usize);
+            let number = |at: usize| u64::from_le_bytes(content.as_chunks().0[at]);
+            let is_write = tag == Cause::Write as u8 || tag == Cause::Flush as u8;
+            stamp.ordinal += u64::from(is_write);
+            if tag == ENTRY {
+                stamp = Stamp {
+                    index: number(0),
+                    ordinal: 0,
+                    time_ms: number(1),
+                };
+            }
+            next += 1;
+            if next <= self.next {
+                continue;
+            }
+            self.next = next;
+            let is_later = self.reach(stamp)?;
+            if tag == SWEEP {
+                self.swept = self.swept.max(number(0));
+            }
+            // Without a log, all indexes are 0.
+            let is_unswept = stamp.index > self.swept || stamp.index == 0;
+            let is_new = (is_write && is_later) || (tag == Cause::Expiry as u8 && is_unswept);
+            if is_new && !visit(self, (tag != Cause::Flush as u8).then_some(content)) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Advances to `stamp`. Returns false if the reader was already there.
+    fn reach(&mut self, stamp: Stamp) -> Result<bool, ReadError> {
+        let own = self.stamp;
+        if stamp.index <= own.index && stamp.time_ms > own.time_ms {
+            return Err(ReadError::Foreign);
+        }
+        let is_later = (stamp.index, stamp.ordinal) > (own.index, own.ordinal);
+        if is_later {
+            self.stamp = stamp;
+        }
+        Ok(is_later)
+    }
+}
+
+/// Returns the next changes of keys that match `pattern`. Without `after`, returns only the present position.
+/// If the page has no changes, `reader` is woken when another call can return some.
+///
+/// # Errors
+/// If the changes after the position are unknown.
+pub fn read(
+    shards: &[&Keyspace],
+    pattern: &[u8],
+    after: Option<&str>,
+    reader: &Arc<Inbox>,
+) -> Result<Page, ReadError> {
+    let mut changes = Vec::new();
+    let Some(after) = after else {
+        let parts: Vec<_> = shards
+            .iter()
+            .map(|shard| Cursor::end_of(shard).format())
+            .collect();
+        return Ok(Page {
+            changes,
+            position: parts.join("-"),
+        });
+    };
+    let cursors: Option<Vec<_>> = after.split('-').map(Cursor::parse).collect();
+    let cursors = cursors.ok_or(ReadError::Malformed)?;
+    if cursors.len() != shards.len() {
+        return Err(ReadError::Foreign);
+    }
+    let mut parts: Vec<_> = cursors.iter().map(Cursor::format).collect();
+    for (at, (shard, mut cursor)) in shards.iter().zip(cursors).enumerate() {
+        let limit = changes.len() + PAGE_CHANGES_MAX.div_ceil(shards.len());
+        let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards.len());
+        while let Some(chunk) = cursor.next_chunk(shard, reader)? {
+            cursor.scan(&chunk, |cursor, key| {
+                if key.is_none_or(|key| glob::matches(pattern, key)) {
+                    parts[at] = cursor.format();
+                    changes.push(Change {
+                        key: key.map(Vec::from),
+                        position: parts.join("-"),
+                    });
+                }
+                changes.len() < limit
+            })?;
+            chunks_left -= 1;
+            if chunks_left == 0 || changes.len() == limit {
+                reader.wake();
+                break;
+            }
+        }
+        parts[at] = cursor.format();
+    }
+    Ok(Page {
+        changes,
+        position: parts.join("-"),
+    })
+}

@@ -1,0 +1,278 @@
+//! Reports changed keys to the history, to client-side caches and to subscribers of keyspace notifications.
+//!
+//! A change is reported while its segment is locked. So the reports of a key have the order of its changes.
+
+use super::broker::{Broker, Topic};
+use super::history::{Cause, History};
+use super::{Database, Db, Expiry, Keyspace};
+use crate::value::Value;
+use std::fmt::{self, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
+
+/// The letters of `notify-keyspace-events`, in the order of [`Class`].
+const LETTERS: &[u8] = b"g$lshzxetdnKEm";
+/// The classes that the letter `A` selects.
+const ALL: u16 = (1 << Class::New as u16) - 1;
+
+/// A letter of `notify-keyspace-events`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// Commands for all types, such as `DEL`.
+    Generic,
+    /// String commands.
+    String,
+    /// List commands.
+    List,
+    /// Set commands.
+    Set,
+    /// Hash commands.
+    Hash,
+    /// Sorted set commands.
+    ZSet,
+    /// Expired keys.
+    Expired,
+    /// Evicted keys.
+    Evicted,
+    /// Stream commands.
+    Stream,
+    /// Commands of Redis modules. There are none.
+    Module,
+    /// Created keys.
+    New,
+    /// Publishes the event in the channel of the key.
+    Keyspace,
+    /// Publishes the key in the channel of the event.
+    Keyevent,
+    /// Reads of missing keys.
+    Miss,
+}
+
+/// A value of `notify-keyspace-events`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Classes(u16);
+
+impl Classes {
+    /// Parses the letters. Returns `None` if a letter is unknown.
+    pub fn parse(letters: &[u8]) -> Option<Classes> {
+        let bits = |letter: &u8| match letter {
+            b'A' => Some(ALL),
+            _ => LETTERS.iter().position(|known| known == letter).map(|at| 1 << at),
+        };
+        letters
+            .iter()
+            .try_fold(0, |all, letter| Some(all | bits(letter)?))
+            .map(Classes)
+    }
+
+    #[inline]
+    fn has(self, class: Class) -> bool {
+        self.0 >> class as u16 & 1 == 1
+    }
+}
+
+impl fmt::Display for Classes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut bits = self.0;
+        if bits & ALL == ALL {
+            bits &= !ALL;
+            f.write_char('A')?;
+        }
+        let mut selected = LETTERS.iter().enumerate().filter(|(at, _)| bits >> at & 1 == 1);
+        selected.try_for_each(|(_, &letter)| f.write_char(letter.into()))
+    }
+}
+
+/// The part of a key that has expired.
+#[derive(Clone, Copy, Debug)]
+pub enum Expired {
+    /// The whole key.
+    Key,
+    /// Some fields of a hash.
+    Fields,
+}
+
+/// The receivers of the changes of a keyspace.
+#[derive(Debug, Default)]
+pub struct Listeners {
+    /// The subscribers. All shards of a store have the same broker.
+    pub broker: Arc<Broker>,
+    /// The recently changed keys.
+    pub history: History,
+    classes: AtomicU16,
+}
+
+impl Listeners {
+    /// The enabled keyspace notifications.
+    #[inline]
+    pub fn classes(&self) -> Classes {
+        Classes(self.classes.load(Ordering::Relaxed))
+    }
+
+    /// Enables these keyspace notifications, and disables the others.
+    pub fn set_classes(&self, classes: Classes) {
+        self.classes.store(classes.0, Ordering::Relaxed);
+    }
+
+    /// Whether a receiver waits for expired keys.
+    pub(super) fn await_expiry(&self) -> bool {
+        self.classes() != Classes::default() || self.broker.is_tracking() || self.history.has_readers()
+    }
+}
+
+/// Reports the changes of a database.
+#[derive(Clone, Copy, Debug)]
+pub struct Notifier<'k> {
+    listeners: &'k Listeners,
+    database: Database,
+}
+
+impl Notifier<'_> {
+    /// The client API uses only database 0.
+    #[inline]
+    fn is_recorded(self) -> bool {
+        self.listeners.history.is_recording() && self.database == 0
+    }
+
+    #[inline]
+    fn changed(self, cause: Cause, key: &[u8], by_command: bool) {
+        if self.is_recorded() {
+            self.listeners.history.record(cause, key);
+        }
+        if self.listeners.broker.is_tracking() {
+            self.listeners.broker.invalidate(key, by_command);
+        }
+    }
+
+    #[inline]
+    fn announce(self, class: Class, event: &str, key: &[u8]) {
+        if self.listeners.classes().has(class) && self.listeners.broker.has_subscribers() {
+            self.publish(event.as_bytes(), key);
+        }
+    }
+
+    #[cold]
+    fn publish(self, event: &[u8], key: &[u8]) {
+        let forms = [
+            (Class::Keyspace, "keyspace", key, event),
+            (Class::Keyevent, "keyevent", event, key),
+        ];
+        for (class, prefix, suffix, message) in forms {
+            if self.listeners.classes().has(class) {
+                let channel = [format!("__{prefix}@{}__:", self.database).as_bytes(), suffix].concat();
+                self.listeners.broker.publish(Topic::Channel, &channel, message);
+            }
+        }
+    }
+
+    pub(super) fn expired(self, key: &[u8], part: Expired) {
+        self.changed(Cause::Expiry, key, false);
+        match part {
+            Expired::Key => self.announce(Class::Expired, "expired", key),
+            Expired::Fields => self.announce(Class::Hash, "hexpired", key),
+        }
+    }
+
+    pub(super) fn evicted(self, key: &[u8]) {
+        self.changed(Cause::Write, key, false);
+        self.announce(Class::Evicted, "evicted", key);
+    }
+
+    /// All keys may have changed.
+    pub(super) fn flushed(self) {
+        if self.is_recorded() {
+            self.listeners.history.record(Cause::Flush, b"");
+        }
+        self.listeners.broker.invalidate_all();
+    }
+}
+
+impl Keyspace {
+    #[inline]
+    pub(super) fn notifier(&self, database: Database) -> Notifier<'_> {
+        Notifier {
+            listeners: &self.listeners,
+            database,
+        }
+    }
+
+    /// The receivers of changes.
+    pub fn listeners(&self) -> &Listeners {
+        &self.listeners
+    }
+
+    /// Uses the broker of another shard.
+    pub fn share_broker(&mut self, sibling: &Keyspace) {
+        self.listeners.broker = sibling.listeners.broker.clone();
+    }
+}
+
+impl<'k> Db<'k> {
+    #[inline]
+    pub(super) fn notifier(&self) -> Notifier<'k> {
+        self.keyspace.notifier(self.database)
+    }
+
+    /// The subscribers of the store.
+    pub fn broker(&self) -> &Broker {
+        &self.keyspace.listeners.broker
+    }
+
+    /// Reports a changed key, and publishes its keyspace notification. A command calls it once for each key
+    /// that it has changed.
+    #[inline]
+    pub fn notify(&mut self, class: Class, event: &str, key: &[u8]) {
+        self.notifier().changed(Cause::Write, key, true);
+        self.announce(class, event, key);
+    }
+
+    /// Only publishes a keyspace notification, such as the second event of a command.
+    #[inline]
+    pub fn announce(&self, class: Class, event: &str, key: &[u8]) {
+        self.notifier().announce(class, event, key);
+    }
+
+    /// Like [`Db::notify`], after the removal of `count` elements. The event `del` follows if none is left.
+    #[inline]
+    pub fn notify_removal(&mut self, class: Class, event: &str, key: &[u8], count: usize) {
+        if count > 0 {
+            self.notify(class, event, key);
+            self.announce_missing(Class::Generic, "del", &[key]);
+        }
+    }
+
+    /// Publishes the event `keymiss` for the missing keys of a read.
+    #[inline]
+    pub fn announce_misses(&self, keys: &[&[u8]]) {
+        self.announce_missing(Class::Miss, "keymiss", keys);
+    }
+
+    #[inline]
+    fn announce_missing(&self, class: Class, event: &str, keys: &[&[u8]]) {
+        if self.keyspace.listeners.classes().has(class) {
+            for key in keys.iter().filter(|key| !self.exists(key)) {
+                self.announce(class, event, key);
+            }
+        }
+    }
+
+    /// Like [`Db::remove`], with the event `del`.
+    pub fn delete(&mut self, key: &[u8]) -> bool {
+        let existed = self.remove(key);
+        if existed {
+            self.notify(Class::Generic, "del", key);
+        }
+        existed
+    }
+
+    /// Stores and reports the result of a command such as `SUNIONSTORE`. An empty result deletes the key.
+    pub fn store(&mut self, class: Class, event: &str, key: &[u8], result: Value) {
+        let existed = self.exists(key);
+        self.put(key, result, Expiry::Never);
+        if self.exists(key) {
+            self.notify(class, event, key);
+        } else if existed {
+            self.notify(Class::Generic, "del", key);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+/** The messages and changes of a light client. Each feed has its own connection, and reconnects until it is closed. */
+
+import { HoldfastError } from '../errors.js';
+import {
+  endOfPage,
+  type MessageSource,
+  messageOfPush,
+  overflow,
+  type PageSource,
+  type Sources,
+  type Subscribing,
+} from '../feeds/sources.js';
+import { limits } from '../limits.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
+import { decodeReply } from '../native/reply.js';
+import type { Call } from './call.js';
+import { LightClient, type LightClientEvents } from './client.js';
+import type { ConnectOptions } from './options.js';
+import { encodeCommand } from './request.js';
+
+/** How often a feed checks that its peer reaches a leader. If not, it connects to the next address. */
+const PROBE_EVERY_MS = 2_000;
+/** The approximate memory of an unread message in addition to its bytes. */
+const MESSAGE_BYTES = 32;
+
+/** Returns the sources of a light client. `client` runs its other calls. */
+export function lightSources(options: ConnectOptions, client: LightClient): Sources {
+  return {
+    messages: (subscribing) => messages(options, subscribing),
+    changes: (pattern, bytes) => changes(options, client, pattern, bytes),
+  };
+}
+
+/** The connection of a feed. */
+class FeedClient {
+  readonly #client: LightClient;
+  readonly #calls = new Set<Call>();
+  readonly #probe = setInterval(() => this.call(['DBSIZE']).catch(() => {}), PROBE_EVERY_MS);
+
+  constructor(options: ConnectOptions, events: Partial<LightClientEvents> = {}) {
+    this.#client = new LightClient(options, { onPeer: () => {}, onRefused: () => {}, ...events });
+    void this.#client.start();
+  }
+
+  call(argv: readonly Argument[], { bytes = false, replies = 1 } = {}): Promise<ReplyValue> {
+    const call = this.#client.call({ resp: encodeCommand(argv), writes: false, bytes, replies });
+    this.#calls.add(call);
+    return call.promise.finally(() => this.#calls.delete(call));
+  }
+
+  close(): Promise<void> {
+    const closed = new HoldfastError('CLOSED', 'the feed is closed');
+    clearInterval(this.#probe);
+    for (const call of this.#calls) call.settle(closed);
+    return this.#client.close(closed);
+  }
+}
+
+function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing): MessageSource {
+  let unread: ReplyValue[] = [];
+  let unreadBytes = 0;
+  let hasOverflowed = false;
+  let resume = (): void => {};
+  const argv = [topic === 'channel' ? 'SUBSCRIBE' : 'PSUBSCRIBE', ...names];
+  const start = () => client.call(argv, { replies: names.length });
+  const client: FeedClient = new FeedClient(options, {
+    onPeer: (_, up) => {
+      if (up) start().catch(() => {});
+    },
+    onPush: (push) => {
+      hasOverflowed ||= unreadBytes > limits.respPushBytesMax;
+      unreadBytes += push.length + MESSAGE_BYTES;
+      if (hasOverflowed) unread = [];
+      else unread.push(decodeReply(push, bytes));
+      resume();
+    },
+  });
+  return {
+    start,
+    read: async () => {
+      if (unreadBytes === 0) {
+        await new Promise<void>((resolve) => {
+          resume = resolve;
+        });
+      }
+      if (hasOverflowed) throw overflow();
+      unreadBytes = 0;
+      return unread.splice(0).map(messageOfPush);
+    },
+    close: () => {
+      resume();
+      return client.close();
+    },
+  };
+}
+
+function changes(options: ConnectOptions, others: LightClient, pattern: Buffer, bytes: boolean): PageSource {
+  const client = new FeedClient({ ...options, timeoutMs: options.timeoutMs + limits.respChangesWaitMs });
+  const argv = ['HOLDFAST.CHANGES', pattern];
+  return {
+    // This connection has the later writes of the caller, so they follow the position.
+    now: () => others.call({ resp: encodeCommand(argv), writes: false, bytes }).promise.then(endOfPage),
+    read: (after) =>
+      client.call([...argv, after], { bytes }).catch((error: HoldfastError) => {
+        if (error.code === 'NO_QUORUM' || error.code === 'TIMEOUT') return [[after]];
+        throw error;
+      }),
+    close: () => client.close(),
+  };
+}

@@ -1,0 +1,44 @@
+/** The types of the native functions for messages and changed keys. */
+
+/** The meaning of the name in a subscription. See `Topic` in `native/src/keyspace/broker.rs`. */
+export const Topic = { channel: 0, pattern: 1, shardChannel: 2, key: 3, prefix: 4, flush: 5 } as const;
+export type Topic = (typeof Topic)[keyof typeof Topic];
+
+/** Subscriptions with a common inbox. Any thread adds messages, and wakes the owner if the inbox was empty. */
+export interface NativeSubscriber {
+  /** The id that the wake-up socket reports. */
+  readonly id: number;
+  /** The memory of the messages in the inbox. */
+  readonly unreadBytes: number;
+  /** Returns false if the subscriptions need too much memory. */
+  subscribe(topic: Topic, name: Uint8Array): boolean;
+  /** Subscribes to the next change of each key of a request. Returns false like `subscribe`. */
+  track(argv: readonly Buffer[]): boolean;
+  unsubscribe(topic: Topic, name: Uint8Array): void;
+  /** Sets whether the writes of this thread cause no invalidations. */
+  mute(isMuted: boolean): void;
+  /** Removes about 64 KiB of messages, as RESP arrays or pushes. Returns `null` after an overflow. */
+  take(asPush: boolean): Buffer | null;
+  /**
+   * Returns a RESP array with `[position, key]` for each change, and with the `[position]` of the next page. Without
+   * `after`, the page is empty. Throws `POSITION_LOST`.
+   */
+  readChanges(pattern: Uint8Array, after: string | undefined): Buffer;
+  /** Returns the numbers of this process's subscribers that have changed. The next change wakes the thread. */
+  takeCounts(): { topic: Topic; name: Buffer; count: number }[];
+  /** Sets the number of subscribers on all other peers. */
+  setRemoteCount(topic: Topic, name: Uint8Array, count: number): void;
+  close(): void;
+}
+
+/** A part of the addon. */
+export interface NativeSubscribers {
+  /** Creates a subscriber for the store with these keyspaces. Throws `CLOSED`. */
+  subscriberOpen(ids: readonly number[], socket: number): NativeSubscriber;
+  /** Returns the number of names with a subscriber on any peer. */
+  subscribedNames(id: number, topic: Topic): number;
+  /** Sets `notify-keyspace-events`. */
+  setKeyspaceEvents(id: number, letters: string): void;
+  /** Frees the recorded changes of the log entries up to `index`. */
+  compactChanges(id: number, index: number): void;
+}
