@@ -1,0 +1,280 @@
+//! Runs scripts.
+//!
+//! A script starts in the shared state of the engine, which keeps compiled code. If it exceeds the low limits
+//! of that state, it starts again in a new one (see [`super::meter`]). Its commands do not run twice: the
+//! second run receives their recorded replies.
+
+use super::lua::{self, Error, Lua, REGISTRY, State, Value};
+use super::meter::{Limits, Stop};
+use super::source::{Function, Library, Script, line_of};
+use super::{convert, library};
+use crate::random::Rng;
+use crate::reply::Reply;
+use crate::status::Status;
+use parking_lot::Mutex;
+use std::cell::RefCell;
+
+/// The shared state collects garbage when it has doubled, and grown by this size in addition.
+const GARBAGE_BYTES: usize = 256 << 10;
+/// The shared state is dropped if its compiled code exceeds this size.
+const CODE_BYTES_MAX: usize = 8 << 20;
+
+/// Runs the commands of a script.
+pub trait Host {
+    /// Runs a command. Errors are replies.
+    fn call(&mut self, argv: &[&[u8]]) -> Reply;
+    /// Whether the script has to stop because of `SCRIPT KILL`.
+    fn is_killed(&self) -> bool;
+}
+
+/// The call of a script, or of a function in a library.
+#[derive(Clone, Copy, Debug)]
+pub struct Call<'a> {
+    /// The script, or the code of the library.
+    pub script: &'a Script,
+    /// The name of the function, for a library.
+    pub function: Option<&'a [u8]>,
+    /// `KEYS`.
+    pub keys: &'a [&'a [u8]],
+    /// `ARGV`.
+    pub args: &'a [&'a [u8]],
+    /// The seed of `math.random`.
+    pub seed: u64,
+}
+
+/// The data of a running script.
+pub(super) struct Run<'h> {
+    host: Option<&'h mut dyn Host>,
+    /// The replies of the run in the shared state.
+    recorded: Vec<Reply>,
+    /// In the second run, the recorded replies that the script has not received yet.
+    replayed: Option<std::vec::IntoIter<Reply>>,
+    pub variables: Variables,
+}
+
+/// Everything that a script can change outside of Lua.
+pub(super) struct Variables {
+    pub rng: Rng,
+    pub is_resp3: bool,
+    /// The registered functions while the top level of a library is running.
+    pub functions: Option<Vec<Function>>,
+    /// Number of values that `tostring` has numbered.
+    pub numbered: usize,
+    /// The position of the error that has ended the script.
+    position: Option<String>,
+}
+
+impl Default for Variables {
+    fn default() -> Variables {
+        Variables { rng: Rng::new(0), is_resp3: false, functions: None, numbered: 0, position: None }
+    }
+}
+
+impl Run<'_> {
+    pub fn is_killed(&self) -> bool {
+        self.host.as_ref().is_some_and(|host| host.is_killed())
+    }
+
+    /// Runs a command, and pushes its reply. Returns whether it has succeeded.
+    pub fn call(&mut self, lua: Lua<'_>, argv: &[&[u8]]) -> lua::Result<bool> {
+        let Some(host) = self.host.as_mut().filter(|_| self.variables.functions.is_none()) else {
+            return lua::fail("commands can only be called inside of a registered function");
+        };
+        let reply = self.replayed.as_mut().and_then(Iterator::next).unwrap_or_else(|| host.call(argv));
+        let pushed = convert::push_reply(lua, &reply, self.variables.is_resp3);
+        let succeeded = !matches!(reply, Reply::Error(_));
+        if self.replayed.is_none() {
+            self.recorded.push(reply);
+        }
+        pushed.map(|()| succeeded)
+    }
+}
+
+struct Shared {
+    state: State,
+    /// The size after the last collection.
+    live_bytes: usize,
+}
+
+/// See the module.
+#[derive(Default)]
+pub struct Engine {
+    /// Created on first use. A thread takes it out for a run, so no thread waits for this lock.
+    shared: Mutex<Option<Shared>>,
+}
+
+impl Engine {
+    /// Compiles a script.
+    ///
+    /// # Errors
+    /// Syntax errors.
+    pub fn check(&self, script: &Script) -> Result<(), Status> {
+        self.run(None, |lua| push_compiled(lua, script, false))
+    }
+
+    /// Runs the top level of a library, which registers its functions.
+    ///
+    /// # Errors
+    /// If the code is invalid or fails, or if it registers nothing.
+    pub fn library(&self, source: &[u8]) -> Result<Library, Status> {
+        let library = Library::parse(source)?;
+        let functions = self.run(None, |lua| {
+            push_compiled(lua, &library.script, true)?;
+            register_functions(lua).map_err(|error| {
+                Status::Owned(format!("ERR Error registering functions: {}", text_of(lua, error)))
+            })
+        })?;
+        if functions.is_empty() {
+            return Err(Status::Text("ERR No functions registered"));
+        }
+        Ok(Library { functions, ..library })
+    }
+
+    /// Runs a script or a function.
+    ///
+    /// # Errors
+    /// The error that the script raises or returns. Its earlier writes remain.
+    pub fn call(&self, call: &Call<'_>, host: &mut dyn Host) -> Result<Reply, Status> {
+        self.run(Some(host), |lua| {
+            lua.push_function(record_position);
+            push_compiled(lua, call.script, call.function.is_some())?;
+            match invoke(lua, call) {
+                Ok(Reply::Error(status)) => Err(status),
+                Ok(reply) => Ok(reply),
+                Err(error) => Err(failure_of(lua, call, error)),
+            }
+        })
+    }
+
+    fn run<T>(&self, host: Option<&mut dyn Host>, work: impl Fn(Lua<'_>) -> Result<T, Status>) -> Result<T, Status> {
+        let mut run = RefCell::new(Run {
+            host: host.map(|host| host as &mut dyn Host),
+            recorded: Vec::new(),
+            replayed: None,
+            variables: Variables::default(),
+        });
+        let taken = self.shared.lock().take();
+        let mut shared = match taken {
+            Some(shared) => shared,
+            None => Shared { state: sandbox(Limits::SHARED)?, live_bytes: 0 },
+        };
+        let result = shared.state.run(Some(&run), &work);
+        self.put_back(shared);
+        if !matches!(result, Err(Stop::Steps | Stop::Memory)) {
+            return result?;
+        }
+        let second = run.get_mut();
+        second.replayed = Some(std::mem::take(&mut second.recorded).into_iter());
+        second.variables = Variables::default();
+        sandbox(Limits::SCRIPT)?.run(Some(&run), &work)?
+    }
+
+    fn put_back(&self, mut shared: Shared) {
+        if shared.state.bytes() > 2 * shared.live_bytes + GARBAGE_BYTES {
+            let collected = shared.state.run(None, |lua| lua.collect_garbage());
+            shared.live_bytes = shared.state.bytes();
+            if collected.is_err() || shared.live_bytes > CODE_BYTES_MAX {
+                return;
+            }
+        }
+        *self.shared.lock() = Some(shared);
+    }
+}
+
+fn sandbox(limits: Limits) -> Result<State, Stop> {
+    let mut state = State::new(limits)?;
+    state.run(None, library::open)?.map_err(|_| Stop::SystemMemory)?;
+    Ok(state)
+}
+
+/// Pushes the function of a script. The registry of the state keeps it.
+fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), Status> {
+    if lua.get_field(REGISTRY, script.sha) == Value::Function {
+        return Ok(());
+    }
+    lua.pop();
+    let (name, kind) = if is_library { ("@user_function", "function") } else { ("@user_script", "script (new function)") };
+    match lua.load(script.body(), name.as_bytes()) {
+        Ok(()) => {}
+        Err(Error::Stopped) => return Err(Stop::Steps.into()),
+        Err(_) => {
+            let message = line_of(lua.string(-1).unwrap_or_default());
+            return Err(Status::Owned(format!("ERR Error compiling {kind}: {message}")));
+        }
+    }
+    lua.push_copy(-1);
+    lua.set_field(REGISTRY, script.sha);
+    Ok(())
+}
+
+/// Runs the library at the top of the stack. Each `FCALL` does so, because variables of a library are not in
+/// snapshots, and so must not outlive a call.
+fn register_functions(lua: Lua<'_>) -> lua::Result<Vec<Function>> {
+    lua.push_nil();
+    lua.push_nil();
+    library::set_arguments(lua);
+    lua.push_table(0);
+    lua.set_field(REGISTRY, library::CALLBACKS);
+    lua.with_run(|run| Ok(run.variables.functions.replace(Vec::new())))?;
+    lua.call(0, 0)?;
+    lua.with_run(|run| Ok(run.variables.functions.take().unwrap_or_default()))
+}
+
+/// The stack contains the error handler and the compiled code.
+fn invoke(lua: Lua<'_>, call: &Call<'_>) -> lua::Result<Reply> {
+    if let Some(name) = call.function {
+        register_functions(lua)?;
+        lua.get_field(REGISTRY, library::CALLBACKS);
+        lua.get_field(lua.top(), name.to_ascii_lowercase());
+    }
+    for strings in [call.keys, call.args] {
+        let table = lua.push_table(strings.len());
+        for (position, string) in (1..).zip(strings) {
+            lua.push_string(string);
+            lua.set_item(table, position);
+        }
+    }
+    if call.function.is_none() {
+        library::set_arguments(lua);
+    }
+    lua.with_run(|run| {
+        run.variables.rng = Rng::new(call.seed);
+        Ok(())
+    })?;
+    lua.call_with_handler(if call.function.is_some() { 2 } else { 0 }, 1, 1)?;
+    let is_resp3 = lua.with_run(|run| Ok(run.variables.is_resp3))?;
+    convert::reply_of(lua, lua.top(), is_resp3)
+}
+
+fn record_position(lua: Lua<'_>) -> lua::Result<i32> {
+    lua.with_run(|run| {
+        run.variables.position = lua.position();
+        Ok(1)
+    })
+}
+
+fn failure_of(lua: Lua<'_>, call: &Call<'_>, error: Error) -> Status {
+    let mut text = text_of(lua, error);
+    if let Ok(Some(position)) = lua.with_run(|run| Ok(run.variables.position.take())) {
+        let name = line_of(call.function.unwrap_or(&call.script.sha));
+        text = format!("{text} script: {name}, on {position}.");
+    }
+    Status::Owned(line_of(text.as_bytes()))
+}
+
+/// Returns the message of an error, which begins with a code.
+fn text_of(lua: Lua<'_>, error: Error) -> String {
+    let message = match error {
+        Error::Message(message) | Error::Argument(_, message) => message,
+        Error::Stopped => String::new(),
+        Error::Value => match lua.value(-1) {
+            Value::Table => match lua.get_field(lua.top(), "err") {
+                Value::String(text) => return line_of(text),
+                _ => "unknown error".into(),
+            },
+            Value::Bool(value) => value.to_string(),
+            _ => lua.string(-1).map_or_else(|_| lua.type_name(-1).into(), line_of),
+        },
+    };
+    format!("ERR {message}")
+}

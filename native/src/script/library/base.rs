@@ -1,0 +1,217 @@
+//! Replacements for global functions and for `table`. Most of them check the arguments, count the steps, and
+//! continue with the function of Lua.
+
+use super::{Functions, refuse_write, return_number, return_string, string};
+use crate::script::lua::{BOUND, DELEGATE, Error, Lua, REGISTRY, Result, Value, fail};
+
+pub const FUNCTIONS: Functions = &[
+    ("collectgarbage", |lua| return_number(lua, 0)),
+    ("gcinfo", |lua| return_number(lua, 0)),
+    ("load", load),
+    ("loadstring", |lua| compile(lua, lua.string(1)?)),
+    ("next", next),
+    ("pcall", pcall),
+    ("rawget", rawget),
+    ("rawset", |lua| writable(lua).map(|_| DELEGATE)),
+    ("tonumber", string::charge_arguments),
+    ("tostring", tostring),
+    ("unpack", unpack),
+    ("xpcall", xpcall),
+];
+
+pub const TABLE_FUNCTIONS: Functions = &[
+    ("concat", concat),
+    ("foreach", iterate),
+    ("foreachi", |lua| delegate(lua, 8 * lua.table(1)?)),
+    ("insert", |lua| shift(lua, lua.top() > 2)),
+    ("maxn", iterate),
+    ("remove", |lua| shift(lua, true)),
+    ("sort", |lua| delegate(lua, 64 * lua.table(1)?)),
+];
+
+/// The registry's field with the numbers that `tostring` prints instead of addresses.
+const NUMBERS: &str = "numbers";
+
+fn delegate(lua: Lua<'_>, steps: usize) -> Result<i32> {
+    lua.charge(steps).map(|()| DELEGATE)
+}
+
+/// Checks that the first argument is a table, but no proxy. Returns its length.
+fn writable(lua: Lua<'_>) -> Result<usize> {
+    let length = lua.table(1)?;
+    lua.push_copy(1);
+    if lua.get(REGISTRY) != Value::Nil {
+        refuse_write(lua)?;
+    }
+    lua.pop();
+    Ok(length)
+}
+
+fn rawget(lua: Lua<'_>) -> Result<i32> {
+    lua.table(1)?;
+    lua.push_copy(1);
+    match lua.get(REGISTRY) {
+        Value::Table => lua.replace(1),
+        _ => lua.pop(),
+    }
+    Ok(DELEGATE)
+}
+
+fn iterate(lua: Lua<'_>) -> Result<i32> {
+    lua.table(1)?;
+    lua.count_pairs(1).map(|_| DELEGATE)
+}
+
+fn next(lua: Lua<'_>) -> Result<i32> {
+    match lua.value(2) {
+        key if key == Value::Nil || key.is_reference() => iterate(lua),
+        _ => Ok(DELEGATE),
+    }
+}
+
+/// `next` is bound to this function.
+pub fn pairs(lua: Lua<'_>) -> Result<i32> {
+    lua.table(1)?;
+    lua.push_copy(BOUND);
+    lua.push_copy(1);
+    lua.push_nil();
+    Ok(3)
+}
+
+/// Reads a position in a table. Lua converts it to a C `int`, and its calculations overflow near the limits.
+fn position(lua: Lua<'_>, index: i32, default: usize) -> Result<i64> {
+    let position = lua.integer_or(index, default as i64)?;
+    if position.unsigned_abs() >= 1 << 30 {
+        return Err(Error::Argument(index, "position out of bounds".into()));
+    }
+    Ok(position)
+}
+
+fn unpack(lua: Lua<'_>) -> Result<i32> {
+    let count = position(lua, 3, lua.table(1)?)? - position(lua, 2, 1)?;
+    delegate(lua, count.clamp(0, 8000) as usize)
+}
+
+/// `insert` and `remove` move the items after a position.
+fn shift(lua: Lua<'_>, has_position: bool) -> Result<i32> {
+    let length = writable(lua)?;
+    let moved = if has_position { length as i64 - position(lua, 2, length)? } else { 0 };
+    delegate(lua, moved.max(0) as usize)
+}
+
+fn concat(lua: Lua<'_>) -> Result<i32> {
+    let separator = if lua.value(2) == Value::Nil { b"" } else { lua.string(2)? };
+    let last = position(lua, 4, lua.table(1)?)?;
+    let mut out = Vec::new();
+    for at in position(lua, 3, 1)?..=last {
+        lua.charge(2)?;
+        lua.push_number(at as f64);
+        lua.get(1);
+        let Ok(item) = lua.string(-1) else {
+            return fail(format!("invalid value ({}) at index {at} in table for 'concat'", lua.type_name(-1)));
+        };
+        lua.append(&mut out, item)?;
+        lua.append(&mut out, if at < last { separator } else { b"" })?;
+        lua.pop();
+    }
+    return_string(lua, out)
+}
+
+/// Calls the function at `index` with all values above it, after inserting true. Returns false after an error.
+fn try_call(lua: Lua<'_>, index: i32) -> Result<bool> {
+    if lua.top() < index {
+        return Err(Error::Argument(index, "value expected".into()));
+    }
+    lua.push_bool(true);
+    lua.insert(index);
+    match lua.call(lua.top() - index - 1, -1) {
+        Err(Error::Value) => Ok(false),
+        result => result.map(|()| true),
+    }
+}
+
+fn return_failure(lua: Lua<'_>) -> Result<i32> {
+    lua.push_bool(false);
+    lua.insert(-2);
+    Ok(2)
+}
+
+/// Returns the errors of commands as strings, as in Redis.
+fn pcall(lua: Lua<'_>) -> Result<i32> {
+    if try_call(lua, 1)? {
+        return Ok(lua.top());
+    }
+    if lua.value(2) == Value::Table && !matches!(lua.get_field(2, "err"), Value::String(_)) {
+        lua.pop();
+    }
+    return_failure(lua)
+}
+
+/// Calls the handler after the stack is unwound. Lua would call it inside of the hook, where it has no limits.
+fn xpcall(lua: Lua<'_>) -> Result<i32> {
+    lua.set_top(2);
+    lua.insert(1);
+    if try_call(lua, 2)? {
+        return Ok(lua.top() - 1);
+    }
+    lua.replace(2);
+    try_call(lua, 1)?;
+    lua.set_top(2);
+    return_failure(lua)
+}
+
+fn load(lua: Lua<'_>) -> Result<i32> {
+    if lua.value(1) != Value::Function {
+        return lua.wrong_type(1, "function");
+    }
+    lua.set_top(2);
+    let mut source = Vec::new();
+    loop {
+        lua.push_copy(1);
+        lua.call(0, 1)?;
+        match lua.string(-1).unwrap_or_default() {
+            b"" => return compile(lua, &source),
+            piece => lua.append(&mut source, piece)?,
+        }
+        lua.pop();
+    }
+}
+
+fn compile(lua: Lua<'_>, source: &[u8]) -> Result<i32> {
+    let name = lua.string(2).unwrap_or(source);
+    match lua.load(source, &name[..memchr::memchr(0, name).unwrap_or(name.len())]) {
+        Err(Error::Value) => {
+            lua.push_nil();
+            lua.insert(-2);
+            Ok(2)
+        }
+        loaded => loaded.map(|()| 1),
+    }
+}
+
+fn tostring(lua: Lua<'_>) -> Result<i32> {
+    match lua.value(1) {
+        Value::Null => return return_string(lua, "userdata: (nil)"),
+        value if !value.is_reference() => return Ok(DELEGATE),
+        _ if lua.get_metatable(1) && lua.get_field(lua.top(), "__tostring") != Value::Nil => return Ok(DELEGATE),
+        _ => {}
+    }
+    let number = lua.with_run(|run| {
+        let numbered = &mut run.variables.numbered;
+        if *numbered == 0 {
+            lua.push_table(0);
+            lua.set_field(REGISTRY, NUMBERS);
+        }
+        lua.get_field(REGISTRY, NUMBERS);
+        let numbers = lua.top();
+        lua.push_copy(1);
+        if let Value::Number(known) = lua.get(numbers) {
+            return Ok(known as usize);
+        }
+        *numbered += 1;
+        lua.push_copy(1);
+        lua.push_number(*numbered as f64);
+        lua.set(numbers).map(|()| *numbered)
+    })?;
+    return_string(lua, format!("{}: {number:#010x}", lua.type_name(1)))
+}

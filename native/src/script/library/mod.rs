@@ -1,0 +1,162 @@
+//! The sandbox: the globals that scripts can use.
+//!
+//! Scripts share a state, so they must not change it. They see the globals and each library through an empty
+//! *proxy* table, which refuses writes. The registry maps each proxy to its content.
+
+mod base;
+mod binary;
+mod bit;
+mod json;
+mod math;
+mod msgpack;
+mod pattern;
+mod redis;
+mod string;
+
+use super::lua::{GLOBALS, Lua, Native, REGISTRY, Result, Value, fail};
+use super::source::line_of;
+
+/// The registry's field with the functions of the running library, by name in lower case.
+pub const CALLBACKS: &str = "callbacks";
+
+/// Functions by name. A function of Lua with the same name is bound to its replacement.
+type Functions = &'static [(&'static str, Native)];
+
+const LIBRARIES: &[(&str, Functions)] = &[
+    ("bit", bit::FUNCTIONS),
+    ("cjson", json::FUNCTIONS),
+    ("cmsgpack", msgpack::FUNCTIONS),
+    ("coroutine", &[]),
+    ("math", math::FUNCTIONS),
+    ("redis", redis::FUNCTIONS),
+    ("string", string::FUNCTIONS),
+    ("struct", binary::FUNCTIONS),
+    ("table", base::TABLE_FUNCTIONS),
+];
+
+/// Functions of Lua that use files, change shared functions or run code in the garbage collector.
+const REMOVED: &[&str] = &["dofile", "loadfile", "print", "getfenv", "setfenv", "newproxy"];
+
+/// Builds the sandbox in a new state.
+pub fn open(lua: Lua<'_>) -> Result<()> {
+    lua.open_standard_libraries()?;
+    for name in REMOVED {
+        lua.push_nil();
+        lua.set_field(GLOBALS, name);
+    }
+    add_functions(lua, GLOBALS, base::FUNCTIONS);
+    lua.get_field(GLOBALS, "next");
+    lua.push_closure(base::pairs);
+    lua.set_field(GLOBALS, "pairs");
+    for (name, functions) in LIBRARIES {
+        open_library(lua, name, functions)?;
+    }
+    // The name in Valkey.
+    lua.get_field(GLOBALS, "redis");
+    lua.set_field(GLOBALS, "server");
+
+    lua.load(string::INDEX, b"=gsub")?;
+    lua.set_field(REGISTRY, string::INDEX);
+    lua.push_string("");
+    lua.get_metatable(-1);
+    hide_metatable(lua, lua.top());
+
+    let metatable = lua.push_table(0);
+    lua.push_function(missing_global);
+    lua.set_field(metatable, "__index");
+    lua.set_metatable(GLOBALS);
+    push_proxy(lua, GLOBALS)?;
+    lua.push_copy(-1);
+    lua.set_field(GLOBALS, "_G");
+    lua.replace(GLOBALS);
+    Ok(())
+}
+
+fn open_library(lua: Lua<'_>, name: &str, functions: Functions) -> Result<()> {
+    if lua.get_field(GLOBALS, name) == Value::Nil {
+        lua.push_table(0);
+    }
+    let table = lua.top();
+    add_functions(lua, table, functions);
+    if name == "redis" {
+        redis::add_constants(lua, table);
+    } else if name == "cjson" {
+        lua.push_null();
+        lua.set_field(table, "null");
+    }
+    push_proxy(lua, table)?;
+    lua.set_field(GLOBALS, name);
+    lua.set_top(0);
+    Ok(())
+}
+
+/// Pops `ARGV` and `KEYS` into the globals.
+pub fn set_arguments(lua: Lua<'_>) {
+    lua.push_copy(GLOBALS);
+    lua.get(REGISTRY);
+    let globals = lua.top() - 2;
+    lua.insert(globals);
+    lua.set_field(globals, "ARGV");
+    lua.set_field(globals, "KEYS");
+    lua.pop();
+}
+
+fn add_functions(lua: Lua<'_>, table: i32, functions: Functions) {
+    for (name, function) in functions {
+        lua.get_field(table, name);
+        lua.push_closure(*function);
+        lua.set_field(table, name);
+    }
+}
+
+fn push_proxy(lua: Lua<'_>, content: i32) -> Result<()> {
+    let (proxy, metatable) = (lua.push_table(0), lua.push_table(0));
+    lua.push_copy(content);
+    lua.set_field(metatable, "__index");
+    lua.push_function(refuse_write);
+    lua.set_field(metatable, "__newindex");
+    hide_metatable(lua, metatable);
+    lua.set_metatable(proxy);
+    lua.push_copy(proxy);
+    lua.push_copy(content);
+    lua.set(REGISTRY)
+}
+
+fn hide_metatable(lua: Lua<'_>, metatable: i32) {
+    lua.push_bool(false);
+    lua.set_field(metatable, "__metatable");
+}
+
+fn refuse_write(_: Lua<'_>) -> Result<i32> {
+    fail("Attempt to modify a readonly table")
+}
+
+fn missing_global(lua: Lua<'_>) -> Result<i32> {
+    fail(format!("Script attempted to access nonexistent global variable '{}'", line_of(lua.string(2)?)))
+}
+
+/// Returns a number from a native function.
+fn return_number(lua: Lua<'_>, number: impl Into<f64>) -> Result<i32> {
+    lua.push_number(number.into());
+    Ok(1)
+}
+
+/// Returns a string from a native function.
+fn return_string(lua: Lua<'_>, bytes: impl AsRef<[u8]>) -> Result<i32> {
+    lua.push_string(bytes);
+    Ok(1)
+}
+
+/// Returns the number of keys of a table, and the highest key if all of them are positive integers.
+fn array_shape(lua: Lua<'_>, table: i32) -> Result<(usize, Option<usize>)> {
+    let (mut count, mut highest) = (0, Some(0));
+    lua.for_each(table, |key, _| {
+        count += 1;
+        highest = match lua.value(key) {
+            Value::Number(key) if key >= 1.0 && key.fract() == 0.0 => highest.map(|old| (key as usize).max(old)),
+            _ => None,
+        };
+        Ok(())
+    })?;
+    Ok((count, highest))
+}
