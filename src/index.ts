@@ -52,6 +52,7 @@ export type { FieldValue, HrandfieldOptions } from './commands/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/lists.js';
 export type { Cursor, ScanOptions } from './commands/scan.js';
+export type { FunctionInfo, FunctionListOptions, LibraryInfo, ScriptOptions } from './commands/scripts.js';
 export type { SintercardOptions } from './commands/sets.js';
 export type {
   ZdiffOptions,

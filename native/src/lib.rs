@@ -5,6 +5,7 @@
 //! - [`structure`]: data structures; [`value`]: the data types.
 //! - [`keyspace`]: the hash table of keys, and the interface for commands, [`keyspace::Db`].
 //! - [`command`]: the commands; [`replica`]: applies the entries of a replicated log.
+//! - [`script`]: Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
 //! - `heap`: the global allocator; `binding`: the functions for Node.js.
 //!
@@ -27,6 +28,7 @@ pub mod rdb;
 pub mod replica;
 pub mod reply;
 pub mod resp;
+pub mod script;
 pub mod status;
 pub mod structure;
 mod sync;

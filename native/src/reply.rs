@@ -9,6 +9,10 @@ use crate::structure::element::Element;
 pub enum Reply {
     /// A simple string such as `OK`.
     Simple(&'static str),
+    /// A simple string with any text, such as the status reply of a script.
+    Line(String),
+    /// A boolean (an integer in RESP2).
+    Bool(bool),
     /// A bulk string.
     Bulk(Vec<u8>),
     /// The null value (a null bulk string in RESP2).

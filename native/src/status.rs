@@ -1,6 +1,6 @@
 //! The errors of commands, with the messages of Redis.
 
-/// Why a command failed. It has not changed any data.
+/// Why a command failed. It has not changed any data, unless it is a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Status {
     /// The value of the key has another type.

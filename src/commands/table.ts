@@ -14,6 +14,7 @@ import { type KeyReads, type KeyScanOptions, type KeyWrites, keyReads, keyWrites
 import { type ListReads, type ListWrites, listReads, listWrites } from './lists.js';
 import { type PubsubWrites, pubsubWrites } from './pubsub.js';
 import type { ScanOptions } from './scan.js';
+import { type ScriptReads, type ScriptWrites, scriptReads, scriptWrites } from './scripts.js';
 import { type SetReads, type SetWrites, setReads, setWrites } from './sets.js';
 import {
   type SortedSetAlgebraReads,
@@ -51,6 +52,7 @@ export interface ReadCommands<F extends Variant>
     SortedSetReads<F>,
     SortedSetAlgebraReads<F>,
     SortReads<F>,
+    ScriptReads<F>,
     StreamReads<F>,
     StreamGroupReads<F>,
     KeyReads<F> {}
@@ -68,6 +70,7 @@ export interface WriteCommands<F extends Variant>
     SortedSetWrites<F>,
     SortedSetAlgebraWrites<F>,
     SortWrites<F>,
+    ScriptWrites<F>,
     StreamWrites<F>,
     StreamGroupWrites<F>,
     KeyWrites<F> {}
@@ -102,6 +105,7 @@ export const reads = {
   ...sortedSetReads,
   ...sortedSetAlgebraReads,
   ...sortReads,
+  ...scriptReads,
   ...streamReads,
   ...streamGroupReads,
   ...keyReads,
@@ -120,6 +124,7 @@ export const writes = {
   ...sortedSetWrites,
   ...sortedSetAlgebraWrites,
   ...sortWrites,
+  ...scriptWrites,
   ...streamWrites,
   ...streamGroupWrites,
   ...keyWrites,

@@ -397,6 +397,8 @@ export interface Native extends NativeSubscribers {
    * entry.
    */
   replicaHashBy(id: number, secret: string): void;
+  /** Sets the number of the shard, so that scripts refuse the keys of other shards. */
+  replicaSetShard(id: number, shard: number, shards: number): void;
   /** What must be appended before requests because of the memory limit, or `null`. */
   replicaRoom(id: number): NativeRoom | null;
   /** Closes a replica and its keyspace. */

@@ -33,7 +33,7 @@ export interface LoadResult {
   empty: number;
   /** Number of keys in other databases, which are skipped. */
   otherDatabases: number;
-  /** Number of function libraries, which are skipped because holdfast has no functions. */
+  /** Number of function libraries that were skipped, because `FUNCTION LOAD` refuses their code. */
   functions: number;
   /** Metadata of the file, in its order. */
   aux: [string, string][];

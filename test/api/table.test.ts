@@ -21,6 +21,8 @@ const UNTYPED: Readonly<Record<string, string>> = {
   hmset: 'hset does the same',
   rpoplpush: 'lmove does the same',
   xgroup: 'a method for each subcommand: xgroupCreate and others',
+  script: 'a method for each subcommand: scriptLoad and others',
+  function: 'a method for each subcommand: functionLoad and others',
   xinfo: 'a method for each subcommand: xinfoStream and others',
   zrangebylex: 'zrange with `by` does the same',
   zrangebyscore: 'zrange with `by` does the same',
@@ -47,7 +49,7 @@ function methodsOf(prototype: object): string[] {
 }
 
 /** The command of a method: one for a subcommand is named after both. */
-const commandOf = (name: string): string => (facts.has(name) ? name : name.replace(/[A-Z].*/, ''));
+const commandOf = (name: string): string => (facts.has(name) ? name : name.replace(/Ro$/, '_ro').replace(/[A-Z].*/, ''));
 
 const reading = methodsOf(ReadOnlyCommands.prototype);
 const writing = methodsOf(SyncCommands.prototype);
@@ -65,7 +67,7 @@ describe('the command table', () => {
   });
 
   test('has no command without a method, but for a reason', () => {
-    const typed = new Set([...reading, ...writing]);
+    const typed = new Set([...reading, ...writing].map((name) => name.replace(/Ro$/, '_ro')));
     const missing = [...facts.keys()].filter((name) => !typed.has(name) && !(name in UNTYPED));
     expect(missing).toEqual([]);
   });

@@ -66,6 +66,7 @@ const RUST_LAYERS: readonly (readonly string[])[] = [
   ['lazy_free'],
   ['structure'],
   ['number', 'reply', 'value'],
+  ['script'],
   ['keyspace'],
   ['rdb', 'resp'],
   ['command'],

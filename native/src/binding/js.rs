@@ -205,6 +205,8 @@ pub fn reply(env: napi_env, reply_: &Reply, as_buffer: bool) -> Outcome {
     let one = |item: &Reply| reply(env, item, as_buffer);
     match reply_ {
         Reply::Simple(text) => bulk(env, text.as_bytes(), true, false),
+        Reply::Line(text) => bulk(env, text.as_bytes(), text.is_ascii(), false),
+        Reply::Bool(value) => integer(env, i64::from(*value)),
         Reply::Bulk(bytes) => bulk(env, bytes, bytes.is_ascii(), as_buffer),
         Reply::Null | Reply::NullArray => null(env),
         Reply::Int(n) => integer(env, *n),

@@ -121,6 +121,15 @@ pub fn replica_hash_by(id: u32, secret: String) -> Result<(), Refused> {
     with_replica(id, |replica| replica.registered().keyspace.set_hasher(hasher))
 }
 
+/// Sets the number of the shard, so that scripts refuse the keys of other shards. Only the first call has an effect.
+#[napi(catch_unwind)]
+pub fn replica_set_shard(id: u32, shard: u32, shards: u32) -> Result<(), Refused> {
+    with_replica(id, |replica| {
+        let scripts = replica.registered().keyspace.scripts();
+        scripts.shard.get_or_init(|| (shard as usize, shards as usize));
+    })
+}
+
 /// What a leader has to do to keep the memory limit before it appends requests.
 #[napi(object)]
 pub struct MemoryRoom {

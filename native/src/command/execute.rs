@@ -1,7 +1,7 @@
 //! Executes a request: finds the command, checks the number of arguments, locks the keys and calls the
 //! function.
 
-use super::{Args, CommandResult, FoundKeys, Grows, Keys, Spec, args, split_database, table};
+use super::{Args, CommandResult, FoundKeys, Grows, Keys, Locks, Spec, args, split_database, table};
 use crate::keyspace::{Database, Keyspace, STRING_BYTES_MAX, Scope};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
@@ -175,7 +175,7 @@ pub fn fast_key<'a>(argv: Args<'a>) -> Option<&'a [u8]> {
 /// The error of the command. The keyspace is unchanged.
 pub fn execute_now(keyspace: &Keyspace, argv: Args<'_>) -> CommandResult {
     let (database, argv) = split_database(argv);
-    run(resolve(argv, LOCAL)?, keyspace, database, argv, None)
+    run(LOCAL, resolve(argv, LOCAL)?, keyspace, database, argv, None)
 }
 
 /// As [`execute_now`], with the results of [`split_database`] and [`resolve`].
@@ -188,7 +188,7 @@ pub fn execute_resolved(
     database: Database,
     argv: Args<'_>,
 ) -> CommandResult {
-    run(spec, keyspace, database, argv, None)
+    run(LOCAL, spec, keyspace, database, argv, None)
 }
 
 /// Runs a request with the time and the seed of a log entry, by the rules of this release.
@@ -212,6 +212,7 @@ pub fn execute_by(
 ) -> CommandResult {
     let (database, argv) = split_database(argv);
     run(
+        version,
         resolve(argv, version)?,
         keyspace,
         database,
@@ -221,6 +222,7 @@ pub fn execute_by(
 }
 
 fn run(
+    version: u16,
     spec: &Spec,
     keyspace: &Keyspace,
     database: Database,
@@ -229,6 +231,7 @@ fn run(
 ) -> CommandResult {
     let keys = spec.keys_of(argv);
     let scope = match stamp {
+        _ if spec.locks == Locks::Nothing => Scope::Keys(&[]),
         // KEYS, SCAN, DBSIZE and RANDOMKEY.
         None if matches!(spec.keys, Keys::All) && !spec.write => Scope::OneByOne,
         _ if spec.needs_all(argv) => Scope::All,
@@ -239,6 +242,7 @@ fn run(
         keyspace.evict_if_needed()?;
     }
     let mut db = match stamp {
+        _ if spec.locks == Locks::OnDemand => keyspace.db_for_script(version, stamp),
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };

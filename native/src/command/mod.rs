@@ -28,6 +28,7 @@ mod rdb;
 pub mod route;
 mod sample;
 pub mod scan;
+mod script;
 mod server;
 mod set;
 mod sort;
@@ -130,6 +131,17 @@ pub enum Grows {
     Some(fn(Args<'_>) -> bool),
 }
 
+/// The segments that are locked for a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Locks {
+    /// Those of [`Spec::keys`].
+    Keys,
+    /// The command runs a script, which locks the segments that it uses. Its keys only select the shard.
+    OnDemand,
+    /// None, so that the command can run during a script.
+    Nothing,
+}
+
 /// A row of the command table.
 #[derive(Clone, Copy, Debug)]
 pub struct Spec {
@@ -143,6 +155,8 @@ pub struct Spec {
     pub grows: Grows,
     /// The positions of the keys.
     pub keys: Keys,
+    /// The segments that are locked.
+    pub locks: Locks,
     /// The function that runs the command.
     pub handler: Handler,
     /// The first cluster version with this row. Until then, plain keyspaces and reads can use the command.
@@ -176,6 +190,7 @@ pub const fn read(name: &'static str, arity: i32, keys: Keys, handler: Handler) 
         write: false,
         grows: Grows::Never,
         keys,
+        locks: Locks::Keys,
         handler,
         since: 1,
         until: u16::MAX,
@@ -218,6 +233,7 @@ const FAMILIES: &[&[Spec]] = &[
     pubsub::COMMANDS,
     rdb::COMMANDS,
     server::COMMANDS,
+    script::COMMANDS,
 ];
 
 /// The commands of a cluster version.

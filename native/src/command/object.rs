@@ -19,7 +19,7 @@ pub const COMMANDS: &[Spec] = &[
     read("memory", -2, SECOND, memory),
 ];
 
-fn unknown_subcommand(arg: &[u8], command: &str) -> Status {
+pub(super) fn unknown_subcommand(arg: &[u8], command: &str) -> Status {
     let name = args::quoted_start(arg, args::QUOTED_BYTES_MAX);
     Status::Owned(format!("ERR unknown subcommand '{name}'. Try {command} HELP."))
 }

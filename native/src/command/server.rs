@@ -1,4 +1,4 @@
-//! Commands for the whole keyspace, and `PING` and `ECHO`.
+//! Commands for the whole keyspace, and `PING`, `ECHO` and `TIME`.
 
 use super::args::is_option;
 use super::{Args, CommandResult, Keys, Spec, read, write};
@@ -10,6 +10,7 @@ use crate::status::Status;
 pub const COMMANDS: &[Spec] = &[
     read("ping", -1, Keys::None, ping),
     read("echo", 2, Keys::None, echo),
+    read("time", 1, Keys::None, time),
     read("dbsize", 1, Keys::All, dbsize),
     write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None)),
     write("flushdb", -1, Keys::All, |db, argv| {
@@ -27,6 +28,13 @@ fn ping(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn echo(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::bulk(argv[1]))
+}
+
+/// Seconds and microseconds. In the log, this is the wall clock of the leader that wrote the entry.
+fn time(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
+    let ms = db.wall_offset().to_wall(db.reading_ms());
+    let parts = [ms / 1000, ms % 1000 * 1000].map(|part| Reply::Bulk(part.to_string().into()));
+    Ok(Reply::Array(parts.into()))
 }
 
 fn dbsize(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {

@@ -1,7 +1,7 @@
 //! Transactions: several requests run without others in between.
 
 use super::execute::{KeyList, resolve};
-use super::{Args, CommandResult, Spec, split_database};
+use super::{Args, CommandResult, Locks, Spec, split_database};
 use crate::keyspace::{Keyspace, OUT_OF_MEMORY, Scope};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -77,6 +77,11 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
         Scope::Keys(&keys)
     };
     let mut db = match stamp {
+        _ if specs.iter().any(|spec| spec.locks == Locks::OnDemand) => {
+            let mut db = keyspace.db_for_script(version, stamp);
+            db.lock_more(scope);
+            db
+        }
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };

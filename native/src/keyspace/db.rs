@@ -12,6 +12,8 @@ use super::{
 use crate::random::Rng;
 use crate::status::Status;
 use crate::value::{Collection, LimitsRef, Value};
+use crate::version::LOCAL;
+use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 use std::cell::Cell;
 use std::sync::atomic::Ordering;
@@ -34,14 +36,20 @@ pub enum Expiry {
 /// See the module.
 pub struct Db<'k> {
     pub(super) keyspace: &'k Keyspace,
-    locked: LockedSegments<'k>,
+    pub(super) locked: LockedSegments<'k>,
+    /// Held by a script: see [`super::locking`].
+    pub(super) gate: Option<MutexGuard<'k, ()>>,
+    /// For a script: the cluster version of its commands.
+    pub version: u16,
+    /// For a script: whether the memory limit was reached before it.
+    pub is_full: bool,
     pub(super) database: Database,
     /// The key and its hash if only one key is locked, so that the hash is computed once.
     locked_key: Option<(&'k [u8], u64)>,
     /// Time of the command. The clock is read on first use.
     now_ms: Cell<Option<i64>>,
     rng: Option<Rng>,
-    seed: Option<u64>,
+    pub(super) seed: Option<u64>,
     /// Changed keys that have blocked clients.
     changed_keys: Option<Box<ChangedKeys>>,
     /// Whether the command may have changed data.
@@ -60,6 +68,7 @@ impl Drop for Db<'_> {
             }
             return;
         }
+        self.gate = None;
         if let Some(budget) = &self.keyspace.budget {
             self.locked.report(budget);
         }
@@ -86,6 +95,9 @@ impl<'k> Db<'k> {
         let mut db = Db {
             keyspace,
             locked,
+            gate: None,
+            version: LOCAL,
+            is_full: false,
             database: 0,
             locked_key: None,
             now_ms: Cell::new(now_ms),

@@ -1,7 +1,7 @@
 //! The hash table that contains the keys.
 //!
 //! A keyspace has 256 segments, each with its own lock. The highest bits of a key's hash select the segment.
-//! A command locks the segments of its keys in ascending order, which prevents deadlocks, and holds them
+//! A command locks the segments of its keys without deadlocks (see `locking`), and holds them
 //! until it returns. So commands are atomic. A transaction locks the keys of all its commands.
 //!
 //! Expired keys and fields are invisible at once. Commands skip an expired key until it is removed. Expired
@@ -30,10 +30,12 @@ mod eviction;
 mod expiry_index;
 mod hasher;
 pub mod history;
+mod locking;
 mod notify;
 pub mod registry;
 mod replica_state;
 mod scan;
+mod scripts;
 mod segment;
 pub mod slot;
 pub mod snapshot;
@@ -53,6 +55,7 @@ pub use hasher::KeyHasher;
 pub use notify::{Class, Classes, Listeners};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
+pub use scripts::Scripts;
 pub use staging::{StagingPlan, StagingTable};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
@@ -163,6 +166,9 @@ impl<'a> Scope<'a> {
 /// A hash table of keys, shared by all threads of the process.
 pub struct Keyspace {
     segments: Box<[Padded]>,
+    /// See [`locking`].
+    gate: Mutex<()>,
+    scripts: Scripts,
     hasher: CurrentHasher,
     budget: Option<Budget>,
     tracking: Tracking,
@@ -211,6 +217,8 @@ impl Keyspace {
     pub fn new() -> Keyspace {
         Keyspace {
             segments: (0..SEGMENTS).map(|_| Padded::default()).collect(),
+            gate: Mutex::default(),
+            scripts: Scripts::default(),
             hasher: CurrentHasher::default(),
             budget: None,
             tracking: Tracking::default(),
@@ -358,35 +366,10 @@ impl Keyspace {
         spin_lock::lock(&self.segments[segment].0)
     }
 
-    /// Locks all segments in ascending order.
-    fn lock_all(&self) -> Vec<Guard<'_>> {
-        (0..SEGMENTS).map(|segment| self.lock(segment)).collect()
-    }
-
     #[inline]
     fn lock_one(&self, hash: u64) -> LockedSegments<'_> {
         let segment = segment_of(hash);
         LockedSegments::One(segment, self.lock(segment))
-    }
-
-    fn lock_scope(&self, scope: Scope<'_>) -> LockedSegments<'_> {
-        match scope {
-            Scope::Keys([key]) => self.lock_one(self.hash_of(key)),
-            Scope::Keys(keys) => {
-                let mut wanted: SmallVec<[usize; 8]> =
-                    keys.iter().map(|key| segment_of(self.hash_of(key))).collect();
-                wanted.sort_unstable();
-                wanted.dedup();
-                LockedSegments::Many(
-                    wanted
-                        .into_iter()
-                        .map(|segment| (segment, self.lock(segment)))
-                        .collect(),
-                )
-            }
-            Scope::All => LockedSegments::All(self.lock_all()),
-            Scope::OneByOne => LockedSegments::None,
-        }
     }
 
     /// Calls `visit` with key, value and expiry of each visible key of a segment (`0..`[`SEGMENTS`]). Locks
@@ -439,7 +422,10 @@ impl Keyspace {
         changed_keys: &mut Option<Box<ChangedKeys>>,
     ) -> (usize, bool) {
         let mut taken: SmallVec<[RemovedEntry; cron::KEYS_AT_ONCE]> = SmallVec::new();
+        // A running script has an earlier time, at which the keys still exist.
+        let gate = (!self.follows_log()).then(|| self.lock_gate());
         let mut guard = self.lock(segment);
+        drop(gate);
         let (mut reclaimed, mut expires) = (0, false);
         for (database, segment) in guard.iter_mut() {
             reclaimed += segment.reclaim(

@@ -44,6 +44,8 @@ impl Db<'_> {
             return 0;
         }
         let now_ms = self.now_ms();
+        // Peers differ in their pages and expired keys, so the cursor of a log entry depends on neither.
+        let is_replicated = self.is_replicated();
         let (mut position, mut visited) = (cursor << SCAN_STEP_BITS, 0);
         loop {
             let number = segment_of(position);
@@ -51,11 +53,15 @@ impl Db<'_> {
                 let (entries, next_page) = segment.page_from(position);
                 let mut last = None;
                 for (hash, entry) in entries {
+                    let is_visible = entry.due_at().is_none_or(|at| at > now_ms);
+                    if is_replicated && !is_visible {
+                        continue;
+                    }
                     let step = hash >> SCAN_STEP_BITS;
                     if visited >= count && last != Some(step) {
                         return ControlFlow::Break(step);
                     }
-                    if entry.due_at().is_none_or(|at| at > now_ms) {
+                    if is_visible {
                         visit(entry.key(), entry.view());
                     }
                     last = Some(step);
@@ -71,7 +77,7 @@ impl Db<'_> {
                 Some(next) if next > position => next,
                 _ => return 0,
             };
-            if visited >= count {
+            if visited >= count && !is_replicated {
                 return position >> SCAN_STEP_BITS;
             }
         }

@@ -51,6 +51,7 @@ use super::{
     Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, WallOffset, drop_entry, duplicate,
     segment_of,
 };
+use crate::script::Catalog;
 use crate::structure::prefetch::Hint;
 use crate::value::{Frozen, Value};
 use preimage_queue::{Content, PreimageQueue};
@@ -103,6 +104,8 @@ pub struct RemovedSegment(Box<Segment>);
 
 /// The snapshot of one keyspace. See the module.
 pub struct KeyspaceSnapshot {
+    /// The scripts and libraries.
+    pub catalog: Arc<Catalog>,
     at_ms: i64,
     wall_offset: WallOffset,
     counts: BTreeMap<Database, (usize, usize)>,
@@ -330,6 +333,7 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         bytes += segment.used();
     }
     KeyspaceSnapshot {
+        catalog: keyspace.scripts.catalog(),
         at_ms,
         wall_offset: keyspace.wall_offset(),
         counts,

@@ -26,6 +26,7 @@ pub mod parts;
 pub mod payload;
 pub mod reader;
 pub mod requests;
+pub mod scripts;
 #[cfg(test)]
 mod tests;
 pub mod tools;

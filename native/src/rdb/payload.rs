@@ -94,6 +94,12 @@ pub fn seal(mut value: Vec<u8>, version: u16) -> Vec<u8> {
 /// # Errors
 /// See [`PayloadError`].
 pub fn restore(payload: &[u8], limits: LimitsRef, offset: WallOffset) -> Result<Built, PayloadError> {
+    let (body, magic) = unseal(payload)?;
+    read_value(body, magic, limits, offset).map_err(PayloadError::Value)
+}
+
+/// Checks version and checksum, and returns the bytes before them.
+pub(super) fn unseal(payload: &[u8]) -> Result<(&[u8], Magic), PayloadError> {
     let (body, footer) = payload
         .len()
         .checked_sub(FOOTER_BYTES)
@@ -108,7 +114,7 @@ pub fn restore(payload: &[u8], limits: LimitsRef, offset: WallOffset) -> Result<
         return Err(PayloadError::Footer);
     }
     let magic = if is_redis { Magic::Redis } else { Magic::Valkey };
-    read_value(body, magic, limits, offset).map_err(PayloadError::Value)
+    Ok((body, magic))
 }
 
 /// Passes the events of a value to its builder, with times of the target keyspace.

@@ -8,6 +8,9 @@ use std::time::Duration;
 
 type Job<T> = Box<dyn FnOnce() -> T + Send>;
 
+/// As on a main thread, for deep recursion in scripts.
+const STACK_BYTES: usize = 8 << 20;
+
 /// See the module. The thread ends after the last job when this is dropped. Jobs must not panic.
 pub struct Background<T> {
     jobs: Sender<Job<T>>,
@@ -30,6 +33,7 @@ impl<T: Send + 'static> Background<T> {
         let execute = move || given.iter().try_for_each(|job| finished.send(job()));
         thread::Builder::new()
             .name("holdfast-apply".into())
+            .stack_size(STACK_BYTES)
             .spawn(execute)?;
         let results = Mutex::new(Results { received, next: None });
         Ok(Background { jobs, results })

@@ -161,6 +161,7 @@ impl Replica {
         self.history()
             .begin_entry(index, self.clocks.group_ms.max(payload.clocks.group_ms));
         self.advance_clocks(payload.clocks);
+        self.registered.keyspace.scripts().set_full(payload.full);
         let mut ordinal = 0u64;
         for run in &payload.runs {
             let outcomes = (run.session == own).then_some(&mut *outcomes);

@@ -17,7 +17,7 @@ pub use request::{Argv, encode_request, parse_request};
 /// Maximum number of arguments in a request.
 pub const REQUEST_ARGS_MAX: usize = 1024 * 1024;
 /// Maximum nesting of a decoded reply.
-pub const REPLY_DEPTH_MAX: usize = 16;
+pub const REPLY_DEPTH_MAX: usize = 128;
 
 /// The result of a parser.
 #[derive(Clone, Debug, PartialEq)]

@@ -20,7 +20,7 @@ pub enum Protocol {
     Lossless,
 }
 
-/// All status replies.
+/// The status replies of commands.
 const SIMPLE_TEXTS: [&str; 11] = [
     "OK",
     "PONG",
@@ -34,7 +34,7 @@ const SIMPLE_TEXTS: [&str; 11] = [
     "stream",
     "Background saving started",
 ];
-/// Maximum length of a decoded error.
+/// Maximum length of a decoded error or status.
 const ERROR_BYTES_MAX: usize = 64 * 1024;
 
 /// Appends an encoded reply.
@@ -43,6 +43,9 @@ pub fn encode_reply(reply: &Reply, protocol: Protocol, out: &mut Vec<u8>) {
         |items: &[Reply], out: &mut Vec<u8>| items.iter().for_each(|item| encode_reply(item, protocol, out));
     match reply {
         Reply::Simple(text) => push_line(out, b'+', text.as_bytes()),
+        Reply::Line(text) => push_line(out, b'+', text.as_bytes()),
+        Reply::Bool(value) if protocol == Protocol::Resp2 => push_header(out, b':', i64::from(*value)),
+        Reply::Bool(value) => push_line(out, b'#', if *value { b"t" } else { b"f" }),
         Reply::Error(status) => push_line(out, b'-', &single_line(&status.text())),
         Reply::Bulk(bytes) => push_bulk(out, bytes),
         Reply::Int(n) => push_header(out, b':', *n),
@@ -155,6 +158,11 @@ fn reply(cursor: &mut Cursor<'_>, depth: usize) -> Step<Reply> {
                 .map(|value| Some(double(value, line)))
                 .map_err(|_| Malformed::new("invalid double"))
         }
+        b'#' => match cursor.number_line()? {
+            None => Ok(None),
+            Some(line @ (b"t" | b"f")) => Ok(Some(Reply::Bool(line == b"t"))),
+            Some(_) => Err(Malformed::new("invalid boolean")),
+        },
         b'_' => match cursor.number_line()? {
             None => Ok(None),
             Some(b"") => Ok(Some(Reply::Null)),
@@ -183,13 +191,13 @@ fn double(value: f64, line: &[u8]) -> Reply {
 }
 
 fn simple(cursor: &mut Cursor<'_>) -> Step<Reply> {
-    let Some(line) = cursor.number_line()? else {
-        return Ok(None);
-    };
-    let known = SIMPLE_TEXTS.into_iter().find(|text| text.as_bytes() == line);
-    known
-        .map(|text| Some(Reply::Simple(text)))
-        .ok_or_else(|| Malformed::new("unknown status line"))
+    Ok(cursor.line(ERROR_BYTES_MAX)?.map(|line| {
+        let known = SIMPLE_TEXTS.into_iter().find(|text| text.as_bytes() == line);
+        known.map_or_else(
+            || Reply::Line(String::from_utf8_lossy(line).into_owned()),
+            Reply::Simple,
+        )
+    }))
 }
 
 fn aggregate(cursor: &mut Cursor<'_>, kind: u8, depth: usize) -> Step<Reply> {

@@ -102,7 +102,7 @@ fn replies_have_their_kinds_in_each_protocol() {
 fn damaged_replies_are_refused() {
     for bytes in [
         &b"?\r\n"[..],
-        b"+whatever\r\n",
+        b"#whatever\r\n",
         b":1.5\r\n",
         b",nan\r\n",
         b"_x\r\n",

@@ -52,7 +52,10 @@ impl Catalog {
 
     /// Removes all scripts.
     pub fn flush_scripts(&mut self) {
-        *self = Catalog { libraries: std::mem::take(&mut self.libraries), ..Catalog::default() };
+        *self = Catalog {
+            libraries: std::mem::take(&mut self.libraries),
+            ..Catalog::default()
+        };
     }
 }
 
@@ -83,11 +86,20 @@ impl Libraries {
     pub fn add(&mut self, library: Library, replace: bool) -> Result<(), Status> {
         let old = self.by_name.get(&library.name);
         if old.is_some() && !replace {
-            return Err(Status::Owned(format!("ERR Library '{}' already exists", library.name)));
+            return Err(Status::Owned(format!(
+                "ERR Library '{}' already exists",
+                library.name
+            )));
         }
         for function in &library.functions {
-            if self.function(function.name.as_bytes()).is_some_and(|(owner, _)| owner.name != library.name) {
-                return Err(Status::Owned(format!("ERR Function {} already exists", function.name)));
+            if self
+                .function(function.name.as_bytes())
+                .is_some_and(|(owner, _)| owner.name != library.name)
+            {
+                return Err(Status::Owned(format!(
+                    "ERR Function {} already exists",
+                    function.name
+                )));
             }
         }
         if self.bytes - old.map_or(0, |old| bytes_of(old)) + bytes_of(&library) > BYTES_MAX {
@@ -108,7 +120,9 @@ impl Libraries {
 
     /// Removes a library. Returns whether it existed.
     pub fn remove(&mut self, name: &str) -> bool {
-        let Some(library) = self.by_name.remove(name) else { return false };
+        let Some(library) = self.by_name.remove(name) else {
+            return false;
+        };
         self.bytes -= bytes_of(&library);
         self.functions.retain(|_, (owner, _)| owner.name != name);
         true

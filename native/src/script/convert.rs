@@ -49,16 +49,25 @@ pub fn push_reply(lua: Lua<'_>, reply: &Reply, is_resp3: bool) -> Result<()> {
             let items = pairs.iter().flat_map(|(first, second)| [first, second]);
             push_array(lua, 2 * pairs.len(), items, one)?;
         }
-        (Reply::ByKey(pairs), false) | (Reply::Pairs(pairs), true) => push_array(lua, pairs.len(), pairs, pair)?,
+        (Reply::ByKey(pairs), false) | (Reply::Pairs(pairs), true) => {
+            push_array(lua, pairs.len(), pairs, pair)?
+        }
         (Reply::Map(pairs) | Reply::ByKey(pairs), true) => {
             push_map(lua, "map", pairs.iter().map(|(key, value)| (key, value)))?;
         }
-        (Reply::Set(items), true) => push_map(lua, "set", items.iter().map(|item| (item, &Reply::Bool(true))))?,
+        (Reply::Set(items), true) => {
+            push_map(lua, "set", items.iter().map(|item| (item, &Reply::Bool(true))))?
+        }
     }
     lua.charge(8)
 }
 
-fn push_array<T>(lua: Lua<'_>, length: usize, items: impl IntoIterator<Item = T>, push: impl Fn(T) -> Result<()>) -> Result<()> {
+fn push_array<T>(
+    lua: Lua<'_>,
+    length: usize,
+    items: impl IntoIterator<Item = T>,
+    push: impl Fn(T) -> Result<()>,
+) -> Result<()> {
     lua.reserve()?;
     let table = lua.push_table(length);
     for (position, item) in (1..).zip(items) {
@@ -68,7 +77,11 @@ fn push_array<T>(lua: Lua<'_>, length: usize, items: impl IntoIterator<Item = T>
     Ok(())
 }
 
-fn push_map<'r>(lua: Lua<'_>, field: &str, pairs: impl Iterator<Item = (&'r Reply, &'r Reply)>) -> Result<()> {
+fn push_map<'r>(
+    lua: Lua<'_>,
+    field: &str,
+    pairs: impl Iterator<Item = (&'r Reply, &'r Reply)>,
+) -> Result<()> {
     lua.reserve()?;
     let table = lua.push_table(0);
     for (key, value) in pairs {
@@ -82,7 +95,12 @@ fn push_map<'r>(lua: Lua<'_>, field: &str, pairs: impl Iterator<Item = (&'r Repl
 
 /// Converts the result of a script.
 pub fn reply_of(lua: Lua<'_>, index: i32, is_resp3: bool) -> Result<Reply> {
-    Reader { lua, is_resp3, depth: 0 }.reply(index)
+    Reader {
+        lua,
+        is_resp3,
+        depth: 0,
+    }
+    .reply(index)
 }
 
 #[derive(Clone, Copy)]
@@ -109,7 +127,11 @@ impl Reader<'_> {
             Value::Table => {
                 lua.reserve()?;
                 let top = lua.top();
-                let reply = Reader { depth: depth + 1, ..self }.table(index)?;
+                let reply = Reader {
+                    depth: depth + 1,
+                    ..self
+                }
+                .table(index)?;
                 lua.set_top(top);
                 reply
             }
@@ -127,7 +149,11 @@ impl Reader<'_> {
             return Ok(Reply::Line(line(text)?));
         }
         if let Value::Number(number) = lua.get_field(table, "double") {
-            return Ok(if number.is_nan() { Reply::bulk(b"nan") } else { Reply::Double(number) });
+            return Ok(if number.is_nan() {
+                Reply::bulk(b"nan")
+            } else {
+                Reply::Double(number)
+            });
         }
         if matches!(lua.get_field(table, "big_number"), Value::String(_))
             || (lua.get_field(table, "verbatim_string") == Value::Table

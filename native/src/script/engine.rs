@@ -38,8 +38,6 @@ pub struct Call<'a> {
     pub keys: &'a [&'a [u8]],
     /// `ARGV`.
     pub args: &'a [&'a [u8]],
-    /// The seed of `math.random`.
-    pub seed: u64,
 }
 
 /// The data of a running script.
@@ -66,7 +64,13 @@ pub(super) struct Variables {
 
 impl Default for Variables {
     fn default() -> Variables {
-        Variables { rng: Rng::new(0), is_resp3: false, functions: None, numbered: 0, position: None }
+        Variables {
+            rng: Rng::new(0),
+            is_resp3: false,
+            functions: None,
+            numbered: 0,
+            position: None,
+        }
     }
 }
 
@@ -80,7 +84,11 @@ impl Run<'_> {
         let Some(host) = self.host.as_mut().filter(|_| self.variables.functions.is_none()) else {
             return lua::fail("commands can only be called inside of a registered function");
         };
-        let reply = self.replayed.as_mut().and_then(Iterator::next).unwrap_or_else(|| host.call(argv));
+        let reply = self
+            .replayed
+            .as_mut()
+            .and_then(Iterator::next)
+            .unwrap_or_else(|| host.call(argv));
         let pushed = convert::push_reply(lua, &reply, self.variables.is_resp3);
         let succeeded = !matches!(reply, Reply::Error(_));
         if self.replayed.is_none() {
@@ -103,6 +111,12 @@ pub struct Engine {
     shared: Mutex<Option<Shared>>,
 }
 
+impl std::fmt::Debug for Engine {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Engine").finish_non_exhaustive()
+    }
+}
+
 impl Engine {
     /// Compiles a script.
     ///
@@ -121,7 +135,10 @@ impl Engine {
         let functions = self.run(None, |lua| {
             push_compiled(lua, &library.script, true)?;
             register_functions(lua).map_err(|error| {
-                Status::Owned(format!("ERR Error registering functions: {}", text_of(lua, error)))
+                Status::Owned(format!(
+                    "ERR Error registering functions: {}",
+                    text_of(lua, error)
+                ))
             })
         })?;
         if functions.is_empty() {
@@ -130,15 +147,15 @@ impl Engine {
         Ok(Library { functions, ..library })
     }
 
-    /// Runs a script or a function.
+    /// Runs a script or a function. `seed` determines `math.random`.
     ///
     /// # Errors
     /// The error that the script raises or returns. Its earlier writes remain.
-    pub fn call(&self, call: &Call<'_>, host: &mut dyn Host) -> Result<Reply, Status> {
+    pub fn call(&self, call: &Call<'_>, seed: u64, host: &mut dyn Host) -> Result<Reply, Status> {
         self.run(Some(host), |lua| {
             lua.push_function(record_position);
             push_compiled(lua, call.script, call.function.is_some())?;
-            match invoke(lua, call) {
+            match invoke(lua, call, seed) {
                 Ok(Reply::Error(status)) => Err(status),
                 Ok(reply) => Ok(reply),
                 Err(error) => Err(failure_of(lua, call, error)),
@@ -146,7 +163,11 @@ impl Engine {
         })
     }
 
-    fn run<T>(&self, host: Option<&mut dyn Host>, work: impl Fn(Lua<'_>) -> Result<T, Status>) -> Result<T, Status> {
+    fn run<T>(
+        &self,
+        host: Option<&mut dyn Host>,
+        work: impl Fn(Lua<'_>) -> Result<T, Status>,
+    ) -> Result<T, Status> {
         let mut run = RefCell::new(Run {
             host: host.map(|host| host as &mut dyn Host),
             recorded: Vec::new(),
@@ -156,17 +177,22 @@ impl Engine {
         let taken = self.shared.lock().take();
         let mut shared = match taken {
             Some(shared) => shared,
-            None => Shared { state: sandbox(Limits::SHARED)?, live_bytes: 0 },
+            None => Shared {
+                state: sandbox(Limits::SHARED)?,
+                live_bytes: 0,
+            },
         };
         let result = shared.state.run(Some(&run), &work);
         self.put_back(shared);
         if !matches!(result, Err(Stop::Steps | Stop::Memory)) {
-            return result?;
+            return result.map_err(Stop::status)?;
         }
         let second = run.get_mut();
         second.replayed = Some(std::mem::take(&mut second.recorded).into_iter());
         second.variables = Variables::default();
-        sandbox(Limits::SCRIPT)?.run(Some(&run), &work)?
+        sandbox(Limits::SCRIPT)?
+            .run(Some(&run), &work)
+            .map_err(Stop::status)?
     }
 
     fn put_back(&self, mut shared: Shared) {
@@ -181,9 +207,12 @@ impl Engine {
     }
 }
 
-fn sandbox(limits: Limits) -> Result<State, Stop> {
-    let mut state = State::new(limits)?;
-    state.run(None, library::open)?.map_err(|_| Stop::SystemMemory)?;
+fn sandbox(limits: Limits) -> Result<State, Status> {
+    let mut state = State::new(limits).map_err(Stop::status)?;
+    state
+        .run(None, library::open)
+        .map_err(Stop::status)?
+        .map_err(|_| Stop::SystemMemory.status())?;
     Ok(state)
 }
 
@@ -193,10 +222,14 @@ fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), 
         return Ok(());
     }
     lua.pop();
-    let (name, kind) = if is_library { ("@user_function", "function") } else { ("@user_script", "script (new function)") };
+    let (name, kind) = if is_library {
+        ("@user_function", "function")
+    } else {
+        ("@user_script", "script (new function)")
+    };
     match lua.load(script.body(), name.as_bytes()) {
         Ok(()) => {}
-        Err(Error::Stopped) => return Err(Stop::Steps.into()),
+        Err(Error::Stopped) => return Err(Stop::Steps.status()),
         Err(_) => {
             let message = line_of(lua.string(-1).unwrap_or_default());
             return Err(Status::Owned(format!("ERR Error compiling {kind}: {message}")));
@@ -221,7 +254,7 @@ fn register_functions(lua: Lua<'_>) -> lua::Result<Vec<Function>> {
 }
 
 /// The stack contains the error handler and the compiled code.
-fn invoke(lua: Lua<'_>, call: &Call<'_>) -> lua::Result<Reply> {
+fn invoke(lua: Lua<'_>, call: &Call<'_>, seed: u64) -> lua::Result<Reply> {
     if let Some(name) = call.function {
         register_functions(lua)?;
         lua.get_field(REGISTRY, library::CALLBACKS);
@@ -238,7 +271,7 @@ fn invoke(lua: Lua<'_>, call: &Call<'_>) -> lua::Result<Reply> {
         library::set_arguments(lua);
     }
     lua.with_run(|run| {
-        run.variables.rng = Rng::new(call.seed);
+        run.variables.rng = Rng::new(seed);
         Ok(())
     })?;
     lua.call_with_handler(if call.function.is_some() { 2 } else { 0 }, 1, 1)?;

@@ -51,10 +51,11 @@ pub enum Stop {
     Killed,
 }
 
-impl From<Stop> for Status {
-    fn from(stop: Stop) -> Status {
+impl Stop {
+    /// The error for the caller of the script.
+    pub fn status(self) -> Status {
         let Limits { steps, bytes, .. } = Limits::SCRIPT;
-        let limit = match stop {
+        let limit = match self {
             Stop::Steps => format!("{steps} steps"),
             Stop::Memory => format!("{} MiB of memory", bytes >> 20),
             Stop::SystemMemory => return NO_SYSTEM_MEMORY,

@@ -27,7 +27,13 @@ impl Flags {
     pub const NO_CLUSTER: Flags = Flags(1 << 3);
 
     /// In the order of the bits.
-    const NAMES: [&str; 5] = ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+    const NAMES: [&str; 5] = [
+        "no-writes",
+        "allow-oom",
+        "allow-stale",
+        "no-cluster",
+        "allow-cross-slot-keys",
+    ];
 
     /// Adds a flag. Returns `None` if the name is unknown.
     pub(super) fn with(self, name: &[u8]) -> Option<Flags> {
@@ -73,9 +79,13 @@ impl Script {
         }
         let mut flags = Flags::default();
         for option in options {
-            let names = option.strip_prefix(b"flags=").ok_or_else(|| quoting("Unknown lua shebang option", option))?;
+            let names = option
+                .strip_prefix(b"flags=")
+                .ok_or_else(|| quoting("Unknown lua shebang option", option))?;
             for name in names.split(|&byte| byte == b',').filter(|_| !names.is_empty()) {
-                flags = flags.with(name).ok_or_else(|| quoting("Unexpected flag in script shebang", name))?;
+                flags = flags
+                    .with(name)
+                    .ok_or_else(|| quoting("Unexpected flag in script shebang", name))?;
             }
         }
         Script::new(source, Some(flags))
@@ -87,12 +97,19 @@ impl Script {
                 "SCRIPT_LIMIT the code is longer than {SOURCE_BYTES_MAX} bytes; pass data as arguments"
             )));
         }
-        Ok(Script { sha: sha_of(source), source: source.into(), flags })
+        Ok(Script {
+            sha: sha_of(source),
+            source: source.into(),
+            flags,
+        })
     }
 
     /// The code after `#!...`. The line break stays, so that the numbers of lines are right.
     pub(super) fn body(&self) -> &[u8] {
-        let start = self.source.starts_with(b"#!").then(|| memchr::memchr(b'\n', &self.source));
+        let start = self
+            .source
+            .starts_with(b"#!")
+            .then(|| memchr::memchr(b'\n', &self.source));
         &self.source[start.flatten().unwrap_or(0)..]
     }
 }
@@ -128,27 +145,39 @@ impl Library {
         let (engine, options) = shebang(source).ok_or(Status::Text("ERR Invalid library metadata"))?;
         let mut name = None;
         for option in options {
-            let value = option.strip_prefix(b"name=").ok_or_else(|| quoting("Invalid metadata value given", option))?;
+            let value = option
+                .strip_prefix(b"name=")
+                .ok_or_else(|| quoting("Invalid metadata value given", option))?;
             if name.replace(value).is_some() {
-                return Err(Status::Text("ERR Invalid metadata value, name argument was given multiple times"));
+                return Err(Status::Text(
+                    "ERR Invalid metadata value, name argument was given multiple times",
+                ));
             }
         }
         let name = name.ok_or(Status::Text("ERR Library name was not given"))?;
         let name = valid_name(name).ok_or(Status::Text(INVALID_NAME))?;
         if !engine.eq_ignore_ascii_case(b"#!lua") {
-            return Err(Status::Owned(format!("ERR Engine '{}' not found", line_of(&engine[2..]))));
+            return Err(Status::Owned(format!(
+                "ERR Engine '{}' not found",
+                line_of(&engine[2..])
+            )));
         }
-        Ok(Library { name, script: Script::new(source, None)?, functions: Vec::new() })
+        Ok(Library {
+            name,
+            script: Script::new(source, None)?,
+            functions: Vec::new(),
+        })
     }
 }
 
 /// Redis has this text for the names of functions, too.
-pub(super) const INVALID_NAME: &str =
-    "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
+pub(super) const INVALID_NAME: &str = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one character long";
 
 /// Returns the name of a library or a function, or `None` if it is invalid.
 pub(super) fn valid_name(name: &[u8]) -> Option<String> {
-    let is_valid = name.iter().all(|&byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    let is_valid = name
+        .iter()
+        .all(|&byte| byte.is_ascii_alphanumeric() || byte == b'_');
     (is_valid && !name.is_empty()).then(|| line_of(name))
 }
 
@@ -162,7 +191,9 @@ pub(super) fn line_of(text: &[u8]) -> String {
 /// Returns the first word of the first line, and the other words.
 fn shebang(source: &[u8]) -> Option<(&[u8], impl Iterator<Item = &[u8]>)> {
     let line = &source[..memchr::memchr(b'\n', source)?];
-    let mut words = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+    let mut words = line
+        .split(u8::is_ascii_whitespace)
+        .filter(|word| !word.is_empty());
     Some((words.next()?, words))
 }
 

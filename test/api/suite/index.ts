@@ -5,6 +5,7 @@ import { describeHashes } from './hashes.js';
 import { describeHyperloglogs } from './hyperloglogs.js';
 import { describeKeys } from './keys.js';
 import { describeLists } from './lists.js';
+import { describeScripts } from './scripts.js';
 import { describeSets } from './sets.js';
 import { describeSortedSetAlgebra } from './sorted-set-algebra.js';
 import { describeSortedSets } from './sorted-sets.js';
@@ -30,5 +31,6 @@ export function describeCommands(openOnce: Open): void {
   describeStreams(open);
   describeKeys(open);
   describeTransactions(open);
+  describeScripts(open);
   describeCalls(open);
 }

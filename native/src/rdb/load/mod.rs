@@ -18,8 +18,10 @@ pub use build::{Builder, Built, Fidelity, refusal};
 use super::RdbError;
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
+use super::scripts::SCRIPT_FIELD;
 use super::write::{EXACT_FIELD, VERSION_FIELD};
 use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, StagingPlan, Usage};
+use crate::script::{Catalog, Engine, Script};
 use crate::version;
 use batch::Key;
 use workers::WorkerPool;
@@ -53,7 +55,7 @@ pub struct LoadStats {
     pub empty: u64,
     /// Keys of other databases, left out.
     pub other_databases: u64,
-    /// Function libraries, which are left out because scripts are not supported.
+    /// Function libraries that `FUNCTION LOAD` would refuse, left out.
     pub functions: u64,
 }
 
@@ -66,6 +68,8 @@ pub struct Loader {
     magic: Magic,
     fidelity: Fidelity,
     aux: Vec<(Vec<u8>, Vec<u8>)>,
+    catalog: Catalog,
+    engine: Engine,
     stats: LoadStats,
     /// File size, if it is known.
     bytes: Option<u64>,
@@ -93,6 +97,8 @@ impl Loader {
             magic: Magic::Redis,
             fidelity: Fidelity::Limits,
             aux: Vec::new(),
+            catalog: Catalog::default(),
+            engine: Engine::default(),
             stats: LoadStats::default(),
             bytes: None,
             declared_keys: 0,
@@ -148,6 +154,10 @@ impl Loader {
                 None => self.target.staging_tables(),
             };
             target.replace_with_staging(staging_tables);
+            target.scripts().edit(|catalog| match self.fidelity {
+                Fidelity::Exact => *catalog = self.catalog,
+                _ => catalog.libraries = self.catalog.libraries,
+            });
         }
         self.complete
     }
@@ -155,6 +165,11 @@ impl Loader {
     fn aux_field(&mut self, key: &[u8], value: &[u8]) -> Result<(), String> {
         if key == EXACT_FIELD {
             self.fidelity = Fidelity::Exact;
+        }
+        if key == SCRIPT_FIELD && self.fidelity == Fidelity::Exact {
+            let script = Script::parse(value).map_err(|status| status.text())?;
+            self.catalog.add_script(script.into());
+            return Ok(());
         }
         if key == VERSION_FIELD {
             // It is written twice: a damaged version must not look like a later one.
@@ -174,6 +189,16 @@ impl Loader {
         let is_short = key.len() + value.len() <= AUX_BYTES_MAX;
         if self.fidelity == Fidelity::Exact || (is_short && self.aux.len() < AUX_FIELDS_MAX) {
             self.aux.push((key.to_vec(), value.to_vec()));
+        }
+        Ok(())
+    }
+
+    fn library(&mut self, source: &[u8]) -> Result<(), String> {
+        let library = self.engine.library(source);
+        match library.and_then(|library| self.catalog.libraries.add(library, false)) {
+            Err(status) if self.fidelity == Fidelity::Exact => return Err(status.text().into()),
+            Err(_) => self.stats.functions += 1,
+            Ok(()) => {}
         }
         Ok(())
     }
@@ -266,7 +291,7 @@ impl Sink for Loader {
             Event::Header { magic, .. } => self.magic = magic,
             Event::Aux { key, value } => self.aux_field(key, value)?,
             Event::ResizeDb { keys, .. } => self.declared_keys = self.declared_keys.max(keys),
-            Event::Function(_) => self.stats.functions += 1,
+            Event::Function(source) => self.library(source)?,
             // By reference, because a copy of the head would stall on recent stores.
             Event::Key(ref head) => self.begin_key(head)?,
             Event::EndKey => self.end_key()?,

@@ -26,6 +26,7 @@ use crate::keyspace::snapshot::{self, KeyspaceSnapshot, Record, Recorder, Remove
 use crate::keyspace::{Database, Keyspace};
 use crate::rdb::checksum::Checksum;
 use crate::rdb::format;
+use crate::rdb::scripts::encode_catalog;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -555,6 +556,10 @@ fn head(
         encoder.out.push(format::AUX);
         encoder.text(key);
         encoder.text(value);
+    }
+    // All shards have the same libraries.
+    if let Some(first) = snapshots.first() {
+        encode_catalog(&mut encoder, &first.catalog, encode_options);
     }
     if let Some((database, (keys, expires))) = counts(snapshots).pop_first() {
         encoder

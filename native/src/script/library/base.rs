@@ -95,12 +95,20 @@ fn unpack(lua: Lua<'_>) -> Result<i32> {
 /// `insert` and `remove` move the items after a position.
 fn shift(lua: Lua<'_>, has_position: bool) -> Result<i32> {
     let length = writable(lua)?;
-    let moved = if has_position { length as i64 - position(lua, 2, length)? } else { 0 };
+    let moved = if has_position {
+        length as i64 - position(lua, 2, length)?
+    } else {
+        0
+    };
     delegate(lua, moved.max(0) as usize)
 }
 
 fn concat(lua: Lua<'_>) -> Result<i32> {
-    let separator = if lua.value(2) == Value::Nil { b"" } else { lua.string(2)? };
+    let separator = if lua.value(2) == Value::Nil {
+        b""
+    } else {
+        lua.string(2)?
+    };
     let last = position(lua, 4, lua.table(1)?)?;
     let mut out = Vec::new();
     for at in position(lua, 3, 1)?..=last {
@@ -108,7 +116,10 @@ fn concat(lua: Lua<'_>) -> Result<i32> {
         lua.push_number(at as f64);
         lua.get(1);
         let Ok(item) = lua.string(-1) else {
-            return fail(format!("invalid value ({}) at index {at} in table for 'concat'", lua.type_name(-1)));
+            return fail(format!(
+                "invalid value ({}) at index {at} in table for 'concat'",
+                lua.type_name(-1)
+            ));
         };
         lua.append(&mut out, item)?;
         lua.append(&mut out, if at < last { separator } else { b"" })?;
@@ -193,7 +204,9 @@ fn tostring(lua: Lua<'_>) -> Result<i32> {
     match lua.value(1) {
         Value::Null => return return_string(lua, "userdata: (nil)"),
         value if !value.is_reference() => return Ok(DELEGATE),
-        _ if lua.get_metatable(1) && lua.get_field(lua.top(), "__tostring") != Value::Nil => return Ok(DELEGATE),
+        _ if lua.get_metatable(1) && lua.get_field(lua.top(), "__tostring") != Value::Nil => {
+            return Ok(DELEGATE);
+        }
         _ => {}
     }
     let number = lua.with_run(|run| {

@@ -42,7 +42,11 @@ impl<'a> Format<'a> {
     fn new(lua: Lua<'a>) -> Result<Format<'a>> {
         let rest = lua.string(1)?;
         lua.charge(rest.len())?;
-        Ok(Format { rest, is_big_endian: false, alignment: 1 })
+        Ok(Format {
+            rest,
+            is_big_endian: false,
+            alignment: 1,
+        })
     }
 
     fn number_or(&mut self, default: usize) -> Result<usize> {
@@ -57,7 +61,11 @@ impl<'a> Format<'a> {
     /// Returns the next field. The one before it ends at `offset`.
     fn field(&mut self, offset: usize) -> Result<Option<Field>> {
         while let Some(&option @ 1..) = self.rest.split_off_first() {
-            let integer = if option.is_ascii_lowercase() { Kind::Signed } else { Kind::Unsigned };
+            let integer = if option.is_ascii_lowercase() {
+                Kind::Signed
+            } else {
+                Kind::Unsigned
+            };
             let (kind, size) = match option {
                 b'b' | b'B' => (integer, 1),
                 b'h' | b'H' => (integer, 2),
@@ -74,9 +82,15 @@ impl<'a> Format<'a> {
                 }
             };
             if kind == integer && size > INTEGER_BYTES_MAX {
-                return fail(format!("integral size {size} is larger than limit of {INTEGER_BYTES_MAX}"));
+                return fail(format!(
+                    "integral size {size} is larger than limit of {INTEGER_BYTES_MAX}"
+                ));
             }
-            let unit = if kind == Kind::Characters { 1 } else { size.clamp(1, self.alignment) };
+            let unit = if kind == Kind::Characters {
+                1
+            } else {
+                size.clamp(1, self.alignment)
+            };
             let padding = (unit - (offset & (unit - 1))) & (unit - 1);
             return Ok(Some(Field { kind, padding, size }));
         }
@@ -112,7 +126,11 @@ impl<'a> Format<'a> {
 
     fn decode(&self, field: &Field, bytes: &[u8]) -> f64 {
         let add = |bits: u64, &byte: &u8| bits << 8 | u64::from(byte);
-        let bits = if self.is_big_endian { bytes.iter().fold(0, add) } else { bytes.iter().rfold(0, add) };
+        let bits = if self.is_big_endian {
+            bytes.iter().fold(0, add)
+        } else {
+            bytes.iter().rfold(0, add)
+        };
         let unused = 64 - 8 * field.size.clamp(1, 8);
         match (field.kind, field.size) {
             (Kind::Float, 4) => f32::from_bits(bits as u32).into(),
@@ -155,9 +173,13 @@ fn unpack(lua: Lua<'_>) -> Result<i32> {
     while let Some(field) = format.field(offset)? {
         lua.reserve()?;
         offset += field.padding;
-        let Some(rest) = data.get(offset..) else { return refuse(2, "data string too short") };
+        let Some(rest) = data.get(offset..) else {
+            return refuse(2, "data string too short");
+        };
         let size = match (field.kind, field.size, lua.value(-1)) {
-            (Kind::Terminated, ..) => memchr::memchr(0, rest).map_or_else(|| fail("unfinished string in data"), Ok)?,
+            (Kind::Terminated, ..) => {
+                memchr::memchr(0, rest).map_or_else(|| fail("unfinished string in data"), Ok)?
+            }
             (Kind::Characters, 0, Value::Number(previous)) => {
                 lua.pop();
                 previous as usize

@@ -35,6 +35,10 @@ fn shift(lua: Lua<'_>, shifted: fn(i32, u32) -> i32) -> Result<i32> {
 /// A negative number of digits selects upper case.
 fn tohex(lua: Lua<'_>) -> Result<i32> {
     let (value, digits) = (bits(lua, 1)?, lua.integer_or(2, 8)?);
-    let text = if digits < 0 { format!("{value:08X}") } else { format!("{value:08x}") };
+    let text = if digits < 0 {
+        format!("{value:08X}")
+    } else {
+        format!("{value:08x}")
+    };
     return_string(lua, &text[8 - digits.unsigned_abs().min(8) as usize..])
 }

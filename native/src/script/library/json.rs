@@ -10,8 +10,16 @@ const DEPTH_MAX: usize = 1000;
 /// Longer arrays are refused if more than half of their items are missing.
 const SPARSE_LENGTH_MAX: usize = 10;
 /// Bytes with a short escape sequence, and the letter after the backslash.
-const ESCAPES: [(u8, u8); 8] =
-    [(b'"', b'"'), (b'\\', b'\\'), (b'/', b'/'), (8, b'b'), (12, b'f'), (b'\n', b'n'), (b'\r', b'r'), (b'\t', b't')];
+const ESCAPES: [(u8, u8); 8] = [
+    (b'"', b'"'),
+    (b'\\', b'\\'),
+    (b'/', b'/'),
+    (8, b'b'),
+    (12, b'f'),
+    (b'\n', b'n'),
+    (b'\r', b'r'),
+    (b'\t', b't'),
+];
 
 fn check_one_argument(lua: Lua<'_>) -> Result<()> {
     match lua.top() {
@@ -22,7 +30,10 @@ fn check_one_argument(lua: Lua<'_>) -> Result<()> {
 
 fn encode(lua: Lua<'_>) -> Result<i32> {
     check_one_argument(lua)?;
-    let mut encoder = Encoder { lua, out: Vec::with_capacity(128) };
+    let mut encoder = Encoder {
+        lua,
+        out: Vec::with_capacity(128),
+    };
     encoder.value(1, 1)?;
     return_string(lua, encoder.out)
 }
@@ -38,7 +49,10 @@ impl Encoder<'_> {
     }
 
     fn refuse(&self, index: i32, reason: &str) -> Result<()> {
-        fail(format!("Cannot serialise {}: {reason}", self.lua.type_name(index)))
+        fail(format!(
+            "Cannot serialise {}: {reason}",
+            self.lua.type_name(index)
+        ))
     }
 
     fn value(&mut self, index: i32, depth: usize) -> Result<()> {
@@ -47,7 +61,9 @@ impl Encoder<'_> {
             Value::Bool(value) => self.put(if value { b"true" } else { b"false" }),
             Value::Number(number) => self.number(index, number),
             Value::String(bytes) => self.string(bytes),
-            Value::Table if depth > DEPTH_MAX => fail(format!("Cannot serialise, excessive nesting ({depth})")),
+            Value::Table if depth > DEPTH_MAX => {
+                fail(format!("Cannot serialise, excessive nesting ({depth})"))
+            }
             Value::Table => self.table(index, depth + 1),
             Value::Function | Value::Coroutine => self.refuse(index, "type not supported"),
         }
@@ -69,7 +85,10 @@ impl Encoder<'_> {
 
     fn string(&mut self, mut rest: &[u8]) -> Result<()> {
         self.put(b"\"")?;
-        while let Some(at) = rest.iter().position(|byte| matches!(byte, 0..32 | 127 | b'"' | b'\\' | b'/')) {
+        while let Some(at) = rest
+            .iter()
+            .position(|byte| matches!(byte, 0..32 | 127 | b'"' | b'\\' | b'/'))
+        {
             self.put(&rest[..at])?;
             match ESCAPES.iter().find(|(byte, _)| *byte == rest[at]) {
                 Some(&(_, letter)) => self.put(&[b'\\', letter])?,
@@ -131,7 +150,13 @@ fn decode(lua: Lua<'_>) -> Result<i32> {
     if matches!(text, [0, _, ..] | [_, 0, ..]) {
         return fail("JSON parser does not support UTF-16 or UTF-32");
     }
-    let mut decoder = Decoder { lua, text, at: 0, start: 0, buffer: Vec::new() };
+    let mut decoder = Decoder {
+        lua,
+        text,
+        at: 0,
+        start: 0,
+        buffer: Vec::new(),
+    };
     let first = decoder.token();
     decoder.value(first, 1)?;
     match decoder.token() {
@@ -173,7 +198,10 @@ impl Decoder<'_> {
             Token::Scalar(name) | Token::Invalid(name) => name,
             Token::End => "T_END",
         };
-        fail(format!("Expected {expected} but found {found} at character {}", self.start + 1))
+        fail(format!(
+            "Expected {expected} but found {found} at character {}",
+            self.start + 1
+        ))
     }
 
     /// Pushes the value that begins with `first`.
@@ -181,9 +209,10 @@ impl Decoder<'_> {
         self.lua.reserve()?;
         match first {
             Token::String | Token::Scalar(_) => Ok(()),
-            Token::Punctuation(b'{' | b'[') if depth > DEPTH_MAX => {
-                fail(format!("Found too many nested data structures ({depth}) at character {}", self.at))
-            }
+            Token::Punctuation(b'{' | b'[') if depth > DEPTH_MAX => fail(format!(
+                "Found too many nested data structures ({depth}) at character {}",
+                self.at
+            )),
             Token::Punctuation(b'{') => self.table(b'}', "comma or object end", depth + 1),
             Token::Punctuation(b'[') => self.table(b']', "comma or array end", depth + 1),
             other => self.unexpected("value", other),
@@ -267,9 +296,14 @@ impl Decoder<'_> {
 
     /// Accepts all numbers of C, such as `0x10`, `+1` and `nan`.
     fn number(&mut self) -> Option<Token> {
-        let mut words = self.text[self.at..].split(|byte| !byte.is_ascii_alphanumeric() && !b"+-.".contains(byte));
+        let mut words =
+            self.text[self.at..].split(|byte| !byte.is_ascii_alphanumeric() && !b"+-.".contains(byte));
         let word = words.next()?;
-        let number = str::from_utf8(word).ok()?.parse().ok().or_else(|| any_float(word))?;
+        let number = str::from_utf8(word)
+            .ok()?
+            .parse()
+            .ok()
+            .or_else(|| any_float(word))?;
         self.at += word.len();
         self.lua.push_number(number);
         Some(Token::Scalar("T_NUMBER"))
@@ -303,11 +337,14 @@ impl Decoder<'_> {
     fn unicode(&mut self) -> Option<()> {
         let units = self.text[self.at..].chunks_exact(6).map_while(|escape| {
             let mut digits = escape.strip_prefix(b"\\u")?.iter();
-            digits.try_fold(0u16, |unit, &digit| Some(unit << 4 | char::from(digit).to_digit(16)? as u16))
+            digits.try_fold(0u16, |unit, &digit| {
+                Some(unit << 4 | char::from(digit).to_digit(16)? as u16)
+            })
         });
         let character = char::decode_utf16(units).next()?.ok()?;
         self.at += 6 * character.len_utf16();
-        self.buffer.extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
+        self.buffer
+            .extend_from_slice(character.encode_utf8(&mut [0; 4]).as_bytes());
         Some(())
     }
 }

@@ -132,7 +132,10 @@ fn refuse_write(_: Lua<'_>) -> Result<i32> {
 }
 
 fn missing_global(lua: Lua<'_>) -> Result<i32> {
-    fail(format!("Script attempted to access nonexistent global variable '{}'", line_of(lua.string(2)?)))
+    fail(format!(
+        "Script attempted to access nonexistent global variable '{}'",
+        line_of(lua.string(2)?)
+    ))
 }
 
 /// Returns a number from a native function.
@@ -153,7 +156,9 @@ fn array_shape(lua: Lua<'_>, table: i32) -> Result<(usize, Option<usize>)> {
     lua.for_each(table, |key, _| {
         count += 1;
         highest = match lua.value(key) {
-            Value::Number(key) if key >= 1.0 && key.fract() == 0.0 => highest.map(|old| (key as usize).max(old)),
+            Value::Number(key) if key >= 1.0 && key.fract() == 0.0 => {
+                highest.map(|old| (key as usize).max(old))
+            }
             _ => None,
         };
         Ok(())

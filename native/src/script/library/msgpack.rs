@@ -6,7 +6,9 @@ use crate::script::lua::{Error, Lua, Result, Value, fail};
 pub const FUNCTIONS: Functions = &[
     ("pack", pack),
     ("unpack", |lua| unpack(lua, 0, 0)),
-    ("unpack_limit", |lua| unpack(lua, lua.number(2)? as i64, lua.integer_or(3, 0)?)),
+    ("unpack_limit", |lua| {
+        unpack(lua, lua.number(2)? as i64, lua.integer_or(3, 0)?)
+    }),
     ("unpack_one", |lua| unpack(lua, 1, lua.integer_or(2, 0)?)),
 ];
 
@@ -101,10 +103,15 @@ impl Packer<'_> {
 fn unpack(lua: Lua<'_>, limit: i64, offset: i64) -> Result<i32> {
     let bytes = lua.string(1)?;
     if limit < 0 || offset < 0 {
-        return fail(format!("Invalid request to unpack with offset of {offset} and limit of {limit}."));
+        return fail(format!(
+            "Invalid request to unpack with offset of {offset} and limit of {limit}."
+        ));
     }
     let Some(rest) = bytes.get(offset as usize..) else {
-        return fail(format!("Start offset {offset} greater than input length {}.", bytes.len()));
+        return fail(format!(
+            "Start offset {offset} greater than input length {}.",
+            bytes.len()
+        ));
     };
     let (mut unpacker, wants_all) = (Unpacker { lua, rest }, limit == 0 && offset == 0);
     lua.set_top(1);
@@ -128,11 +135,16 @@ struct Unpacker<'a> {
 
 impl<'a> Unpacker<'a> {
     fn take(&mut self, bytes: u64) -> Result<&'a [u8]> {
-        self.rest.split_off(..bytes as usize).map_or_else(|| fail("Missing bytes in input."), Ok)
+        self.rest
+            .split_off(..bytes as usize)
+            .map_or_else(|| fail("Missing bytes in input."), Ok)
     }
 
     fn unsigned(&mut self, bytes: u64) -> Result<u64> {
-        Ok(self.take(bytes)?.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))
+        Ok(self
+            .take(bytes)?
+            .iter()
+            .fold(0, |number, &byte| number << 8 | u64::from(byte)))
     }
 
     fn value(&mut self, depth: usize) -> Result<()> {

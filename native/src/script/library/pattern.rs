@@ -30,7 +30,12 @@ impl<'a> Matcher<'a> {
     pub fn new(lua: Lua<'a>, text: &'a [u8], pattern: &'a [u8]) -> Result<Matcher<'a>> {
         lua.charge_bytes(pattern.len())?;
         let pattern = &pattern[..memchr::memchr(0, pattern).unwrap_or(pattern.len())];
-        Ok(Matcher { lua, text, pattern, captures: SmallVec::new() })
+        Ok(Matcher {
+            lua,
+            text,
+            pattern,
+            captures: SmallVec::new(),
+        })
     }
 
     /// Removes a leading `^` from the pattern. Returns whether there was one.
@@ -115,7 +120,14 @@ impl<'a> Matcher<'a> {
         Ok(self.text.get(at).is_some_and(|&byte| contains(class, byte)))
     }
 
-    fn repetition(&mut self, at: usize, class: &[u8], kind: u8, rest: &[u8], depth: usize) -> Result<Option<usize>> {
+    fn repetition(
+        &mut self,
+        at: usize,
+        class: &[u8],
+        kind: u8,
+        rest: &[u8],
+        depth: usize,
+    ) -> Result<Option<usize>> {
         let mut last = at;
         if kind == b'-' {
             loop {
@@ -150,7 +162,11 @@ impl<'a> Matcher<'a> {
     }
 
     fn close(&mut self, at: usize, rest: &[u8], depth: usize) -> Result<Option<usize>> {
-        let innermost = self.captures.iter().enumerate().rfind(|(_, capture)| matches!(capture, Capture::Open(_)));
+        let innermost = self
+            .captures
+            .iter()
+            .enumerate()
+            .rfind(|(_, capture)| matches!(capture, Capture::Open(_)));
         let Some((number, &Capture::Open(start))) = innermost else {
             return fail("invalid pattern capture");
         };
@@ -164,10 +180,16 @@ impl<'a> Matcher<'a> {
 
     /// Returns the length of the match of `%b`.
     fn balanced(&self, at: usize, open: u8, close: u8) -> Result<Option<usize>> {
-        let Some(rest) = self.text[at..].strip_prefix(&[open]) else { return Ok(None) };
+        let Some(rest) = self.text[at..].strip_prefix(&[open]) else {
+            return Ok(None);
+        };
         let mut level = 1;
         let last = rest.iter().position(|&byte| {
-            level += if byte == close { -1 } else { i64::from(byte == open) };
+            level += if byte == close {
+                -1
+            } else {
+                i64::from(byte == open)
+            };
             level == 0
         });
         self.lua.charge(last.unwrap_or(rest.len()))?;
@@ -179,7 +201,9 @@ impl<'a> Matcher<'a> {
         match self.captures.get(usize::from(digit.wrapping_sub(b'1'))) {
             Some(&Capture::Closed(start, end)) => {
                 self.lua.charge_bytes(end - start)?;
-                Ok(self.text[at..].starts_with(&self.text[start..end]).then_some(end - start))
+                Ok(self.text[at..]
+                    .starts_with(&self.text[start..end])
+                    .then_some(end - start))
             }
             Some(Capture::Position(_)) => Ok(None),
             _ => fail("invalid capture index"),

@@ -72,7 +72,11 @@ fn command(lua: Lua<'_>) -> Result<bool> {
         argv.push(match lua.value(index) {
             Value::String(bytes) => bytes,
             Value::Number(number) => {
-                lua.push_string(if number.is_nan() { "nan".into() } else { format_double(number) });
+                lua.push_string(if number.is_nan() {
+                    "nan".into()
+                } else {
+                    format_double(number)
+                });
                 lua.replace(index);
                 lua.string(index)?
             }
@@ -92,7 +96,15 @@ fn error_reply(lua: Lua<'_>) -> Result<i32> {
         Value::String(text) if lua.top() == 1 => line_of(text.strip_prefix(b"-").unwrap_or(text)),
         _ => WRONG_ARGUMENTS.into(),
     };
-    push_wrapped(lua, "err", if text.contains(' ') { text } else { format!("ERR {text}") });
+    push_wrapped(
+        lua,
+        "err",
+        if text.contains(' ') {
+            text
+        } else {
+            format!("ERR {text}")
+        },
+    );
     Ok(1)
 }
 
@@ -118,7 +130,10 @@ fn log(lua: Lua<'_>) -> Result<i32> {
 fn set_repl(lua: Lua<'_>) -> Result<i32> {
     match lua.number(1) {
         Ok(0.0..4.0) => Ok(0),
-        _ => raise(lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."),
+        _ => raise(
+            lua,
+            "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
+        ),
     }
 }
 
@@ -144,7 +159,10 @@ fn sha1hex(lua: Lua<'_>) -> Result<i32> {
 
 fn register_function(lua: Lua<'_>) -> Result<i32> {
     if lua.with_run(|run| Ok(run.variables.functions.is_none()))? {
-        return raise(lua, "ERR redis.register_function can only be called on FUNCTION LOAD command");
+        return raise(
+            lua,
+            "ERR redis.register_function can only be called on FUNCTION LOAD command",
+        );
     }
     match (lua.top(), lua.value(1)) {
         (1, Value::Table) => spread_named_arguments(lua)?,
@@ -152,11 +170,16 @@ fn register_function(lua: Lua<'_>) -> Result<i32> {
         _ => return raise(lua, "ERR wrong number of arguments to redis.register_function"),
     }
     let (Ok(name), Value::Function) = (lua.string(-4), lua.value(-3)) else {
-        return raise(lua, "ERR redis.register_function must get a function name and a callback");
+        return raise(
+            lua,
+            "ERR redis.register_function must get a function name and a callback",
+        );
     };
     let description = lua.string(-1).ok();
     lua.charge(256 + name.len() + description.map_or(0, <[u8]>::len))?;
-    let Some(name) = valid_name(name) else { return raise(lua, INVALID_NAME) };
+    let Some(name) = valid_name(name) else {
+        return raise(lua, INVALID_NAME);
+    };
     let (callback, flags) = (lua.top() - 2, flags_at(lua, lua.top() - 1)?);
     lua.get_field(REGISTRY, CALLBACKS);
     let (callbacks, key) = (lua.top(), name.to_ascii_lowercase());
@@ -165,7 +188,11 @@ fn register_function(lua: Lua<'_>) -> Result<i32> {
     }
     lua.push_copy(callback);
     lua.set_field(callbacks, key);
-    let function = Function { name, description: description.map(<[u8]>::to_vec), flags };
+    let function = Function {
+        name,
+        description: description.map(<[u8]>::to_vec),
+        flags,
+    };
     lua.with_run(|run| {
         run.variables.functions.get_or_insert_default().push(function);
         Ok(0)

@@ -47,7 +47,11 @@ fn rep(lua: Lua<'_>) -> Result<i32> {
 
 /// Converts a position that counts from the end if it is negative. The first byte has the position 1.
 fn absolute(position: i64, text: &[u8]) -> usize {
-    let from_start = if position < 0 { position + text.len() as i64 + 1 } else { position };
+    let from_start = if position < 0 {
+        position + text.len() as i64 + 1
+    } else {
+        position
+    };
     from_start.max(0) as usize
 }
 
@@ -61,7 +65,9 @@ fn sub(lua: Lua<'_>) -> Result<i32> {
 /// `find`, which also returns the position, and `match`.
 fn search(lua: Lua<'_>, is_find: bool) -> Result<i32> {
     let (text, pattern) = (lua.string(1)?, lua.string(2)?);
-    let from = absolute(lua.integer_or(3, 1)?, text).saturating_sub(1).min(text.len());
+    let from = absolute(lua.integer_or(3, 1)?, text)
+        .saturating_sub(1)
+        .min(text.len());
     let mut matcher = Matcher::new(lua, text, pattern)?;
     let is_plain = || lua.value(4).is_true() || !pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
     let found = if is_find && is_plain() {
@@ -81,7 +87,11 @@ fn search(lua: Lua<'_>, is_find: bool) -> Result<i32> {
     }
     lua.push_number((found.start + 1) as f64);
     lua.push_number(found.end as f64);
-    Ok(2 + if matcher.captures() > 0 { matcher.push_captures(&found)? } else { 0 })
+    Ok(2 + if matcher.captures() > 0 {
+        matcher.push_captures(&found)?
+    } else {
+        0
+    })
 }
 
 /// Returns an iterator. A table with the text, the pattern and the next offset is bound to it.
@@ -102,7 +112,9 @@ fn next_match(lua: Lua<'_>) -> Result<i32> {
         lua.get_item(BOUND, position);
     }
     let mut matcher = Matcher::new(lua, lua.string(1)?, lua.string(2)?)?;
-    let Some(found) = matcher.find(lua.integer_or(3, 0)? as usize, false)? else { return Ok(0) };
+    let Some(found) = matcher.find(lua.integer_or(3, 0)? as usize, false)? else {
+        return Ok(0);
+    };
     lua.push_number(found.end.max(found.start + 1) as f64);
     lua.set_item(BOUND, 3);
     matcher.push_captures(&found)
@@ -111,11 +123,16 @@ fn next_match(lua: Lua<'_>) -> Result<i32> {
 fn gsub(lua: Lua<'_>) -> Result<i32> {
     let text = lua.string(1)?;
     let mut matcher = Matcher::new(lua, text, lua.string(2)?)?;
-    if !matches!(lua.value(3), Value::String(_) | Value::Number(_) | Value::Table | Value::Function) {
+    if !matches!(
+        lua.value(3),
+        Value::String(_) | Value::Number(_) | Value::Table | Value::Function
+    ) {
         return Err(Error::Argument(3, "string/function/table expected".into()));
     }
     let is_anchored = matcher.strip_anchor();
-    let limit = lua.integer_or(4, i64::MAX)?.min(if is_anchored { 1 } else { i64::MAX });
+    let limit = lua
+        .integer_or(4, i64::MAX)?
+        .min(if is_anchored { 1 } else { i64::MAX });
     let (mut out, mut copied, mut from, mut count) = (Vec::new(), 0, 0, 0);
     while count < limit
         && let Some(found) = matcher.find(from, is_anchored)?
@@ -148,7 +165,9 @@ fn look_up<'a>(lua: Lua<'a>, matcher: &Matcher<'_>, found: &Range<usize>) -> Res
     if !lua.value(-1).is_true() {
         return Ok(None);
     }
-    lua.string(-1).map(Some).or_else(|_| fail(format!("invalid replacement value (a {})", lua.type_name(-1))))
+    lua.string(-1)
+        .map(Some)
+        .or_else(|_| fail(format!("invalid replacement value (a {})", lua.type_name(-1))))
 }
 
 /// Appends the replacement string of `gsub`, with captures for `%0` to `%9`.

@@ -93,7 +93,11 @@ impl<'a> Lua<'a> {
     /// Counts steps. Fails if the script was stopped.
     #[inline]
     pub fn charge(self, steps: usize) -> Result<()> {
-        self.context.meter.charge(steps).then_some(()).ok_or(Error::Stopped)
+        self.context
+            .meter
+            .charge(steps)
+            .then_some(())
+            .ok_or(Error::Stopped)
     }
 
     /// Counts the steps for reading `bytes` bytes.
@@ -331,7 +335,9 @@ impl<'a> Lua<'a> {
         }
         self.charge(2 * count)?;
         if has_references {
-            return fail("cannot iterate over a table with tables or functions as keys: the order differs between peers");
+            return fail(
+                "cannot iterate over a table with tables or functions as keys: the order differs between peers",
+            );
         }
         Ok(count)
     }
@@ -379,7 +385,12 @@ impl<'a> Lua<'a> {
 
     /// Adds Lua's own libraries to the globals, except those for files, modules and debugging.
     pub fn open_standard_libraries(self) -> Result<()> {
-        for open in [ffi::luaopen_base, ffi::luaopen_table, ffi::luaopen_string, ffi::luaopen_math] {
+        for open in [
+            ffi::luaopen_base,
+            ffi::luaopen_table,
+            ffi::luaopen_string,
+            ffi::luaopen_math,
+        ] {
             api!(self.lua_pushcclosure(open, 0));
             self.call(0, 0)?;
         }

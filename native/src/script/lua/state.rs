@@ -79,7 +79,9 @@ impl State {
     ) -> std::result::Result<T, Stop> {
         let mut result = None;
         let mut body: &mut dyn FnMut(Lua<'_>) = &mut |lua| result = Some(work(lua));
-        self.context.run.set(run.map_or(ptr::null(), |run| ptr::from_ref(run).cast()));
+        self.context
+            .run
+            .set(run.map_or(ptr::null(), |run| ptr::from_ref(run).cast()));
         api!(self.lua_sethook(Some(hook), ffi::LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK));
         api!(self.lua_cpcall(call_body, (&raw mut body).cast()));
         api!(self.lua_settop(0));
@@ -190,7 +192,10 @@ unsafe extern "C-unwind" fn call_native(state: *mut ffi::lua_State) -> c_int {
     // SAFETY: `push_closure` has stored the function in the first upvalue.
     let (lua, function) = unsafe {
         let function = ffi::lua_touserdata(state, ffi::lua_upvalueindex(1));
-        (Lua::of(state), std::mem::transmute::<*mut c_void, Native>(function))
+        (
+            Lua::of(state),
+            std::mem::transmute::<*mut c_void, Native>(function),
+        )
     };
     lua.context.is_in_lua.set(false);
     let result = lua
@@ -226,7 +231,12 @@ unsafe extern "C-unwind" fn hook(state: *mut ffi::lua_State, _: *mut ffi::lua_De
     }
 }
 
-unsafe extern "C" fn allocate(context: *mut c_void, block: *mut c_void, old: usize, new: usize) -> *mut c_void {
+unsafe extern "C" fn allocate(
+    context: *mut c_void,
+    block: *mut c_void,
+    old: usize,
+    new: usize,
+) -> *mut c_void {
     // SAFETY: `State::new` has passed the context.
     let Context { meter, is_in_lua, .. } = unsafe { &*context.cast::<Context>() };
     if new > old && !meter.may_grow(old, new) && is_in_lua.get() {

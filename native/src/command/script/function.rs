@@ -1,0 +1,204 @@
+//! `FCALL` and `FUNCTION`.
+
+use super::host::{self, Access};
+use super::{help, is_flush_mode, split_arguments, subcommand};
+use crate::command::args::{self, is_option};
+use crate::command::object::unknown_subcommand;
+use crate::command::{Args, CommandResult};
+use crate::glob;
+use crate::keyspace::Db;
+use crate::rdb::scripts::{dump_libraries, parse_libraries};
+use crate::reply::Reply;
+use crate::script::{Call, Function, Libraries, Library};
+use crate::status::Status;
+
+const HELP: &[&str] = &[
+    "FUNCTION <subcommand> [<argument> ...]. Subcommands are:",
+    "LOAD [REPLACE] <code>",
+    "    Load a library, and return its name.",
+    "DELETE <library>",
+    "    Remove a library.",
+    "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+    "    The libraries and their functions.",
+    "STATS",
+    "    The numbers of libraries and functions.",
+    "KILL",
+    "    Stop the running function, unless it has written.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Remove all libraries.",
+    "DUMP",
+    "    All libraries as a payload for RESTORE.",
+    "RESTORE <payload> [FLUSH|APPEND|REPLACE]",
+    "    Load the libraries of a payload.",
+    "HELP",
+    "    Print this text.",
+];
+
+pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
+    let found = db.scripts().catalog().libraries.function(argv[1]);
+    let (library, flags) = found.ok_or(Status::Text("ERR Function not found"))?;
+    args::int(argv[2]).map_err(|_| Status::Text("ERR Bad number of keys provided"))?;
+    let (keys, args) = split_arguments(argv)?;
+    let call = Call {
+        script: &library.script,
+        function: Some(argv[1]),
+        keys,
+        args,
+    };
+    host::run(db, &call, Some(flags), access)
+}
+
+pub fn function(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let scripts = db.scripts();
+    match (&*subcommand(argv), &argv[2..]) {
+        ("load", [options @ .., source]) => load(db, options, source),
+        ("delete", [name]) => {
+            let existed = scripts.edit(|catalog| catalog.libraries.remove(&String::from_utf8_lossy(name)));
+            existed
+                .then_some(Reply::OK)
+                .ok_or(Status::Text("ERR Library not found"))
+        }
+        ("flush", mode) if is_flush_mode(mode) => {
+            scripts.edit(|catalog| catalog.libraries = Libraries::default());
+            Ok(Reply::OK)
+        }
+        ("flush", _) => Err(Status::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")),
+        ("list", options) => list(&scripts.catalog().libraries, options),
+        ("stats", []) => Ok(stats(&scripts.catalog().libraries)),
+        ("dump", []) => Ok(Reply::Bulk(dump_libraries(&scripts.catalog().libraries))),
+        ("restore", [payload]) => restore(db, payload, b"APPEND"),
+        ("restore", [payload, policy]) => restore(db, payload, policy),
+        ("kill", []) => host::kill(db),
+        ("help", []) => help(HELP),
+        (name @ ("load" | "delete" | "stats" | "dump" | "restore" | "kill" | "help"), _) => {
+            Err(Status::Arity(format!("function|{name}")))
+        }
+        _ => Err(unknown_subcommand(argv[1], "FUNCTION")),
+    }
+}
+
+fn compile(db: &Db<'_>, source: &[u8]) -> Result<Library, Status> {
+    host::agreed(db, Access::Write, db.scripts().engine.library(source))
+}
+
+fn unknown(message: &str, option: &[u8]) -> CommandResult {
+    Err(Status::Owned(format!(
+        "ERR {message} {}",
+        args::quoted_start(option, args::QUOTED_BYTES_MAX)
+    )))
+}
+
+fn load(db: &Db<'_>, options: Args<'_>, source: &[u8]) -> CommandResult {
+    if let Some(option) = options.iter().find(|option| !is_option(option, "REPLACE")) {
+        return unknown("Unknown option given:", option);
+    }
+    let library = compile(db, source)?;
+    let name = text(&library.name);
+    db.scripts()
+        .edit(|catalog| catalog.libraries.add(library, !options.is_empty()))?;
+    Ok(name)
+}
+
+/// Loads all libraries of the payload, or none.
+fn restore(db: &Db<'_>, payload: &[u8], policy: &[u8]) -> CommandResult {
+    let [flush, append, replace] = ["FLUSH", "APPEND", "REPLACE"].map(|name| is_option(policy, name));
+    if !(flush || append || replace) {
+        return Err(Status::Text(
+            "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
+        ));
+    }
+    let sources = parse_libraries(payload)?;
+    let restored: Vec<_> = sources
+        .iter()
+        .map(|source| compile(db, source))
+        .collect::<Result<_, _>>()?;
+    db.scripts().edit(|catalog| {
+        let mut libraries = if flush {
+            Libraries::default()
+        } else {
+            catalog.libraries.clone()
+        };
+        for library in &restored {
+            if libraries.remove(&library.name) && append {
+                return Err(Status::Owned(format!(
+                    "ERR Library {} already exists",
+                    library.name
+                )));
+            }
+        }
+        restored
+            .into_iter()
+            .try_for_each(|library| libraries.add(library, false))?;
+        catalog.libraries = libraries;
+        Ok(Reply::OK)
+    })
+}
+
+fn text(text: &str) -> Reply {
+    Reply::bulk(text.as_bytes())
+}
+
+fn map(fields: impl IntoIterator<Item = (&'static str, Reply)>) -> Reply {
+    Reply::Map(
+        fields
+            .into_iter()
+            .map(|(name, value)| (text(name), value))
+            .collect(),
+    )
+}
+
+fn list(libraries: &Libraries, options: Args<'_>) -> CommandResult {
+    let (mut options, mut with_code, mut pattern) = (options.iter(), false, b"*".to_vec());
+    while let Some(option) = options.next() {
+        if is_option(option, "WITHCODE") {
+            with_code = true;
+        } else if is_option(option, "LIBRARYNAME") {
+            let given = options
+                .next()
+                .ok_or(Status::Text("ERR library name argument was not given"))?;
+            pattern = given.to_ascii_lowercase();
+        } else {
+            return unknown("Unknown argument", option);
+        }
+    }
+    let matching = libraries
+        .iter()
+        .filter(|it| glob::matches(&pattern, &it.name.as_bytes().to_ascii_lowercase()));
+    let described = matching.map(|library| {
+        let functions = Reply::Array(library.functions.iter().map(describe).collect());
+        let code = with_code.then(|| ("library_code", Reply::bulk(&library.script.source)));
+        let fields = [
+            ("library_name", text(&library.name)),
+            ("engine", text("LUA")),
+            ("functions", functions),
+        ];
+        map(fields.into_iter().chain(code))
+    });
+    Ok(Reply::Array(described.collect()))
+}
+
+fn describe(function: &Function) -> Reply {
+    map([
+        ("name", text(&function.name)),
+        (
+            "description",
+            function.description.clone().map_or(Reply::Null, Reply::Bulk),
+        ),
+        (
+            "flags",
+            Reply::Set(function.flags.names().map(Reply::Simple).collect()),
+        ),
+    ])
+}
+
+fn stats(libraries: &Libraries) -> Reply {
+    let functions = libraries.iter().map(|library| library.functions.len()).sum();
+    let counts = map([
+        ("libraries_count", Reply::count(libraries.iter().len())),
+        ("functions_count", Reply::count(functions)),
+    ]);
+    map([
+        ("running_script", Reply::Null),
+        ("engines", map([("LUA", counts)])),
+    ])
+}

@@ -1,0 +1,176 @@
+//! Decides which commands a script may call, and runs them.
+
+use crate::command::args::is_option;
+use crate::command::route::{Route, route};
+use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve};
+use crate::keyspace::{Db, Scope};
+use crate::reply::Reply;
+use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY};
+use crate::status::Status;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Whether a command may write: `EVAL` may, `EVAL_RO` may not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    Read,
+    Write,
+}
+
+/// Commands with replies that depend on the peer, or on how a value was loaded.
+const PEER_DEPENDENT: &[&str] = &["debug", "dump", "memory", "object", "pubsub", "randomkey"];
+
+// The phases of the script of a keyspace.
+const IDLE: u8 = 0;
+const KILLABLE: u8 = 1;
+const WRITING: u8 = 2;
+const KILLED: u8 = 3;
+
+const NOT_ALLOWED: Status = Status::Text("ERR This Redis command is not allowed from script");
+const OTHER_SHARD: Status = Status::Text(
+    "CROSSSLOT Script attempted to access a key of another shard: pass a key in KEYS, and use a common {hash tag}",
+);
+
+/// Runs a script. `flags` is `None` for a script without `#!`.
+pub fn run(db: &mut Db<'_>, call: &Call<'_>, flags: Option<Flags>, access: Access) -> CommandResult {
+    let scripts = db.scripts();
+    let has = |flag| flags.is_some_and(|flags| flags.has(flag));
+    let shard = scripts.shard.get().copied().filter(|&(_, shards)| shards > 1);
+    let is_full = !has(Flags::ALLOW_OOM) && db.is_full;
+    if has(Flags::NO_CLUSTER) && shard.is_some() {
+        return Err(Status::Text(
+            "ERR Can not run script on cluster, 'no-cluster' flag is set.",
+        ));
+    }
+    match (flags.is_some() && !has(Flags::NO_WRITES), access) {
+        (true, Access::Read) => {
+            return Err(Status::Text(
+                "ERR Can not execute a script with write flag using *_ro command.",
+            ));
+        }
+        (true, Access::Write) if is_full => return Err(OUT_OF_MEMORY),
+        _ => {}
+    }
+    let may_write = access == Access::Write && !has(Flags::NO_WRITES);
+    let seed = db.rng().next_u64();
+    scripts.phase.store(KILLABLE, Relaxed);
+    let result = scripts.engine.call(
+        call,
+        seed,
+        &mut Commands {
+            db,
+            shard,
+            may_write,
+            is_full,
+        },
+    );
+    scripts.phase.store(IDLE, Relaxed);
+    agreed(db, access, result)
+}
+
+/// Returns `result`. Panics, which faults the peer, if only this peer lacked the memory for a log entry.
+pub fn agreed<T>(db: &Db<'_>, access: Access, result: Result<T, Status>) -> Result<T, Status> {
+    let differs =
+        access == Access::Write && db.is_replicated() && result.as_ref().err() == Some(&NO_SYSTEM_MEMORY);
+    assert!(!differs, "the system has no memory for a script of the log");
+    result
+}
+
+/// `SCRIPT KILL`. In a log it follows the end of the script, because all peers must stop at the same step.
+pub fn kill(db: &Db<'_>) -> CommandResult {
+    let phase = &db.scripts().phase;
+    match (!db.follows_log()).then(|| phase.compare_exchange(KILLABLE, KILLED, Relaxed, Relaxed)) {
+        None | Some(Err(IDLE)) => Err(Status::Text("NOTBUSY No scripts in execution right now.")),
+        Some(Err(WRITING)) => Err(Status::Text(
+            "UNKILLABLE the script has written; it ends at its limit of steps at the latest",
+        )),
+        Some(_) => Ok(Reply::OK),
+    }
+}
+
+struct Commands<'d, 'k> {
+    db: &'d mut Db<'k>,
+    /// The number of this shard and the number of shards, if there are several.
+    shard: Option<(usize, usize)>,
+    may_write: bool,
+    /// Whether commands that need memory are refused. After its first write, a script may finish.
+    is_full: bool,
+}
+
+impl Host for Commands<'_, '_> {
+    fn call(&mut self, argv: Args<'_>) -> Reply {
+        self.execute(argv).unwrap_or_else(Reply::Error)
+    }
+
+    fn is_killed(&self) -> bool {
+        self.db.scripts().phase.load(Relaxed) == KILLED
+    }
+}
+
+impl Commands<'_, '_> {
+    fn execute(&mut self, argv: Args<'_>) -> CommandResult {
+        if let [name, database] = argv
+            && is_option(name, "SELECT")
+        {
+            self.db.select(parse_database(database)?);
+            return Ok(Reply::OK);
+        }
+        let spec = resolve(argv, self.db.version).map_err(|status| match status {
+            Status::Arity(_) => Status::Text("ERR Wrong number of args calling Redis command from script"),
+            Status::UnknownCommand(_) => Status::Text("ERR Unknown Redis command called from script"),
+            other => other,
+        })?;
+        self.check(spec, argv)?;
+        if spec.write {
+            self.begin_write(spec, argv)?;
+        }
+        if spec.needs_all(argv) {
+            self.db.lock_more(Scope::All);
+        }
+        self.db.lock_more(Scope::Keys(&spec.keys_of(argv)));
+        let reply = (spec.handler)(self.db, argv)?;
+        // The number of subscribers is no replicated state.
+        let is_uncertain = matches!(spec.name, "publish" | "spublish") && self.db.is_replicated();
+        Ok(if is_uncertain { Reply::Int(0) } else { reply })
+    }
+
+    fn check(&self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
+        if spec.locks != Locks::Keys || spec.name.starts_with("holdfast.") {
+            return Err(NOT_ALLOWED);
+        }
+        if self.may_write && self.db.is_replicated() && PEER_DEPENDENT.contains(&spec.name) {
+            return Err(Status::Owned(format!(
+                "ERR the reply of '{}' differs between peers, so only read-only scripts may call it",
+                spec.name
+            )));
+        }
+        let Some((own, shards)) = self.shard.filter(|_| spec.name != "publish") else {
+            return Ok(());
+        };
+        match route(spec, argv, shards)? {
+            Route::One(shard) if shard != own => Err(OTHER_SHARD),
+            Route::Every if spec.write => Err(OTHER_SHARD),
+            _ => Ok(()),
+        }
+    }
+
+    fn begin_write(&mut self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
+        if !self.may_write {
+            return Err(Status::Text(
+                "ERR Write commands are not allowed from read-only scripts.",
+            ));
+        }
+        if self.is_full && spec.grows(argv) {
+            return Err(OUT_OF_MEMORY);
+        }
+        self.is_full = false;
+        match self
+            .db
+            .scripts()
+            .phase
+            .compare_exchange(KILLABLE, WRITING, Relaxed, Relaxed)
+        {
+            Err(KILLED) => Err(Status::Text("ERR Script killed by user with SCRIPT KILL...")),
+            _ => Ok(()),
+        }
+    }
+}

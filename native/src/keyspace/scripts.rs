@@ -1,0 +1,80 @@
+//! The state of a keyspace that belongs to scripts.
+
+use super::{Db, Keyspace, LockedSegments};
+use crate::script::{Catalog, Engine};
+use parking_lot::Mutex;
+use smallvec::SmallVec;
+use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock};
+
+/// Number of locked segments for which a script reserves room.
+const USUAL_SEGMENTS: usize = 32;
+
+/// See the module.
+#[derive(Default)]
+pub struct Scripts {
+    /// Runs the scripts.
+    pub engine: Engine,
+    /// The number of this shard, and the number of shards in the store. Unset without a log.
+    pub shard: OnceLock<(usize, usize)>,
+    /// Whether the memory limit was reached when the leader wrote the current log entry.
+    is_full: AtomicBool,
+    /// The phase of the running script, for `SCRIPT KILL`.
+    pub phase: AtomicU8,
+    catalog: Mutex<Arc<Catalog>>,
+}
+
+impl Scripts {
+    /// Records whether the memory limit was reached when the leader wrote the next log entry.
+    pub fn set_full(&self, is_full: bool) {
+        self.is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// The present scripts and libraries. Later changes do not affect the result.
+    pub fn catalog(&self) -> Arc<Catalog> {
+        self.catalog.lock().clone()
+    }
+
+    /// Changes the scripts or libraries in one step.
+    pub fn edit<R>(&self, change: impl FnOnce(&mut Catalog) -> R) -> R {
+        change(Arc::make_mut(&mut self.catalog.lock()))
+    }
+}
+
+impl Keyspace {
+    /// Waits for the running script, and returns a [`Db`] for [`Db::lock_more`]. `stamp` contains the time
+    /// and the seed of a log entry.
+    pub fn db_for_script(&self, version: u16, stamp: Option<(i64, u64)>) -> Db<'_> {
+        let is_full = match stamp {
+            Some(_) => self.scripts.is_full.load(Ordering::Relaxed),
+            None => !self.follows_log() && self.evict_if_needed().is_err(),
+        };
+        let (now_ms, seed) = stamp.unzip();
+        let locked = LockedSegments::Many(SmallVec::with_capacity(USUAL_SEGMENTS));
+        let mut db = Db::new(self, locked, &[], now_ms, seed);
+        (db.gate, db.version, db.is_full) = (Some(self.lock_gate()), version, is_full);
+        db
+    }
+
+    /// The scripts of the keyspace.
+    pub fn scripts(&self) -> &Scripts {
+        &self.scripts
+    }
+}
+
+impl<'k> Db<'k> {
+    /// The scripts of the keyspace.
+    pub fn scripts(&self) -> &'k Scripts {
+        &self.keyspace.scripts
+    }
+
+    /// Whether the keyspace may only change by log entries.
+    pub fn follows_log(&self) -> bool {
+        self.keyspace.follows_log()
+    }
+
+    /// Whether the command is part of a log entry, so that it must have the same result on all peers.
+    pub fn is_replicated(&self) -> bool {
+        self.seed.is_some() && self.follows_log()
+    }
+}

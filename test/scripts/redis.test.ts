@@ -1,0 +1,117 @@
+/** Sends the same scripts to a store and to redis-server, and compares the bytes of the replies. */
+import { readFileSync } from 'node:fs';
+import { open } from 'holdfast';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { RawClient } from '../resp/raw-client.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+
+const CASES = readFileSync(new URL('cases.lua', import.meta.url), 'latin1').match(/^[^-\n].*/gm) ?? [];
+const ROUNDS = Number(process.env.HOLDFAST_SCRIPT_ROUNDS ?? 3);
+
+/** Calls `check` with 300 random inputs, which `text` joins from pieces. */
+const withRandomInputs = (check: string): string => `
+  local seed, results = ARGV[1] * 7919, {}
+  local function below(n) seed = seed * 16807 % 2147483647 return seed % n end
+  local function text(pieces, most)
+    local s = ''
+    for _ = 1, below(most + 1) do s = s .. pieces[below(#pieces) + 1] end
+    return s
+  end
+  local function try(f, ...) results[#results + 1] = { { ... }, pcall(f, ...) } end
+  for _ = 1, 300 do ${check} end
+  return results`;
+
+const RANDOM_CHECKS = {
+  patterns: `
+    local s = text({ 'a', 'a', 'b', '1', ' ', '(', ')', ']', '-' }, 8)
+    local p = text({ 'a', 'b', '.', '.', '%a', '%D', '%s', '[a-b]', '[^a]', '[', ']', '(', ')', '(.)', '*', '+', '-', '?',
+      '^', '$', '%', '%1', '%b()', '%f[%w]' }, 5)
+    try(string.find, s, p, below(6) - 2)
+    try(string.gsub, s, p, text({ 'x', '%0', '%1', '%2', '%%' }, 2))
+    try(function() local r = {} for a, b in s:gmatch(p) do r[#r + 1] = { a, b } end return r end)`,
+  cjson: String.raw`
+    try(function(s) return cjson.encode(cjson.decode(s)) end,
+      text({ '[', '[', ']', '{', '}', '{"a":', ',', ':', '"', '"b"', '1.5 ', '-2 ', 'null', 'true', '\\', '\\u00e9', '\\ud800' }, 6))`,
+  cmsgpack: `
+    local s = ''
+    for _ = 0, below(12) do s = s .. string.char(({ below(4), below(4), 129, 146, 161, 192 + below(40) })[below(6) + 1]) end
+    try(function(s) return cmsgpack.pack(cmsgpack.unpack_one(s)) end, s)`,
+  struct: `
+    local format = text({ 'b', 'B', 'h', 'I3', 'i', 'l', 'f', 'd', 'x', 's', 'c2', '>', '<', '!', '!2' }, 5)
+    try(struct.size, format)
+    try(function(f) local s = struct.pack(f, -70000, 300, 12.5, -1, 99) return s, struct.unpack(f, s) end, format)`,
+};
+
+const library = (name: string, body: string): string => `#!lua name=${name}\n${body}`;
+const ECHO = "redis.register_function('echo', function(keys, args) return { keys, args[1] .. '' } end)";
+const SHA = 'e0e1f9fabfc9d4800c877a703b823ac0578ff8db';
+const words = (...lines: string[]): string[][] => lines.map((line) => line.split(' '));
+
+const REQUESTS = [
+  ...words('EVAL return -1', 'EVAL return 2 a', 'EVAL return x', `EVALSHA ${SHA} 0`),
+  ['SCRIPT', 'LOAD', 'return 1'],
+  ...words(`EVALSHA_RO ${SHA.toUpperCase()} 0`, `SCRIPT EXISTS ${SHA} a`, 'SCRIPT FLUSH now', 'SCRIPT FLUSH'),
+  ...words('SCRIPT KILL', 'SCRIPT LOAD', 'SCRIPT other', 'FUNCTION KILL', 'FCALL echo 0', 'EVAL #!lua 0'),
+  ...['lua', 'js', 'lua a=b', 'lua flags=', 'lua flags=other', 'lua flags=no-writes,allow-stale'].flatMap((line) =>
+    ['EVAL', 'EVAL_RO'].map((name) => [name, `#!${line}\nreturn redis.call('set', 'k', 1)`, '0']),
+  ),
+  ...['', '#!lua\n', '#!js name=a\n', library('a-b', ECHO), library('a', ''), library('a', '+')]
+    .concat(library('a', ECHO + ECHO), library('a', ECHO), library('a', ECHO), library('b', ECHO))
+    .map((code) => ['FUNCTION', 'LOAD', code]),
+  ...words('FCALL ECHO 1 k v', 'FCALL echo 0', 'FCALL echo x', 'FCALL_RO echo 0', 'FUNCTION STATS'),
+  ...words('FUNCTION LIST WITHCODE', 'FUNCTION LIST LIBRARYNAME b', 'FUNCTION LIST x', 'FUNCTION RESTORE x'),
+  ...words('FUNCTION DELETE b', 'FUNCTION DELETE a', 'FUNCTION DUMP'),
+];
+
+async function ask(client: RawClient, argv: string[]): Promise<string> {
+  const end = '$7\r\nthe end\r\n';
+  client.command(...argv);
+  return (await client.ask(['ECHO', 'the end'], end)).slice(0, -end.length);
+}
+
+describe.skipIf(!redisVersion()?.startsWith('7.0.')).each([
+  ['in memory', '2'],
+  ['with a log', '3'],
+])('a store %s and RESP%s', (kind, protocol) => {
+  let clients: RawClient[] = [];
+  const both = (argv: string[]) => Promise.all(clients.map((client) => ask(client, argv)));
+  const compare = async (...argv: string[]): Promise<void> => {
+    const [own, expected] = await both(argv);
+    expect.soft(own, argv.join(' ').slice(0, 200)).toBe(expected);
+  };
+
+  beforeAll(async () => {
+    const [redis, directory] = [await startRedis(), temporaryDirectory()];
+    const store = await open({ resp: { port: 0 }, ...(kind === 'with a log' && { dir: directory.path }) });
+    clients = [await RawClient.connect(store.respAddress), await RawClient.connect({ host: '127.0.0.1', port: redis.port })];
+    await both(['HELLO', protocol]);
+    return async () => {
+      await Promise.all([store.close(), redis[Symbol.asyncDispose]()]);
+      directory.remove();
+    };
+  });
+
+  test('scripts', async () => {
+    for (const script of CASES) await compare('EVAL', script, '1', 'key', 'argument');
+  });
+
+  test('commands for scripts and functions', async () => {
+    for (const argv of REQUESTS) await compare(...argv);
+  });
+
+  test.each(Object.entries(RANDOM_CHECKS))('random input for %s', async (_, check) => {
+    for (let round = 1; round <= ROUNDS; round++) await compare('EVAL', withRandomInputs(check), '0', round + protocol);
+  });
+
+  test('each restores the libraries of the other', async () => {
+    await compare('FUNCTION', 'LOAD', library('a', ECHO));
+    for (const reply of await both(['FUNCTION', 'DUMP'])) {
+      await both(['FUNCTION', 'FLUSH']);
+      for (const policy of ['APPEND', 'APPEND', 'REPLACE', 'FLUSH', 'other']) {
+        await compare('FUNCTION', 'RESTORE', reply.slice(reply.indexOf('\n') + 1, -2), policy);
+      }
+      expect(await both(['FCALL', 'echo', '0', 'v'])).toEqual(Array(2).fill('*2\r\n*0\r\n$1\r\nv\r\n'));
+    }
+  });
+});
