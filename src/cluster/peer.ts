@@ -116,7 +116,8 @@ export class Peer {
     const [first, ...others] = shards;
     const replica = first === undefined ? [] : [native.replicaCreate(memoryLimit, undefined, limits)];
     this.replicas = [...replica, ...others.map(() => native.replicaCreate(memoryLimit, replica[0], limits))];
-    for (const [shard, id] of this.replicas.entries()) native.replicaSetShard(id, shard, this.replicas.length);
+    for (const [shard, id] of this.replicas.entries())
+      native.replicaSetShard(id, shard, this.replicas.length);
     this.clients = shards.map(
       (shard) => new ShardClient(shard, (message, transfer) => this.#post(message, transfer)),
     );

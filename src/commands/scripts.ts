@@ -141,12 +141,16 @@ export interface ScriptWrites<F extends Variant> {
 }
 
 /** Defines a method that runs a script. `subject` is the name of its first parameter. */
-function running(command: string, subject: string): Definition<[Bytes, (ScriptOptions | undefined)?], ReplyValue> {
+function running(
+  command: string,
+  subject: string,
+): Definition<[Bytes, (ScriptOptions | undefined)?], ReplyValue> {
   return {
     encode: (script, options) => {
       if (options !== undefined) checkNames('a script', options, ['keys', 'args']);
       const { keys = [], args = [] } = options ?? {};
-      if (!Array.isArray(keys) || !Array.isArray(args)) throw new TypeError("options 'keys' and 'args' must be arrays");
+      if (!Array.isArray(keys) || !Array.isArray(args))
+        throw new TypeError("options 'keys' and 'args' must be arrays");
       const argv: Argument[] = [command, bytes(script, subject), keys.length];
       for (const key of keys) argv.push(bytes(key, 'each key'));
       for (const arg of args) argv.push(argument(arg, 'each argument'));
@@ -176,7 +180,10 @@ function libraryInfo(reply: ReplyValue): LibraryInfo {
 }
 
 const loadOptions = optionsOf<{ replace?: boolean }>('functionLoad', { replace: flag });
-const listOptions = optionsOf<FunctionListOptions>('functionList', { libraryName: bytesOption, withCode: flag });
+const listOptions = optionsOf<FunctionListOptions>('functionList', {
+  libraryName: bytesOption,
+  withCode: flag,
+});
 
 /** The definitions of {@link ScriptReads}. */
 export const scriptReads = {
@@ -207,7 +214,13 @@ export const scriptWrites = {
     encode: (code, options) => [...loadOptions(['FUNCTION', 'LOAD'], options), bytes(code, 'code')],
     shape: shape.text,
   },
-  functionList: { encode: (options) => listOptions(['FUNCTION', 'LIST'], options), shape: shape.arrayOf(libraryInfo) },
-  functionDelete: { encode: (library) => ['FUNCTION', 'DELETE', bytes(library, 'library')], shape: shape.nothing },
+  functionList: {
+    encode: (options) => listOptions(['FUNCTION', 'LIST'], options),
+    shape: shape.arrayOf(libraryInfo),
+  },
+  functionDelete: {
+    encode: (library) => ['FUNCTION', 'DELETE', bytes(library, 'library')],
+    shape: shape.nothing,
+  },
   functionFlush: { encode: () => ['FUNCTION', 'FLUSH'], shape: shape.nothing },
 } satisfies Definitions<ScriptWrites<Sync<Bulk>>>;

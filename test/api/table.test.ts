@@ -49,7 +49,8 @@ function methodsOf(prototype: object): string[] {
 }
 
 /** The command of a method: one for a subcommand is named after both. */
-const commandOf = (name: string): string => (facts.has(name) ? name : name.replace(/Ro$/, '_ro').replace(/[A-Z].*/, ''));
+const commandOf = (name: string): string =>
+  facts.has(name) ? name : name.replace(/Ro$/, '_ro').replace(/[A-Z].*/, '');
 
 const reading = methodsOf(ReadOnlyCommands.prototype);
 const writing = methodsOf(SyncCommands.prototype);

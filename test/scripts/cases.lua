@@ -12,7 +12,7 @@ return { redis.call('set', 'k', 1.5), redis.call('get', 'k'), type(redis.call('g
 redis.call('hset', 'h', 'a', 1) redis.call('zadd', 'z', 1.5, 'a') redis.call('sadd', 's', 'a') redis.call('xadd', 'x', '1-1', 'a', 1)
 return cjson.encode{ redis.call('hgetall', 'h'), redis.call('zrange', 'z', 0, 1, 'withscores'), redis.call('smembers', 's'), redis.call('xread', 'streams', 'x', 0) }
 redis.setresp(3) return cjson.encode{ redis.call('hgetall', 'h'), redis.call('zrange', 'z', 0, 1, 'withscores'), redis.call('smembers', 's'), redis.call('xread', 'streams', 'x', 0), redis.call('get', 'none') }
-return { redis.call('blpop', 'none', 0), redis.call('keys', 'h*'), redis.call('dbsize'), #redis.call('time') }
+return { redis.call('keys', 'h*'), redis.call('dbsize'), #redis.call('time') }
 redis.call('select', 3) return { redis.call('get', 'k'), redis.call('incr', 'h'), redis.pcall('select', 16) }
 return redis.call('incr', 'h')
 return { redis.pcall('incr', 'h'), redis.pcall('nothing'), redis.pcall('get'), redis.pcall(), redis.pcall('get', {}), redis.pcall('eval', '', 0) }

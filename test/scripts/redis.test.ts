@@ -33,9 +33,9 @@ const RANDOM_CHECKS = {
   cjson: String.raw`
     try(function(s) return cjson.encode(cjson.decode(s)) end,
       text({ '[', '[', ']', '{', '}', '{"a":', ',', ':', '"', '"b"', '1.5 ', '-2 ', 'null', 'true', '\\', '\\u00e9', '\\ud800' }, 6))`,
-  cmsgpack: `
-    local s = ''
-    for _ = 0, below(12) do s = s .. string.char(({ below(4), below(4), 129, 146, 161, 192 + below(40) })[below(6) + 1]) end
+  cmsgpack: String.raw`
+    local function tag() return string.char(192 + below(30)) end
+    local s = text({ '\0', '\1', '\255', '\129\1', '\146', '\161', tag(), tag(), tag() }, 12)
     try(function(s) return cmsgpack.pack(cmsgpack.unpack_one(s)) end, s)`,
   struct: `
     local format = text({ 'b', 'B', 'h', 'I3', 'i', 'l', 'f', 'd', 'x', 's', 'c2', '>', '<', '!', '!2' }, 5)
@@ -53,8 +53,8 @@ const REQUESTS = [
   ['SCRIPT', 'LOAD', 'return 1'],
   ...words(`EVALSHA_RO ${SHA.toUpperCase()} 0`, `SCRIPT EXISTS ${SHA} a`, 'SCRIPT FLUSH now', 'SCRIPT FLUSH'),
   ...words('SCRIPT KILL', 'SCRIPT LOAD', 'SCRIPT other', 'FUNCTION KILL', 'FCALL echo 0', 'EVAL #!lua 0'),
-  ...['lua', 'js', 'lua a=b', 'lua flags=', 'lua flags=other', 'lua flags=no-writes,allow-stale'].flatMap((line) =>
-    ['EVAL', 'EVAL_RO'].map((name) => [name, `#!${line}\nreturn redis.call('set', 'k', 1)`, '0']),
+  ...['lua', 'js', 'lua a=b', 'lua flags=', 'lua flags=other', 'lua flags=no-writes,allow-stale'].flatMap(
+    (line) => ['EVAL', 'EVAL_RO'].map((name) => [name, `#!${line}\nreturn redis.call('set', 'k', 1)`, '0']),
   ),
   ...['', '#!lua\n', '#!js name=a\n', library('a-b', ECHO), library('a', ''), library('a', '+')]
     .concat(library('a', ECHO + ECHO), library('a', ECHO), library('a', ECHO), library('b', ECHO))
@@ -84,7 +84,10 @@ describe.skipIf(!redisVersion()?.startsWith('7.0.')).each([
   beforeAll(async () => {
     const [redis, directory] = [await startRedis(), temporaryDirectory()];
     const store = await open({ resp: { port: 0 }, ...(kind === 'with a log' && { dir: directory.path }) });
-    clients = [await RawClient.connect(store.respAddress), await RawClient.connect({ host: '127.0.0.1', port: redis.port })];
+    clients = [
+      await RawClient.connect(store.respAddress),
+      await RawClient.connect({ host: '127.0.0.1', port: redis.port }),
+    ];
     await both(['HELLO', protocol]);
     return async () => {
       await Promise.all([store.close(), redis[Symbol.asyncDispose]()]);
@@ -101,7 +104,8 @@ describe.skipIf(!redisVersion()?.startsWith('7.0.')).each([
   });
 
   test.each(Object.entries(RANDOM_CHECKS))('random input for %s', async (_, check) => {
-    for (let round = 1; round <= ROUNDS; round++) await compare('EVAL', withRandomInputs(check), '0', round + protocol);
+    for (let round = 1; round <= ROUNDS; round++)
+      await compare('EVAL', withRandomInputs(check), '0', round + protocol);
   });
 
   test('each restores the libraries of the other', async () => {

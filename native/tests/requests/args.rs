@@ -63,6 +63,17 @@ fn pool_key(pool: &str, rng: &mut Rng) -> Vec<u8> {
 }
 
 /// A text: usually short, sometimes random bytes, sometimes too long for a listpack.
+const SCRIPTS: [&str; 3] = [
+    "return redis.call('append', KEYS[1], math.random(1000) .. tostring({}) .. redis.call('time')[2])",
+    "return redis.call('rpush', KEYS[1], cjson.encode{ a = ARGV, b = 1 / 3, c = cmsgpack.pack(KEYS) })",
+    "redis.call('set', 'undeclared', ARGV[1]) return redis.call('hgetall', KEYS[1])",
+];
+
+fn library(rng: &mut Rng) -> Vec<u8> {
+    let body = pick(rng, &SCRIPTS);
+    format!("#!lua name=library\nredis.register_function('run', function(KEYS, ARGV) {body} end)").into()
+}
+
 fn text(rng: &mut Rng) -> Vec<u8> {
     match rng.below(24) {
         0 => (0..rng.below(6)).map(|_| rng.next_u64() as u8).collect(),
@@ -132,6 +143,9 @@ pub fn arg(kind: &str, pool: &str, rng: &mut Rng, scene: &Scene<'_>) -> Vec<Vec<
         "any" => any_key(rng),
         "keys" => return counted(rng, |rng| pool_key(pool, rng)),
         "fields" => return counted(rng, |rng| pick(rng, &TEXTS).into()),
+        "script" => pick(rng, &SCRIPTS).into(),
+        "sha" => holdfast::script::sha_of(pick(rng, &SCRIPTS).as_bytes()).into(),
+        "library" => library(rng),
         "text" => text(rng),
         "int" => pick(rng, &INTEGERS).into(),
         "float" => float(rng),

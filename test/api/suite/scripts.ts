@@ -16,7 +16,13 @@ export function describeScripts(open: Open): void {
     test('a script receives keys and arguments, and returns a reply', async () => {
       expect(await on.db.eval(ADD, { keys, args: [5] })).toBe(5);
       expect(await on.db.evalRo(GET, { keys })).toBe('5');
-      expect(await on.db.eval("return { 1.9, true, false, { 'a' }, { ok = 'FINE' } }")).toEqual([1, 1, null, ['a'], 'FINE']);
+      expect(await on.db.eval("return { 1.9, true, false, { 'a' }, { ok = 'FINE' } }")).toEqual([
+        1,
+        1,
+        null,
+        ['a'],
+        'FINE',
+      ]);
       expect(await on.bytes.eval('return ARGV[1]', { args: [Buffer.of(255, 0)] })).toEqual(Buffer.of(255, 0));
     });
 
@@ -50,8 +56,12 @@ export function describeScripts(open: Open): void {
       await on.db.functionLoad(LIBRARY, { replace: true });
       expect(await on.db.fcall('add', { keys, args: [2] })).toBe(2);
       expect(await on.db.fcallRo('peek', { keys })).toBe('2');
-      const functions = expect.arrayContaining([{ name: 'peek', description: 'reads', flags: ['no-writes'] }]);
-      expect(await on.db.functionList({ libraryName: 'c*', withCode: true })).toEqual([{ name: 'counters', functions, code: LIBRARY }]);
+      const functions = expect.arrayContaining([
+        { name: 'peek', description: 'reads', flags: ['no-writes'] },
+      ]);
+      expect(await on.db.functionList({ libraryName: 'c*', withCode: true })).toEqual([
+        { name: 'counters', functions, code: LIBRARY },
+      ]);
       await on.db.functionDelete('counters');
       expect(await on.db.functionList()).toEqual([]);
     });
