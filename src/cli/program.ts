@@ -123,13 +123,12 @@ function withLog(command: Command): Command {
 
 function serve(finish: Finish): Command {
   const command = new Command('serve')
-    .description('run a peer until SIGTERM, then hand over and exit 0')
-    .addOption(new Option('--name <name>', "this peer's name").env('HOLDFAST_NAME').makeOptionMandatory())
+    .description('run a store or a peer until SIGTERM, then hand over and exit 0')
+    .addOption(new Option('--name <name>', "this peer's name in --peers").env('HOLDFAST_NAME'))
     .addOption(
-      new Option('--peers <list>', 'all peers, as a=host:port,b=host:port,...')
+      new Option('--peers <list>', 'all peers, as a=host:port,b=host:port,... (default: this process alone)')
         .env('HOLDFAST_PEERS')
-        .argParser(peerList)
-        .makeOptionMandatory(),
+        .argParser(peerList),
     )
     .addOption(
       new Option('--dir <dir>', 'directory for log and snapshots (default: memory only)').env('HOLDFAST_DIR'),
@@ -166,8 +165,9 @@ function serve(finish: Finish): Command {
     .addHelpText(
       'after',
       examples(
+        'holdfast serve --resp-port 6379',
         'holdfast serve --name a --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600 --dir /var/lib/holdfast',
-        'holdfast serve --name a --peers a=10.0.0.1:7600 --max-memory 2gb --max-memory-policy allkeys-lru',
+        'holdfast serve --resp-port 6379 --max-memory 2gb --max-memory-policy allkeys-lru',
       ),
     )
     .action(async (options: ServeOptions) => {

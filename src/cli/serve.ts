@@ -13,8 +13,8 @@ const MS_PER_SECOND = 1_000;
 
 /** Options of `holdfast serve`. */
 export interface ServeOptions extends SecretSource {
-  name: string;
-  peers: Record<string, string>;
+  name?: string;
+  peers?: Record<string, string>;
   role?: OpenOptions['role'];
   snapshotLogBytes?: number;
   dir?: string;
@@ -70,8 +70,13 @@ function eventLog(log: Log): NonNullable<OpenOptions['on']> {
 
 /** Runs a peer until a signal ends it. Resolves to the exit code. */
 export async function serveCommand(options: ServeOptions): Promise<number> {
+  const isPeer = options.peers !== undefined || options.listen !== undefined;
+  if (options.peers !== undefined && options.name === undefined) throw new UsageError('--peers needs --name');
+  if (!isPeer && respOf(options).resp === undefined) {
+    throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
+  }
   const secret = await readSecret(options);
-  if (secret === undefined) warn('no secret is set: whoever reaches the port may be a peer');
+  if (isPeer && secret === undefined) warn('no secret is set: whoever reaches the port may be a peer');
   const ending = new AbortController();
   const listening = onInterrupt((signal, times) => {
     if (times > 1) process.exit(new Interrupted(signal).exitCode);
@@ -93,10 +98,11 @@ async function serve(
   secret: string | undefined,
   ending: AbortController,
 ): Promise<void> {
-  const { name, peers, dir, listen, shards, role, snapshotLogBytes, fsync } = options;
+  const { name = 'main', peers, dir, listen, shards, role, snapshotLogBytes, fsync } = options;
   const { maxMemory, maxMemoryPolicy, maxMemorySamples, limits } = options;
   const log = logger(options.json ?? false);
   const given = {
+    ...(peers && { peers }),
     ...(dir && { dir }),
     ...(listen && { listen }),
     ...(fsync && { fsync }),
@@ -111,8 +117,8 @@ async function serve(
     ...backupOf(options),
   };
   const on = { ...eventLog(log), fault: (error: HoldfastError) => ending.abort(error) };
-  log('opening', { name, address: peers[name], dir, shards });
-  const store = await asUsage(() => open({ name, peers, shards, signal: ending.signal, on, ...given }));
+  log('opening', { name, address: peers?.[name], dir, shards });
+  const store = await asUsage(() => open({ name, shards, signal: ending.signal, on, ...given }));
   const resp = store.respAddress;
   log('ready', { name, resp: resp && formatAddress(resp), respPath: options.respPath });
   const reason = await reasonOf(ending.signal);

@@ -179,3 +179,27 @@ describe('serve and status', () => {
     expect(ended.stdout).toMatch(/none/);
   });
 });
+
+describe('serve without peers', () => {
+  it('is a single store for Redis clients', { timeout: WITHIN_MS }, async () => {
+    const single = start(['serve', '--resp-port', '0']);
+    peers.set('single', single);
+    await printed(single, /ready .*\n/);
+    const redis = new Redis(`redis://${/resp=(\S+)/.exec(single.stdout())?.[1]}`, {
+      retryStrategy: () => null,
+    });
+    expect(await redis.incr('n')).toBe(1);
+    single.child.kill('SIGTERM');
+    expect(await single.ended).toMatchObject({ exitCode: 0, stderr: '' });
+  });
+
+  it.each([
+    [[], 'add --resp-port, --resp-path or --peers'],
+    [['--peers', 'a=127.0.0.1:1'], '--peers needs --name'],
+  ])('refuses the flags %j', { timeout: WITHIN_MS }, async (flags, text) => {
+    expect(await run(['serve', ...flags])).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringContaining(text),
+    });
+  });
+});

@@ -62,8 +62,6 @@ describe('wrong usage', () => {
     ['a number that is none', ['demo', '--shards', 'many'], 'It must be an integer from 1 to 64.'],
     ['a number out of bounds', ['demo', '--shards', '65'], 'It must be an integer from 1 to 64.'],
     ['seconds out of bounds', ['demo', '--seconds', '0'], 'It must be a number from 1 to 600.'],
-    ['no name', ['serve', '--peers', PEERS], "required option '--name <name>' not specified"],
-    ['no peers', ['serve', '--name', 'a'], "required option '--peers <list>' not specified"],
     ['a peer without address', ['serve', '--name', 'a', '--peers', 'a'], '"a" is not name=host:port.'],
     ['an address without port', ['serve', '--name', 'a', '--peers', 'a=localhost'], 'the port is missing'],
     ['two peers with one name', ['serve', '--name', 'a', '--peers', 'a=h:1,a=h:2'], 'Two peers are named a.'],
