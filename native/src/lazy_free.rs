@@ -24,12 +24,15 @@ struct Queue {
     values: VecDeque<(Garbage, usize)>,
     bytes: usize,
     running: bool,
+    /// The number of values that the thread has dropped.
+    freed: u64,
 }
 
 static QUEUE: Mutex<Queue> = Mutex::new(Queue {
     values: VecDeque::new(),
     bytes: 0,
     running: false,
+    freed: 0,
 });
 static MORE: Condvar = Condvar::new();
 
@@ -40,6 +43,13 @@ pub fn drop_lazily<T: Send + 'static>(value: T, bytes: usize) {
         // If the queue is full, the value is returned and dropped here, without the lock of the queue.
         drop(enqueue(Box::new(value), bytes));
     }
+}
+
+/// Returns the numbers of values in the queue, and of those that the thread has dropped.
+#[cfg(all(feature = "node", not(test)))]
+pub fn counts() -> (usize, u64) {
+    let queue = QUEUE.lock();
+    (queue.values.len(), queue.freed)
 }
 
 fn enqueue(value: Garbage, bytes: usize) -> Option<Garbage> {
@@ -70,6 +80,7 @@ fn run() {
                 // The thread must survive a panic, or it would free nothing any more.
                 drop(catch_unwind(AssertUnwindSafe(|| drop(value))));
             });
+            queue.freed += 1;
         } else if MORE.wait_for(&mut queue, IDLE_MAX).timed_out() && queue.values.is_empty() {
             parking_lot::MutexGuard::unlocked(&mut queue, heap::return_free_memory);
             if queue.values.is_empty() {

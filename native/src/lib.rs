@@ -11,6 +11,7 @@
 //!
 //! Only `binding` uses Node-API. Everything else can be built and tested without Node.js.
 
+pub mod activity;
 // Rust tests run without Node.js. The binding is tested from JavaScript.
 #[cfg(all(feature = "node", not(test)))]
 mod binding;

@@ -6,6 +6,7 @@
 import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
+import type { NativeActivity } from './addon-activity.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -333,7 +334,7 @@ export interface NativeNewFile {
 }
 
 /** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native extends NativeSubscribers {
+export interface Native extends NativeActivity, NativeSubscribers {
   /**
    * Sets the class for errors of commands and the functions that build replies. `isMain`: whether this is the
    * main thread.

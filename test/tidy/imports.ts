@@ -63,7 +63,7 @@ export function importDirections(file: SourceFile): string[] {
 const RUST_LAYERS: readonly (readonly string[])[] = [
   ['clock', 'glob', 'priority', 'random', 'status', 'sync', 'version'],
   ['heap'],
-  ['lazy_free'],
+  ['activity', 'lazy_free'],
   ['structure'],
   ['number', 'reply', 'value'],
   ['script'],

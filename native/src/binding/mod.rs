@@ -4,6 +4,7 @@
 //! once, and copies its argument and its result once. Commands decide nothing here: this layer checks the
 //! JavaScript types of arguments, and converts errors to instances of the registered class.
 
+mod activity;
 mod argument;
 mod blocked_clients;
 mod collection_limits;

@@ -1,6 +1,7 @@
 //! The process-wide registry of keyspaces by id. All threads share it.
 
 use super::{Keyspace, ReplicaState, cron};
+use crate::activity::Activity;
 use crate::heap;
 use parking_lot::RwLock;
 use std::collections::HashMap;
@@ -14,6 +15,8 @@ pub struct Registered {
     pub keyspace: Keyspace,
     /// Decides whether `local` and `leased` handles may read.
     pub replica: ReplicaState,
+    /// The statistics of Redis clients. A store uses those of its first shard.
+    pub activity: Activity,
 }
 
 /// The state of an id.
@@ -35,6 +38,7 @@ pub fn register(keyspace: Keyspace) -> (u32, Arc<Registered>) {
     let registered = Arc::new(Registered {
         keyspace,
         replica: ReplicaState::default(),
+        activity: Activity::default(),
     });
     REGISTRY.write().insert(id, State::Open(registered.clone()));
     cron::watch(&registered);

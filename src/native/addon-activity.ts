@@ -1,0 +1,78 @@
+/** The functions of the addon for the statistics of Redis clients. */
+
+/** The statistics of a command. */
+export interface CommandStatistics {
+  /** In lower case, such as `get` or `client|list`. */
+  readonly name: string;
+  /** Calls that have run, including the failed ones. */
+  readonly calls: number;
+  /** The total time of these calls. */
+  readonly micros: number;
+  readonly failed: number;
+  /** Calls that were refused before they could run. */
+  readonly rejected: number;
+  /** The buckets that are not empty, in ascending order. */
+  readonly histogram: readonly (readonly [microsMax: number, calls: number])[];
+}
+
+interface Traffic {
+  readonly commands: number;
+  readonly inputBytes: number;
+  readonly outputBytes: number;
+}
+
+/** The totals of all commands. */
+interface ActivityReport {
+  readonly total: Traffic;
+  /** The average of the last 1.6 seconds. */
+  readonly perSecond: Traffic;
+  readonly errors: readonly (readonly [code: string, count: number])[];
+  readonly errorReplies: number;
+  readonly slowLogLength: number;
+  /** The samples of the latency monitor, with the oldest first. */
+  readonly spikes: readonly (readonly [atSeconds: number, ms: number])[];
+  readonly worstSpikeMs: number;
+}
+
+/** An entry of the slow log. */
+interface SlowCommand {
+  readonly id: number;
+  readonly atSeconds: number;
+  readonly micros: number;
+  /** The shortened request, with one character for each byte. */
+  readonly argv: readonly string[];
+  /** The address, a space and the name. */
+  readonly client: string;
+}
+
+/** Which commands are slow. */
+export interface SlowThresholds {
+  /** `slowlog-log-slower-than`. */
+  readonly slowMicros: number;
+  /** `slowlog-max-len`. */
+  readonly entriesMax: number;
+  /** `latency-monitor-threshold`. */
+  readonly spikeMs: number;
+}
+
+/** `id` is the first keyspace of the store. The functions that record do nothing if it no longer exists. */
+export interface NativeActivity {
+  /** Counts a call of a known command. `error`: the text of its error. Returns whether it belongs in the slow log. */
+  recordCommand(id: number, name: string, ms: number, error?: string): boolean;
+  /** Counts a request that was refused. `name` is empty for an unknown command. */
+  recordRejection(id: number, name: string, error: string): void;
+  recordTraffic(id: number, inputBytes: number, outputBytes: number): void;
+  /** `client`: the address, a space and the name. */
+  logSlowCommand(id: number, argv: readonly Buffer[], ms: number, client: string): void;
+  commandStatistics(id: number): CommandStatistics[];
+  activity(id: number): ActivityReport;
+  /** Returns at most `count` entries, with the newest first. */
+  slowLog(id: number, count: number): SlowCommand[];
+  /** Replaces the thresholds if `wanted` is given. Returns those in effect. */
+  slowThresholds(id: number, wanted?: SlowThresholds): SlowThresholds;
+  resetActivity(id: number, part: 'counts' | 'slowLog' | 'spikes'): void;
+  /** Returns the numbers of large values that are freed in the background, for the whole process. */
+  lazyFreeCounts(): [pending: number, freed: number];
+  /** Whether a text matches a pattern as in `KEYS`. */
+  matchesGlob(pattern: string, text: string): boolean;
+}
