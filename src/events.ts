@@ -74,6 +74,11 @@ export interface StoreEvents {
    * with a longer log, and tries again after 10 s.
    */
   snapshotFailed: [{ readonly shard: number; readonly code: string; readonly message: string }];
+  /**
+   * The Redis client with the address `client` has sent `SHUTDOWN`. The listener decides whether to close the store.
+   * Without a listener, the command returns an error.
+   */
+  shutdown: [{ readonly client: string }];
   /** An invariant is broken or the disk has failed. All further calls reject with this error. */
   fault: [HoldfastError];
 }
@@ -90,5 +95,6 @@ export const EVENTS = [
   'backup',
   'backupFailed',
   'snapshotFailed',
+  'shutdown',
   'fault',
 ] as const satisfies readonly (keyof StoreEvents)[];

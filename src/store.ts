@@ -303,6 +303,18 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Returns the functions that commands of Redis clients can call. */
   #services(): StoreServices {
     return {
+      save: async (path) => {
+        // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.
+        await this.dbsize().catch(() => {});
+        // More servers can load the default version, but only version 12 can store every value.
+        await this.save(path).catch((error) =>
+          error.code === 'ERR' ? this.save(path, { version: 12 }) : Promise.reject(error),
+        );
+      },
+      requestShutdown: async (client) => {
+        queueMicrotask(() => this.#events.emit('shutdown', { client }));
+        return this.#events.listenerCount('shutdown') > 0;
+      },
       status: () => this.#engine.status(),
     };
   }

@@ -34,6 +34,9 @@ export interface ServeOptions extends SecretSource {
   json?: boolean;
 }
 
+/** A Redis client has ended the process. */
+class Shutdown extends Error {}
+
 type Fields = Record<string, string | number | boolean | undefined>;
 type Log = (event: string, fields: Fields) => void;
 
@@ -68,7 +71,7 @@ function eventLog(log: Log): NonNullable<OpenOptions['on']> {
   };
 }
 
-/** Runs a peer until a signal ends it. Resolves to the exit code. */
+/** Runs a peer until a signal or `SHUTDOWN` ends it. Resolves to the exit code. */
 export async function serveCommand(options: ServeOptions): Promise<number> {
   const isPeer = options.peers !== undefined || options.listen !== undefined;
   if (options.peers !== undefined && options.name === undefined) throw new UsageError('--peers needs --name');
@@ -116,7 +119,11 @@ async function serve(
     ...respOf(options),
     ...backupOf(options),
   };
-  const on = { ...eventLog(log), fault: (error: HoldfastError) => ending.abort(error) };
+  const on = {
+    ...eventLog(log),
+    fault: (error: HoldfastError) => ending.abort(error),
+    shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
+  };
   log('opening', { name, address: peers?.[name], dir, shards });
   const store = await asUsage(() => open({ name, shards, signal: ending.signal, on, ...given }));
   const resp = store.respAddress;
@@ -125,7 +132,7 @@ async function serve(
   log('closing', { name, reason: reason instanceof Error ? reason.message : undefined });
   await store.close();
   log('closed', { name });
-  throw reason;
+  if (!(reason instanceof Shutdown)) throw reason;
 }
 
 function respOf({ respPort, respHost, respPath }: ServeOptions): Pick<OpenOptions, 'resp'> {

@@ -8,6 +8,7 @@ import { decodeReply } from '../native/reply.js';
 import type { Client, UnblockKind } from './client.js';
 import * as encode from './encode.js';
 
+const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
 
 /** Returns the reply of a blocking command after its timeout. */
@@ -48,8 +49,7 @@ export class BlockedRequest {
 
   /** Ends the wait for `CLIENT UNBLOCK`. */
   unblock(kind: UnblockKind): void {
-    const error = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
-    this.#controller.abort(kind === 'TIMEOUT' ? nothing(this.#protocol) : error);
+    this.#controller.abort(kind === 'TIMEOUT' ? nothing(this.#protocol) : UNBLOCKED);
   }
 
   /** Ends the wait because the client has disconnected. */
@@ -67,4 +67,21 @@ export class BlockedRequest {
     const { signal } = this.#controller;
     return signal.aborted && thrown === signal.reason ? String(thrown) : encode.failure(thrown);
   }
+}
+
+/** A request for which a client is blocked. */
+export type Blocked = Pick<BlockedRequest, 'reply' | 'unblock' | 'cancel' | 'stop'>;
+
+/** Starts a command of the server that waits, such as `WAIT`. `run` must treat an abort as its timeout. */
+export function blockedCommand(run: (signal: AbortSignal) => string | Promise<string>): Blocked {
+  const controller = new AbortController();
+  const { signal } = controller;
+  return {
+    reply: Promise.resolve(run(signal)).then((reply) =>
+      typeof signal.reason === 'string' ? signal.reason : reply,
+    ),
+    unblock: (kind) => controller.abort(kind === 'ERROR' ? UNBLOCKED : undefined),
+    cancel: () => controller.abort(),
+    stop: (error) => controller.abort(encode.failure(error)),
+  };
 }

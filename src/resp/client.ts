@@ -13,6 +13,10 @@ export type UnblockKind = 'TIMEOUT' | 'ERROR';
 export interface ClientConnection {
   /** Bytes that the client has not read yet. */
   readonly outputBytes: number;
+  /** Bytes of received requests that have not started yet. */
+  readonly inputBytes: number;
+  /** The file descriptor of the socket, or -1 for an in-process client. */
+  readonly descriptor: number;
   /**
    * Sends a message that is not a reply. It follows the replies of all accepted requests, except that of a
    * blocking command. A client with more than `respPushBytesMax` unread bytes is disconnected.
@@ -44,10 +48,23 @@ export class Client {
   name = '';
   library = '';
   libraryVersion = '';
-  lastCommand = '';
+  /** In lower case, such as `client|list`. */
+  lastCommand = 'NULL';
   lastCommandAtMs: number;
   /** Commands between MULTI and EXEC, or -1 outside. */
   queued = -1;
+  /** Bytes of the arguments of these commands. */
+  queuedBytes = 0;
+  /** The mode of `CLIENT REPLY`. */
+  replies: 'ON' | 'OFF' | 'SKIP' = 'ON';
+  noEvict = false;
+  noTouch = false;
+  /** Whether its next request waits because of `CLIENT PAUSE`. */
+  isPaused = false;
+  /** Whether `CLIENT KILL` has begun to close its connection. */
+  isKilled = false;
+  /** Ends `MONITOR`. `undefined` if the client is no monitor. */
+  stopMonitor: (() => void) | undefined;
   /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */
   unblock: ((kind: UnblockKind) => void) | undefined;
   /** `undefined` if the client has none. */
@@ -74,6 +91,10 @@ export class Client {
     this.protocol = 2;
     this.database = 0;
     this.name = '';
+    this.replies = 'ON';
+    this.noEvict = false;
+    this.noTouch = false;
+    this.stopMonitor?.();
   }
 }
 
@@ -82,6 +103,10 @@ export class Client {
  * are structured clones.
  */
 export interface StoreServices {
+  /** Saves all acknowledged writes as an RDB file. */
+  save(path: string): Promise<void>;
+  /** Emits the event `shutdown`. Returns false if it has no listener. */
+  requestShutdown(client: string): Promise<boolean>;
   status(): Promise<StoreStatus>;
 }
 

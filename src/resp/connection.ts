@@ -20,9 +20,9 @@ interface PendingReply {
 /** The events of a {@link Connection}. */
 export interface ConnectionEvents {
   /** The client has sent something. */
-  onInput(): void;
-  /** The connection has accepted `count` requests. */
-  onRequests(count: number): void;
+  onInput(bytes: number): void;
+  /** The connection has written to the socket. */
+  onOutput(bytes: number): void;
   /** The socket is closed. */
   onClosed(): void;
 }
@@ -82,6 +82,14 @@ export class Connection implements ClientConnection {
     return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
   }
 
+  get inputBytes(): number {
+    return this.#parser.bufferedBytes;
+  }
+
+  get descriptor(): number {
+    return (this.#socket as Duplex & { _handle?: { fd: number } | null })._handle?.fd ?? -1;
+  }
+
   push(message: Encoded): void {
     if (this.#ended) return;
     if (this.outputBytes > limits.respPushBytesMax) this.destroy();
@@ -107,8 +115,8 @@ export class Connection implements ClientConnection {
   }
 
   hasGone(): boolean {
-    const { _handle: handle, readable } = this.#socket as Duplex & { _handle?: { fd: number } | null };
-    if (handle ? !native.isDisconnected(handle.fd) : readable) return false;
+    const { descriptor } = this;
+    if (descriptor < 0 ? this.#socket.readable : !native.isDisconnected(descriptor)) return false;
     this.#inputEnd = true;
     this.#leaveIfGone();
     return true;
@@ -138,7 +146,7 @@ export class Connection implements ClientConnection {
 
   #receive(piece: Buffer): void {
     if (this.#ended) return;
-    this.#events.onInput();
+    this.#events.onInput(piece.length);
     this.#parser.push(piece);
     this.#blockedInputBytes = this.#dispatcher.blocked ? this.#blockedInputBytes + piece.length : 0;
     this.#advance();
@@ -177,20 +185,17 @@ export class Connection implements ClientConnection {
   }
 
   #acceptAll(): void {
-    let count = 0;
     while (this.#mayAccept) {
       const argv = this.#deferred ?? this.#nextRequest();
       if (argv === undefined) break;
       const reply = this.#dispatcher.dispatch(argv);
       this.#deferred = reply === undefined ? argv : undefined;
       if (reply === undefined) break;
-      count++;
       this.#addReply(reply, argv);
       if (this.#dispatcher.ended) this.#ended = true;
       // If the client had already closed its side, a blocking command makes a single attempt and does not wait.
       this.#leaveIfGone();
     }
-    if (count > 0) this.#events.onRequests(count);
     // If more requests could run, the remaining bytes are an incomplete request.
     if (this.#inputEnd && this.#deferred === undefined && this.#mayAccept) this.#ended = true;
   }
@@ -280,11 +285,13 @@ export class Connection implements ClientConnection {
       return;
     }
     this.#sendText();
+    this.#events.onOutput(reply.length);
     this.#socket.write(reply);
   }
 
   #sendText(): void {
     if (this.#output === '') return;
+    this.#events.onOutput(this.#output.length);
     this.#socket.write(this.#output, 'latin1');
     this.#output = '';
   }

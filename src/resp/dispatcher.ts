@@ -9,18 +9,19 @@ import { factOf } from '../commands/table.js';
 import type { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { CommandFact, Encoded } from '../native/addon.js';
-import { BlockedRequest } from './blocked.js';
+import { type Blocked, BlockedRequest, blockedCommand } from './blocked.js';
 import type { Client, ServerContext } from './client.js';
-import { connectionCommand, databaseOf, fitsArity, nameOf, wrongArity } from './connection-commands.js';
+import { fitsArity, nameOf, wrongArity } from './command.js';
+import { type BoundCommand, connectionCommand, databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
 import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
+import { type Dispatched, Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
 
 const QUOTED_CHARACTERS_MAX = 128;
 
-/** A reply or a promise of it. `undefined`: the request must be dispatched again after a pending request has ended. */
-export type Dispatched = Encoded | Promise<Encoded> | undefined;
+export type { Dispatched };
 
 /** Commands that control transactions or the connection, with their arity as in the command table. */
 const CONTROLS: ReadonlyMap<string, number> = new Map([
@@ -38,10 +39,27 @@ const CONTROLS: ReadonlyMap<string, number> = new Map([
 /** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
 const HTTP_WORDS = ['POST', 'HOST:'];
 
+/** Commands of the server that must see the effects of all earlier requests, and of no later one. */
+const ORDERED = new Set([
+  'INFO',
+  'SLOWLOG',
+  'LATENCY',
+  'MEMORY',
+  'CONFIG',
+  'DEBUG',
+  'WAIT',
+  'SAVE',
+  'BGSAVE',
+  'SHUTDOWN',
+]);
+/** Commands of the server that block the client. */
+const WAITING = ['wait', 'debug|sleep'];
+
 /** The dispatcher of a connection. */
 export class Dispatcher {
   /** Blocking commands that do not block the connection. */
   readonly waits = new Waits();
+  readonly #supervisor: Supervisor;
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
   readonly #server: ServerContext;
@@ -49,8 +67,8 @@ export class Dispatcher {
   /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
   #logRequests = 0;
   #barrierReads = 0;
-  #blocked: BlockedRequest | undefined;
-  /** Whether a transaction is running that can change the protocol. No other request runs meanwhile. */
+  #blocked: Blocked | undefined;
+  /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
   #ended = false;
 
@@ -58,6 +76,7 @@ export class Dispatcher {
     this.#executor = executor;
     this.#client = client;
     this.#server = server;
+    this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
   /** Whether the client has ended the connection, for example with `QUIT`. */
@@ -91,16 +110,10 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
-    try {
-      return this.#dispatch(argv);
-    } catch (thrown) {
-      return encode.failure(thrown);
-    }
+    return this.#supervisor.run(argv);
   }
 
-  #dispatch(argv: readonly Buffer[]): Dispatched {
-    const name = nameOf(argv[0]);
-    this.#client.lastCommand = name;
+  #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
     const { subscriptions, protocol } = this.#client;
     subscriptions?.inbox.flush();
     const restricted =
@@ -116,19 +129,31 @@ export class Dispatcher {
       this.#ended = true;
       return '';
     }
-    // INFO counts the keys, so earlier writes must have been applied.
-    if (name === 'INFO' && this.#logRequests > 0) return undefined;
     const own = connectionCommand(name, argv);
     if (typeof own === 'string') return this.#refuse(own);
-    if (own !== undefined) {
-      return this.#queue === undefined
-        ? own(this.#client, this.#server)
-        : this.#enqueue(this.#queue, argv, own);
-    }
+    if (own !== undefined) return this.#runOwn(name, argv, own);
     const fact = factOf(name);
     if (fact === undefined) return this.#refuse(unknownCommand(argv));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
     return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
+  }
+
+  #runOwn(name: string, argv: readonly Buffer[], own: BoundCommand): Dispatched {
+    if (this.#queue !== undefined) {
+      if (name !== 'SAVE' && name !== 'SHUTDOWN') return this.#enqueue(this.#queue, argv, own);
+      return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
+    }
+    if (!ORDERED.has(name)) return own(this.#client, this.#server);
+    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (WAITING.includes(this.#client.lastCommand)) {
+      return this.#waitFor(blockedCommand((signal) => own(this.#client, this.#server, signal)));
+    }
+    const reply = own(this.#client, this.#server);
+    if (!(reply instanceof Promise)) return reply;
+    this.#exclusive = true;
+    return reply.finally(() => {
+      this.#exclusive = false;
+    });
   }
 
   #control(name: string, argv: readonly Buffer[]): Dispatched {
@@ -251,7 +276,10 @@ export class Dispatcher {
   /** Runs a blocking command. All earlier requests must have ended. */
   #block(request: Request, timeoutMs: number | undefined): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
-    const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
+    return this.#waitFor(new BlockedRequest(this.#executor, request, timeoutMs, this.#client));
+  }
+
+  #waitFor(blocked: Blocked): Promise<Encoded> {
     this.#blocked = blocked;
     this.#client.unblock = (kind) => blocked.unblock(kind);
     return blocked.reply.finally(() => {

@@ -57,6 +57,22 @@ export function map(pairs: readonly (readonly [string, string])[], protocol: Rep
   return `${head}\r\n${pairs.map(([key, value]) => key + value).join('')}`;
 }
 
+/** A map from names to encoded replies. Omits the properties that are `undefined`. */
+export function record(
+  fields: Readonly<Record<string, string | undefined>>,
+  protocol: ReplyEncoding,
+): string {
+  const pairs = Object.entries(fields).flatMap(([name, value]) =>
+    value ? [[bulk(name), value] as const] : [],
+  );
+  return map(pairs, protocol);
+}
+
+/** A finite number with a fraction: a bulk string in RESP2. */
+export function double(value: number, protocol: ReplyEncoding): string {
+  return protocol === 2 ? bulk(String(value)) : `,${value}\r\n`;
+}
+
 /** A text for people: a verbatim string in RESP3, a bulk string in RESP2. */
 export function verbatim(text: string, protocol: ReplyEncoding): string {
   if (protocol === 2) return bulk(text);

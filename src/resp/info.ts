@@ -1,14 +1,19 @@
 /** `INFO` and `ROLE`. They use the words of Redis, because clients and monitoring tools parse them. */
 
+import { createHash } from 'node:crypto';
+import { hostname, machine, release, type } from 'node:os';
 import type { StoreStatus } from '../cluster/engine.js';
+import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { ServerContext } from './client.js';
 import { array, bulk, integer } from './encode.js';
+import { memoryFields } from './memory.js';
+import { persistenceFields } from './persistence.js';
+import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
 
 /** The implemented version of Redis. */
 export const REDIS_VERSION = '7.2.0';
 
-type Field = readonly [string, string | number];
 type Section = (server: ServerContext, status: StoreStatus) => readonly Field[];
 
 /** Splits the address of a peer. It is for other peers, not for Redis clients. */
@@ -61,52 +66,50 @@ export function roleReply(status: StoreStatus): string {
   return array([bulk('master'), integer(offset), array(entries)]);
 }
 
-function serverFields({ nowMs, startedAtMs, port }: ServerContext, { name }: StoreStatus): Field[] {
-  const uptimeSeconds = Math.floor((nowMs() - startedAtMs) / 1000);
+const sha1 = (...parts: unknown[]): string => createHash('sha1').update(parts.join()).digest('hex');
+
+/** Returns an id that changes with each start of a store. */
+function runId({ keyspaces, startedAtMs }: ServerContext): string {
+  return sha1(hostname(), process.pid, keyspaces, startedAtMs);
+}
+
+/** Returns an id of the first shard's term, which is the same on all peers. */
+function replicationId(server: ServerContext, status: StoreStatus): string {
+  const { leaderHost, leaderPort } = roleOf(status);
+  return leaderHost === '' ? runId(server) : sha1(leaderHost, leaderPort, status.shards[0]?.term);
+}
+
+function serverFields(server: ServerContext, { name }: StoreStatus): Field[] {
+  const uptimeSeconds = Math.floor((server.nowMs() - server.startedAtMs) / 1000);
+  return Object.entries({
+    redis_version: REDIS_VERSION,
+    redis_mode: 'standalone',
+    server_name: 'holdfast',
+    holdfast_peer: name,
+    node_version: process.versions.node,
+    os: `${type()} ${release()} ${machine()}`,
+    arch_bits: 64,
+    multiplexing_api: 'libuv',
+    process_id: process.pid,
+    run_id: runId(server),
+    tcp_port: server.port,
+    server_time_usec: Math.floor(native.wallMs() * 1000),
+    uptime_in_seconds: uptimeSeconds,
+    uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+    executable: process.execPath,
+    config_file: '',
+  });
+}
+
+function cpu(): Field[] {
+  const { system, user } = process.cpuUsage();
   return [
-    ['redis_version', REDIS_VERSION],
-    ['redis_mode', 'standalone'],
-    ['server_name', 'holdfast'],
-    ['holdfast_peer', name],
-    ['os', `${process.platform} ${process.arch}`],
-    ['arch_bits', 64],
-    ['process_id', process.pid],
-    ['tcp_port', port],
-    ['uptime_in_seconds', uptimeSeconds],
-    ['uptime_in_days', Math.floor(uptimeSeconds / 86_400)],
+    ['used_cpu_sys', (system / 1e6).toFixed(6)],
+    ['used_cpu_user', (user / 1e6).toFixed(6)],
   ];
 }
 
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, n) => total + n, 0);
-
-function memory({ keyspaces, settings }: ServerContext): Field[] {
-  const all = keyspaces.map((id) => native.statistics(id));
-  return [
-    ['used_memory', sum(all.map(({ memoryBytes }) => memoryBytes))],
-    ['maxmemory', settings.get('maxmemory') ?? 0],
-    ['maxmemory_policy', settings.get('maxmemory-policy') ?? 'noeviction'],
-  ];
-}
-
-function persistence({ settings }: ServerContext, { shards }: StoreStatus): Field[] {
-  return [
-    ['loading', shards.every(({ ready }) => ready) ? 0 : 1],
-    ['rdb_bgsave_in_progress', 0],
-    ['aof_enabled', settings.get('appendonly') === 'yes' ? 1 : 0],
-  ];
-}
-
-function stats({ counters, keyspaces }: ServerContext): Field[] {
-  const all = keyspaces.map((id) => native.statistics(id));
-  return [
-    ['total_connections_received', counters.get('lastClientId')],
-    ['total_commands_processed', counters.get('commandsProcessed')],
-    ['expired_keys', sum(all.map(({ expiredKeys }) => expiredKeys))],
-    ['evicted_keys', sum(all.map(({ evictedKeys }) => evictedKeys))],
-  ];
-}
-
-function replication(_: ServerContext, status: StoreStatus): Field[] {
+function replication(server: ServerContext, status: StoreStatus): Field[] {
   const { master, leaderHost, leaderPort, offset, replicas } = roleOf(status);
   if (!master) {
     return [
@@ -119,6 +122,7 @@ function replication(_: ServerContext, status: StoreStatus): Field[] {
       ['slave_repl_offset', offset],
       ['slave_read_only', 0],
       ['connected_slaves', 0],
+      ['master_replid', replicationId(server, status)],
       ['master_repl_offset', offset],
     ];
   }
@@ -133,6 +137,7 @@ function replication(_: ServerContext, status: StoreStatus): Field[] {
     ['role', 'master'],
     ['connected_slaves', connected.length],
     ...entries,
+    ['master_replid', replicationId(server, status)],
     ['master_repl_offset', offset],
   ];
 }
@@ -145,36 +150,41 @@ function keyspace({ keyspaces }: ServerContext): Field[] {
   });
 }
 
-function clientCounts({ clients, counters }: ServerContext): readonly Field[] {
-  const blocked = [...clients.values()].filter(({ unblock }) => unblock !== undefined);
+function clientCounts({ counters }: ServerContext): readonly Field[] {
   return [
     ['connected_clients', counters.get('connectedClients')],
-    ['blocked_clients', blocked.length],
+    ['maxclients', limits.respConnectionsMax],
+    ['blocked_clients', counters.get('blockedClients')],
   ];
 }
 
 const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Server', serverFields],
   ['Clients', clientCounts],
-  ['Memory', memory],
-  ['Persistence', persistence],
-  ['Stats', stats],
+  ['Memory', memoryFields],
+  ['Persistence', persistenceFields],
+  ['Stats', totalFields],
   ['Replication', replication],
+  ['CPU', cpu],
+  ['Modules', () => []],
+  ['Commandstats', commandFields],
+  ['Errorstats', errorFields],
+  ['Latencystats', latencyFields],
   ['Cluster', () => [['cluster_enabled', 0]]],
+  ['Keyspace', keyspace],
 ]);
 
-const EVERYTHING = ['all', 'default', 'everything'];
+const NOT_DEFAULT = ['Commandstats', 'Latencystats'];
 
-/** Returns the text of `INFO` with the `wanted` sections, or all if there are none. Unknown sections are ignored, as in Redis. */
+/** Returns the text of `INFO` with the `wanted` sections. Unknown sections are ignored, as in Redis. */
 export async function infoText(server: ServerContext, wanted: readonly string[]): Promise<string> {
-  // Before the next request of a pipeline changes the keys.
-  const keys = keyspace(server);
   const status = await server.status();
-  const names = wanted.map((name) => name.toLowerCase());
-  const all = names.length === 0 || names.some((name) => EVERYTHING.includes(name));
-  const chosen = [...SECTIONS, ['Keyspace', () => keys] as const].filter(
-    ([title]) => all || names.includes(title.toLowerCase()),
-  );
+  const names = wanted.length === 0 ? ['default'] : wanted.map((name) => name.toLowerCase());
+  const selects = (title: string) => (name: string) =>
+    name === 'default'
+      ? !NOT_DEFAULT.includes(title)
+      : ['all', 'everything', title.toLowerCase()].includes(name);
+  const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
   const texts = chosen.map(([title, section]) => {
     const lines = section(server, status).map(([name, value]) => `${name}:${value}\r\n`);
     return `# ${title}\r\n${lines.join('')}`;

@@ -31,6 +31,11 @@ export class RequestParser {
   /** Length of the current bulk string, or -1 if its header was not read yet. */
   #bulkBytes = -1;
 
+  /** Bytes of input that are not parsed yet. */
+  get bufferedBytes(): number {
+    return this.#buffer.length - this.#position + this.#pieceBytes;
+  }
+
   /** Adds input. The caller must not change the buffer afterwards. */
   push(piece: Buffer): void {
     if (this.#position === this.#buffer.length && this.#pieceBytes === 0) {

@@ -11,6 +11,7 @@ import { Connection } from './connection.js';
 import { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
 import type { SharedCounters } from './shared-counters.js';
+import { activityId } from './statistics.js';
 import { runTask } from './threads.js';
 
 /** Plain data that the servers of both threads receive. */
@@ -66,21 +67,22 @@ export class RespServer {
   accept(socket: Duplex, remote: string, local: string): void {
     const counters = this.#counters;
     if (counters.get('connectedClients') >= limits.respConnectionsMax) {
+      counters.add('connectionsRejected', 1);
       socket.on('error', () => socket.destroy());
       socket.end(encode.error('ERR max number of clients reached'), () => socket.destroy());
       return;
     }
     counters.add('connectedClients', 1);
+    counters.add('connectionsReceived', 1);
     const id = counters.add('lastClientId', 1);
     const client = new Client(id, remote, local, native.boottimeMs());
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.#context());
     const events = {
-      onInput: () => {
+      onInput: (bytes: number) => {
         client.lastCommandAtMs = native.boottimeMs();
+        native.recordTraffic(activityId(this.#dependencies), bytes, 0);
       },
-      onRequests: (count: number) => {
-        counters.add('commandsProcessed', count);
-      },
+      onOutput: (bytes: number) => native.recordTraffic(activityId(this.#dependencies), 0, bytes),
       onClosed: () => {
         this.#connections.delete(id);
         this.#clients.delete(id);

@@ -1,6 +1,22 @@
 /** Integers that the servers of a store share. They are in shared memory, so no thread waits for the other. */
 
-const NAMES = ['connectedClients', 'lastClientId', 'commandsProcessed', 'port'] as const;
+const NAMES = [
+  'connectedClients',
+  'lastClientId',
+  'port',
+  'connectionsReceived',
+  'connectionsRejected',
+  'blockedClients',
+  'monitors',
+  'writesPausedUntilMs',
+  'allPausedUntilMs',
+  'runningSaves',
+  'saves',
+  'saveStartedAtMs',
+  'lastSaveAtMs',
+  'lastSaveMs',
+  'lastSaveFailed',
+] as const;
 
 /** The name of a shared integer. */
 export type CounterName = (typeof NAMES)[number];

@@ -4,10 +4,8 @@ import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
 import { splitArray } from '../native/reply.js';
 import type { Client, ServerContext } from './client.js';
-import { type connectionCommand, databaseOf, nameOf } from './connection-commands.js';
-
-/** Runs a command of the connection. */
-type Run = Extract<ReturnType<typeof connectionCommand>, (...args: never) => unknown>;
+import { nameOf } from './command.js';
+import { type BoundCommand, databaseOf } from './connection-commands.js';
 
 const ARRAY = '*'.charCodeAt(0);
 
@@ -20,7 +18,7 @@ export class TransactionQueue {
   /** Whether a command could not be queued, so that EXEC will run none. */
   refused = false;
   /** All commands in order; `undefined` for those of the store. */
-  readonly #steps: (Run | undefined)[] = [];
+  readonly #steps: (BoundCommand | undefined)[] = [];
   #bytes = 0;
   /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
   #database: number;
@@ -39,7 +37,7 @@ export class TransactionQueue {
   }
 
   /** Queues a command of the store or the connection. Returns false if the transaction would be too large. */
-  add(argv: readonly Buffer[], step: Request['command'] | Run): boolean {
+  add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): boolean {
     this.#bytes += argv.reduce((sum, argument) => sum + argument.length + limits.respArgumentBytes, 0);
     if (this.#bytes > limits.respTransactionBytesMax) return false;
     if (typeof step !== 'function') this.requests.push({ argv, command: step, database: this.#database });

@@ -181,7 +181,7 @@ describe('serve and status', () => {
 });
 
 describe('serve without peers', () => {
-  it('is a single store for Redis clients', { timeout: WITHIN_MS }, async () => {
+  it('is a single store for Redis clients, which SHUTDOWN ends', { timeout: WITHIN_MS }, async () => {
     const single = start(['serve', '--resp-port', '0']);
     peers.set('single', single);
     await printed(single, /ready .*\n/);
@@ -189,7 +189,7 @@ describe('serve without peers', () => {
       retryStrategy: () => null,
     });
     expect(await redis.incr('n')).toBe(1);
-    single.child.kill('SIGTERM');
+    await expect(redis.shutdown()).rejects.toThrow('Connection is closed');
     expect(await single.ended).toMatchObject({ exitCode: 0, stderr: '' });
   });
 

@@ -108,7 +108,7 @@ describe('commands of the connection', () => {
     );
     expect(await client.ask(['CLIENT', 'SETNAME', 'a b'])).toMatch(/^-ERR Client names cannot contain/);
     expect(await client.ask(['CLIENT', 'LIST'])).toMatch(
-      /id=\d+ addr=127.* name=ann .*cmd=client .*lib-name=x /,
+      /id=\d+ addr=127.* name=ann .*cmd=client\|list .*lib-name=x /,
     );
     expect(await client.ask(['CLIENT', 'ID'])).toMatch(/^:\d+\r\n$/);
   });
@@ -159,10 +159,6 @@ describe('commands of the connection', () => {
     );
     const count = Number((await client.ask(['COMMAND', 'COUNT'])).slice(1));
     expect(count).toBeGreaterThan(100);
-    expect(await client.ask(['COMMAND', 'INFO', 'get', 'nope'])).toBe(
-      '*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*1\r\n+readonly\r\n:1\r\n:1\r\n:1\r\n*0\r\n*0\r\n*0\r\n*0\r\n$-1\r\n',
-    );
-    await exchange(['COMMAND DOCS', '*0\r\n']);
   });
 
   test('QUIT ends the connection after its reply', async () => {

@@ -1,0 +1,95 @@
+/** What the commands of the connection and the server have in common. */
+import type { Client, ServerContext } from './client.js';
+import * as encode from './encode.js';
+import { CATALOG, type Description } from './reference/catalog.js';
+
+/** Runs a command. A command may only wait for an event if it has a `signal`, which ends the wait. */
+type Run = (
+  argv: readonly Buffer[],
+  client: Client,
+  server: ServerContext,
+  signal?: AbortSignal,
+) => string | Promise<string>;
+
+/** A command that the store does not run. */
+export interface ConnectionCommand {
+  /** The length of `argv`. If negative, its absolute value is the minimum. */
+  readonly arity: number;
+  readonly run: Run;
+  readonly subcommands?: ReadonlyMap<string, ConnectionCommand>;
+}
+
+/** Returns the error reply for a wrong number of arguments. */
+export function wrongArity(name: string): string {
+  return encode.error(`ERR wrong number of arguments for '${name.toLowerCase()}' command`);
+}
+
+/** Whether a request with `length` arguments, including the name, matches the arity. */
+export function fitsArity(arity: number, length: number): boolean {
+  return arity >= 0 ? length === arity : length >= -arity;
+}
+
+/** Longer names do not exist. */
+const NAME_BYTES_MAX = 32;
+
+/** Returns the name of a command in upper case, or an empty string if it is too long. */
+export function nameOf(argument: Buffer | undefined): string {
+  if (argument === undefined || argument.length > NAME_BYTES_MAX) return '';
+  return argument.toString('latin1').toUpperCase();
+}
+
+/** Commands or subcommands by their names in upper case. */
+export type CommandTable = Readonly<Record<string, ConnectionCommand>>;
+
+export const SYNTAX_ERROR = encode.error('ERR syntax error');
+export const NOT_INTEGER = 'ERR value is not an integer or out of range';
+
+/** Parses a 64-bit integer as Redis does: no spaces, no leading zeros. Returns `undefined` if it is invalid. */
+export function integerOf(argument: Buffer | undefined): bigint | undefined {
+  const text = argument?.toString('latin1') ?? '';
+  if (!/^(0|-?[1-9]\d{0,18})$/.test(text)) return undefined;
+  const value = BigInt(text);
+  return BigInt.asIntN(64, value) === value ? value : undefined;
+}
+
+/** Parses a timeout in milliseconds. Returns an error reply if it is invalid. */
+export function timeoutOf(argument: Buffer | undefined): number | string {
+  const ms = integerOf(argument);
+  if (ms === undefined) return encode.error('ERR timeout is not an integer or out of range');
+  if (ms > Number.MAX_SAFE_INTEGER) return encode.error('ERR timeout is out of range');
+  return ms < 0 ? encode.error('ERR timeout is negative') : Number(ms);
+}
+
+/** Returns the start of an argument, for the text of an error. */
+export function excerpt(argument: Buffer | undefined): string {
+  return argument?.toString('utf8', 0, 128) ?? '';
+}
+
+/** Returns the error reply for a subcommand with too many arguments. */
+export function wrongSubcommand([parent, name]: readonly Buffer[]): string {
+  const problem = `unknown subcommand or wrong number of arguments for '${excerpt(name)}'`;
+  return encode.error(`ERR ${problem}. Try ${nameOf(parent)} HELP.`);
+}
+
+/** Returns the command or subcommand of a request, or `undefined` if it is unknown or internal. */
+export function descriptionOf(argv: readonly Buffer[], name = nameOf(argv[0])): Description | undefined {
+  const command = name.includes('|') ? undefined : CATALOG.get(name);
+  return command?.subcommands.length && argv.length > 1 ? CATALOG.get(`${name}|${nameOf(argv[1])}`) : command;
+}
+
+function help([argument]: readonly Buffer[]): string {
+  const parent = nameOf(argument);
+  const lines = (CATALOG.get(parent)?.subcommands ?? []).flatMap(({ name, syntax, summary }) => [
+    `${name.slice(parent.length + 1).toUpperCase()} ${syntax}`.trim(),
+    `    ${summary}`,
+  ]);
+  return encode.array(
+    [`${parent} <subcommand> [<argument> ...]. Subcommands are:`, ...lines].map(encode.status),
+  );
+}
+
+/** Returns a command that needs a subcommand. It also has `HELP`. */
+export function family(subcommands: CommandTable): ConnectionCommand {
+  const all = { ...subcommands, HELP: { arity: 2, run: help } };
+  return { arity: -2, run: help, subcommands: new Map(Object.entries(all)) };
+}

@@ -1,0 +1,93 @@
+/** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. */
+import { totalmem } from 'node:os';
+import { native } from '../native/addon.js';
+import type { Client, ServerContext } from './client.js';
+import type { CommandTable } from './command.js';
+import * as encode from './encode.js';
+import { activityId, type Field, sum } from './statistics.js';
+
+const UNITS = 'BKMGT';
+/** `MEMORY DOCTOR` warns above this fraction of the limit. */
+const ALMOST_FULL = 0.9;
+
+/** `used` is the size of the data with its tables. `resident` includes the application. */
+function measure(server: ServerContext) {
+  const shards = server.keyspaces.map((id) => native.statistics(id));
+  const { maxMemory, maxMemoryPolicy } = shards[0] ?? native.statistics(activityId(server));
+  return {
+    keys: sum(shards.map(({ keys }) => keys)),
+    used: sum(shards.map(({ memoryBytes }) => memoryBytes)),
+    dataset: sum(shards.flatMap(({ memoryByType }) => Object.values(memoryByType))),
+    resident: process.memoryUsage.rss(),
+    maxMemory,
+    maxMemoryPolicy,
+  };
+}
+
+function human(bytes: number): string {
+  if (bytes < 1024) return `${bytes}B`;
+  const power = Math.min(Math.floor(Math.log2(bytes) / 10), UNITS.length - 1);
+  return `${(bytes / 1024 ** power).toFixed(2)}${UNITS[power]}`;
+}
+
+/** Returns the section `Memory`. */
+export function memoryFields(server: ServerContext): Field[] {
+  const { used, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
+  const [pending, freed] = native.lazyFreeCounts();
+  const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
+  return Object.entries({
+    ...size('used_memory', used),
+    ...size('used_memory_rss', resident),
+    used_memory_overhead: used - dataset,
+    used_memory_dataset: dataset,
+    used_memory_dataset_perc: `${((100 * dataset) / used).toFixed(2)}%`,
+    ...size('total_system_memory', totalmem()),
+    ...size('maxmemory', maxMemory),
+    maxmemory_policy: maxMemoryPolicy,
+    mem_fragmentation_ratio: (resident / used).toFixed(2),
+    mem_fragmentation_bytes: resident - used,
+    mem_allocator: 'mimalloc',
+    lazyfree_pending_objects: pending,
+    lazyfreed_objects: freed,
+  });
+}
+
+function stats(_: readonly Buffer[], { protocol }: Client, server: ServerContext): string {
+  const { keys, used, dataset, resident } = measure(server);
+  const fields = {
+    'total.allocated': encode.integer(used),
+    'overhead.total': encode.integer(used - dataset),
+    'keys.count': encode.integer(keys),
+    'keys.bytes-per-key': encode.integer(keys === 0 ? 0 : Math.floor(used / keys)),
+    'dataset.bytes': encode.integer(dataset),
+    'dataset.percentage': encode.double((100 * dataset) / used, protocol),
+    fragmentation: encode.double(resident / used, protocol),
+    'fragmentation.bytes': encode.integer(resident - used),
+  };
+  return encode.record(fields, protocol);
+}
+
+function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContext): string {
+  const { keys, used, resident, maxMemory, maxMemoryPolicy } = measure(server);
+  const lines = [
+    `${keys} keys use ${human(used)}. The process uses ${human(resident)}, including the application.`,
+  ];
+  if (maxMemory === 0) lines.push('There is no limit. Set maxmemory to protect the application.');
+  else if (used > maxMemory * ALMOST_FULL) {
+    lines.push(`The limit of ${human(maxMemory)} is near or reached. The policy is ${maxMemoryPolicy}.`);
+  }
+  return encode.verbatim(`${lines.join('\n')}\n`, protocol);
+}
+
+/** The subcommands of `MEMORY`. */
+export const MEMORY: CommandTable = {
+  STATS: { arity: 2, run: stats },
+  DOCTOR: { arity: 2, run: doctor },
+  'MALLOC-STATS': {
+    arity: 2,
+    run: (_, { protocol }) =>
+      encode.verbatim('The allocator is mimalloc, built without statistics.\n', protocol),
+  },
+  // The cron thread returns free memory to the system every second.
+  PURGE: { arity: 2, run: () => encode.OK },
+};

@@ -1,0 +1,107 @@
+/** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
+import { join } from 'node:path';
+import type { StoreStatus } from '../cluster/engine.js';
+import { HoldfastError } from '../errors.js';
+import { native } from '../native/addon.js';
+import type { Client, ServerContext } from './client.js';
+import { type CommandTable, nameOf, SYNTAX_ERROR } from './command.js';
+import * as encode from './encode.js';
+import { type Field, shardTotals, sum } from './statistics.js';
+
+/** The file that `SAVE` writes in the directory of the store. Clients cannot select another path. */
+export const DUMP_FILE = 'dump.rdb';
+const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
+
+const seconds = (ms: number): number => Math.floor(ms / 1000);
+
+/** Throws at once if the save cannot start. */
+function startSave(server: ServerContext): Promise<void> {
+  const dir = server.settings.get('dir');
+  if (!dir) {
+    throw new HoldfastError(
+      'ERR',
+      `there is no directory for ${DUMP_FILE}: set the option dir, or call store.save(path)`,
+    );
+  }
+  if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, DUMP_FILE));
+  server.counters.add('runningSaves', -1);
+  throw new HoldfastError('ERR', 'Background save already in progress');
+}
+
+async function writeDump(server: ServerContext, path: string): Promise<void> {
+  const { counters, nowMs } = server;
+  counters.set('saveStartedAtMs', Math.floor(nowMs()));
+  try {
+    await server.store.save(path);
+    counters.set('lastSaveAtMs', Math.floor(native.wallMs()));
+    counters.set('lastSaveFailed', 0);
+  } catch (error) {
+    counters.set('lastSaveFailed', 1);
+    throw error;
+  } finally {
+    counters.set('lastSaveMs', Math.floor(nowMs()) - counters.get('saveStartedAtMs'));
+    counters.add('saves', 1);
+    counters.add('runningSaves', -1);
+  }
+}
+
+function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerContext): string {
+  if (argv.length > 2 || (argv.length === 2 && nameOf(argv[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
+  // INFO reports a failure.
+  startSave(server).catch(() => {});
+  return encode.status('Background saving started');
+}
+
+/** As in Redis, the start counts as the first save. */
+function lastSaveSeconds({ counters, nowMs, startedAtMs }: ServerContext): number {
+  if (counters.get('lastSaveAtMs') === 0)
+    counters.set('lastSaveAtMs', Math.floor(native.wallMs() - nowMs() + startedAtMs));
+  return seconds(counters.get('lastSaveAtMs'));
+}
+
+/** The process belongs to the application, so the command only passes the request to it. */
+async function shutdown(argv: readonly Buffer[], client: Client, server: ServerContext): Promise<string> {
+  const options = new Set(argv.slice(1).map(nameOf));
+  const conflicts =
+    (options.has('SAVE') && options.has('NOSAVE')) || (options.has('ABORT') && options.size > 1);
+  if (conflicts || [...options].some((option) => !SHUTDOWN_OPTIONS.includes(option))) return SYNTAX_ERROR;
+  if (options.has('ABORT')) return encode.error('ERR No shutdown in progress.');
+  try {
+    if (options.has('SAVE')) await startSave(server);
+  } catch (error) {
+    if (!options.has('FORCE')) throw error;
+  }
+  if (!(await server.store.requestShutdown(client.address))) {
+    return encode.error(
+      "ERR the store is part of an application, which does not handle the event 'shutdown'",
+    );
+  }
+  client.connection.end();
+  return '';
+}
+
+/** The commands of this file. */
+export const PERSISTENCE: CommandTable = {
+  SAVE: { arity: 1, run: (_, __, server) => startSave(server).then(() => encode.OK) },
+  BGSAVE: { arity: -1, run: saveInBackground },
+  LASTSAVE: { arity: 1, run: (_, __, server) => encode.integer(lastSaveSeconds(server)) },
+  SHUTDOWN: { arity: -1, run: shutdown },
+};
+
+/** Returns the section `Persistence`. The logs of the shards take the place of the AOF. */
+export function persistenceFields(server: ServerContext, { shards }: StoreStatus): Field[] {
+  const { counters, nowMs } = server;
+  const isSaving = counters.get('runningSaves') > 0;
+  return Object.entries({
+    loading: Number(shards.some(({ ready }) => !ready)),
+    current_cow_size: shardTotals(server)('snapshotBytes'),
+    rdb_bgsave_in_progress: Number(isSaving),
+    rdb_last_save_time: lastSaveSeconds(server),
+    rdb_last_bgsave_status: counters.get('lastSaveFailed') ? 'err' : 'ok',
+    rdb_last_bgsave_time_sec: counters.get('saves') > 0 ? seconds(counters.get('lastSaveMs')) : -1,
+    rdb_current_bgsave_time_sec: isSaving ? seconds(nowMs() - counters.get('saveStartedAtMs')) : -1,
+    rdb_saves: counters.get('saves'),
+    aof_enabled: server.settings.get('dir') ? 1 : 0,
+    aof_current_size: sum(shards.map(({ logBytes }) => logBytes)),
+  });
+}

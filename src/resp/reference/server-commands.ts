@@ -1,0 +1,244 @@
+/** The commands of connections, scripts and the server, by group. `catalog.ts` describes the format. */
+export const SERVER_COMMANDS: Readonly<Record<string, string>> = {
+  connection: `
+AUTH [user] password
+  - Logs in as a user. (noscript loading stale fast no_auth allow_busy)
+CLIENT
+  - Shows and manages the connections of this process. (noscript loading stale)
+CLIENT|CACHING <YES|NO>
+  - Decides whether the keys of the next command are tracked.
+CLIENT|GETNAME
+  - Returns the name of this client.
+CLIENT|GETREDIR
+  - Returns the id of the client that receives the invalidations.
+CLIENT|ID
+  - Returns the id of this client.
+CLIENT|INFO
+  - Describes this client. (random)
+CLIENT|KILL <address|ID client-id|TYPE type|USER user|ADDR address|LADDR address|MAXAGE seconds|SKIPME
+    <YES|NO>>...
+  - Disconnects the clients that match all filters. (admin)
+CLIENT|LIST [TYPE <NORMAL|MASTER|REPLICA|PUBSUB>|ID client-id...]
+  - Describes clients, one in each line. (admin random)
+CLIENT|NO-EVICT <ON|OFF>
+  - Sets the flag e. Clients are never evicted for memory. (admin)
+CLIENT|NO-TOUCH <ON|OFF>
+  - Lets this client read keys without marking them as used.
+CLIENT|PAUSE milliseconds [WRITE|ALL]
+  - Delays the commands of all Redis clients of this process. (admin)
+CLIENT|REPLY <ON|OFF|SKIP>
+  - Turns replies on or off, or omits the next one.
+CLIENT|SETINFO <LIB-NAME name|LIB-VER version>
+  - Records the library of this client.
+CLIENT|SETNAME name
+  - Names this client.
+CLIENT|TRACKING <ON|OFF> [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
+  - Requests invalidations for a cache in the client.
+CLIENT|TRACKINGINFO
+  - Returns the options of CLIENT TRACKING.
+CLIENT|UNBLOCK client-id [TIMEOUT|ERROR]
+  - Ends the wait of a blocked client. (admin)
+CLIENT|UNPAUSE
+  - Ends a pause early. (admin)
+ECHO message
+  - Returns its argument. (loading stale fast)
+HELLO [protocol [AUTH user password] [SETNAME name]]
+  - Selects RESP2 or RESP3, and describes the server. (noscript loading stale fast no_auth allow_busy)
+PING [message]
+  - Returns PONG, or its argument. (fast all_shards/all_succeeded)
+QUIT [ignored...]
+  - Disconnects after the last reply. (noscript loading stale fast no_auth allow_busy)
+RESET
+  - Restores the state of a new connection. (noscript loading stale fast no_auth allow_busy)
+SELECT index
+  - Uses another database for the following commands. (loading stale fast)
+WAIT replicas milliseconds
+  - Waits until a number of followers have the earlier writes. (noscript all_shards/agg_min)
+`,
+  transactions: `
+DISCARD
+  - Ends a transaction without running it. (noscript loading stale fast allow_busy)
+EXEC
+  - Runs the queued commands in one step. (noscript loading stale skip_slowlog)
+MULTI
+  - Queues the following commands until EXEC. (noscript loading stale fast allow_busy)
+UNWATCH
+  - Ends the effect of WATCH. (noscript loading stale fast allow_busy)
+WATCH key...
+  - Lets the next EXEC fail if one of the keys changes. (noscript loading stale fast allow_busy RO)
+`,
+  pubsub: `
+PSUBSCRIBE pattern...
+  - Receives the messages of all matching channels. (pubsub noscript loading stale)
+PUBLISH channel message
+  - Sends a message to the subscribers on all peers. (pubsub loading stale fast)
+PUBSUB
+  - Shows subscriptions. (pubsub loading stale)
+PUBSUB|CHANNELS [pattern]
+  - Lists the channels with subscribers.
+PUBSUB|NUMPAT
+  - Counts the patterns with subscribers.
+PUBSUB|NUMSUB [channel...]
+  - Counts the subscribers of each channel.
+PUBSUB|SHARDCHANNELS [pattern]
+  - Lists the shard channels with subscribers.
+PUBSUB|SHARDNUMSUB [channel...]
+  - Counts the subscribers of each shard channel.
+PUNSUBSCRIBE [pattern...]
+  - Ends some or all subscriptions of patterns. (pubsub noscript loading stale)
+SPUBLISH shard-channel message
+  - Like PUBLISH, for a shard channel. (pubsub loading stale fast not_key)
+SSUBSCRIBE shard-channel...
+  - Receives the messages of shard channels. (pubsub noscript loading stale not_key)
+SUBSCRIBE channel...
+  - Receives the messages of channels. (pubsub noscript loading stale)
+SUNSUBSCRIBE [shard-channel...]
+  - Ends some or all subscriptions of shard channels. (pubsub noscript loading stale not_key)
+UNSUBSCRIBE [channel...]
+  - Ends some or all subscriptions of channels. (pubsub noscript loading stale)
+`,
+  scripting: `
+EVAL script numkeys [key...] [argument...]
+  - Runs Lua code in one step. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+EVAL_RO script numkeys [key...] [argument...]
+  - Like EVAL, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+EVALSHA sha1 numkeys [key...] [argument...]
+  - Runs a stored script. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+EVALSHA_RO sha1 numkeys [key...] [argument...]
+  - Like EVALSHA, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+FCALL function numkeys [key...] [argument...]
+  - Runs a function of a library. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+FCALL_RO function numkeys [key...] [argument...]
+  - Like FCALL, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+FUNCTION
+  - Manages libraries of Lua functions. (noscript)
+FUNCTION|DELETE library
+  - Removes a library. (write all_shards/all_succeeded)
+FUNCTION|DUMP
+  - Returns all libraries in the format that FUNCTION RESTORE reads.
+FUNCTION|FLUSH [ASYNC|SYNC]
+  - Removes all libraries. (write all_shards/all_succeeded)
+FUNCTION|KILL
+  - Asks the running function to stop. (allow_busy all_shards/one_succeeded)
+FUNCTION|LIST [LIBRARYNAME pattern] [WITHCODE]
+  - Describes libraries and their functions. (unordered)
+FUNCTION|LOAD [REPLACE] code
+  - Stores a library, and returns its name. (write denyoom all_shards/all_succeeded)
+FUNCTION|RESTORE payload [FLUSH|APPEND|REPLACE]
+  - Stores the libraries that FUNCTION DUMP has returned. (write denyoom all_shards/all_succeeded)
+FUNCTION|STATS
+  - Counts the libraries and functions. (allow_busy random all_shards/special)
+SCRIPT
+  - Manages stored scripts. (noscript)
+SCRIPT|EXISTS sha1...
+  - Returns 1 for each script that is stored. (all_shards/agg_logical_and)
+SCRIPT|FLUSH [ASYNC|SYNC]
+  - Removes all scripts. (all_nodes/all_succeeded)
+SCRIPT|KILL
+  - Asks the running script to stop. (allow_busy all_shards/one_succeeded)
+SCRIPT|LOAD script
+  - Stores a script, and returns its SHA-1. (stale all_nodes/all_succeeded)
+`,
+  server: `
+BGREWRITEAOF
+  - Starts a snapshot of each shard, which shortens the logs of this peer. (admin noscript no_async_loading)
+BGSAVE [SCHEDULE]
+  - Starts to write dump.rdb. (admin noscript no_async_loading)
+COMMAND
+  - Describes the commands. (loading stale @connection)
+COMMAND|COUNT
+  - Counts the commands.
+COMMAND|DOCS [command...]
+  - Returns summaries and arguments. (unordered)
+COMMAND|GETKEYS command [argument...]
+  - Returns the keys of a request.
+COMMAND|GETKEYSANDFLAGS command [argument...]
+  - Returns the keys of a request, and how it uses them.
+COMMAND|INFO [command...]
+  - Returns arities, flags and the positions of keys. (unordered)
+COMMAND|LIST [FILTERBY <MODULE name|ACLCAT category|PATTERN pattern>]
+  - Lists the names of commands and subcommands. (unordered)
+CONFIG
+  - Shows and changes settings. (admin noscript loading stale)
+CONFIG|GET pattern...
+  - Returns the settings with matching names.
+CONFIG|RESETSTAT
+  - Resets the statistics of INFO.
+CONFIG|REWRITE
+  - Returns an error, because there is no configuration file.
+CONFIG|SET <name value>...
+  - Changes settings. (all_nodes/all_succeeded)
+DBSIZE
+  - Counts the keys of the database. (fast @keyspace all_shards/agg_sum)
+DEBUG
+  - Helps to test clients and to compare peers. (admin noscript loading stale)
+DEBUG|DIGEST
+  - Returns a digest of the data in this process.
+DEBUG|ERROR text
+  - Returns the text as an error.
+DEBUG|OBJECT key
+  - Returns the encoding and the serialized size of a value. (RO)
+DEBUG|SLEEP timeout
+  - Delays this connection for a number of seconds.
+FLUSHALL [ASYNC|SYNC]
+  - Empties all databases. (@keyspace @dangerous all_shards/all_succeeded)
+FLUSHDB [ASYNC|SYNC]
+  - Empties the selected database. (@keyspace @dangerous all_shards/all_succeeded)
+INFO [section...]
+  - Returns the state and the statistics of this process. (loading stale @dangerous random all_shards/special)
+LASTSAVE
+  - Returns the Unix second of the last save, or of the start. (loading stale fast @admin @dangerous random)
+LATENCY
+  - Shows how long commands take. (admin noscript loading stale)
+LATENCY|DOCTOR
+  - Summarizes the spikes in words. (random all_nodes/special)
+LATENCY|GRAPH event
+  - Draws the spikes as bars. (random all_nodes/special)
+LATENCY|HISTOGRAM [command...]
+  - Counts the calls that took at most 1, 2, 4 and more microseconds. (random all_nodes/special)
+LATENCY|HISTORY event
+  - Lists the recent spikes. (random all_nodes/special)
+LATENCY|LATEST
+  - Returns the last and the longest spike. (random all_nodes/special)
+LATENCY|RESET [event...]
+  - Forgets the spikes. (all_nodes/all_succeeded)
+LOLWUT [VERSION count]
+  - Draws a picture, and names the version. (readonly fast)
+MEMORY
+  - Shows the use of memory.
+MEMORY|DOCTOR
+  - Summarizes the use of memory in words. (random all_shards/special)
+MEMORY|MALLOC-STATS
+  - Names the allocator. (random all_shards/special)
+MEMORY|PURGE
+  - Does nothing, because free memory returns to the system every second. (all_shards/all_succeeded)
+MEMORY|STATS
+  - Returns the sizes of the data and of the process. (random all_shards/special)
+MEMORY|USAGE key [SAMPLES count]
+  - Returns the exact size of a key with its value. (RO)
+MODULE
+  - Shows modules. (admin noscript)
+MODULE|LIST
+  - Returns an empty list, because modules cannot be loaded. (unordered)
+MONITOR
+  - Receives the commands of all Redis clients of this process. (admin noscript loading stale)
+ROLE
+  - Returns whether this peer leads the first shard. (noscript loading stale fast @admin @dangerous)
+SAVE
+  - Writes dump.rdb, while other clients continue. (admin noscript no_async_loading no_multi)
+SHUTDOWN [NOSAVE|SAVE] [NOW] [FORCE] [ABORT]
+  - Asks the application to close the store. (admin noscript loading stale no_multi allow_busy)
+SLOWLOG
+  - Shows the commands that took long. (admin loading stale)
+SLOWLOG|GET [count]
+  - Returns the newest entries: 10 by default, all for -1. (all_nodes/ random)
+SLOWLOG|LEN
+  - Counts the entries. (all_nodes/agg_sum random)
+SLOWLOG|RESET
+  - Removes all entries. (all_nodes/all_succeeded)
+SWAPDB index index
+  - Exchanges the keys of two databases. (fast @keyspace @dangerous)
+TIME
+  - Returns the Unix time as seconds and microseconds. (loading stale fast random)
+`,
+};

@@ -1,0 +1,92 @@
+/** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
+import { type NativeStatistics, native } from '../native/addon.js';
+import type { CommandStatistics } from '../native/addon-activity.js';
+import type { ServerContext } from './client.js';
+import { OK } from './encode.js';
+
+/** A line of `INFO`. */
+export type Field = readonly [string, string | number];
+
+type Amount = {
+  [N in keyof NativeStatistics]: NativeStatistics[N] extends number ? N : never;
+}[keyof NativeStatistics];
+
+const PERCENTILES = [50, 99, 99.9];
+
+export const sum = (numbers: readonly number[]): number => numbers.reduce((total, n) => total + n, 0);
+
+/** Returns the id of the keyspace that has the statistics of the store's clients. */
+export function activityId({ keyspaces }: Pick<ServerContext, 'keyspaces'>): number {
+  return keyspaces[0] ?? 0;
+}
+
+/** Reads the statistics of all shards. The returned function adds up one of their amounts. */
+export function shardTotals({ keyspaces }: ServerContext): (name: Amount) => number {
+  const shards = keyspaces.map((id) => native.statistics(id));
+  return (name) => sum(shards.map((shard) => shard[name]));
+}
+
+/** Returns the section `Stats`. */
+export function totalFields(server: ServerContext): Field[] {
+  const { total, perSecond, errorReplies } = native.activity(activityId(server));
+  const shards = shardTotals(server);
+  return Object.entries({
+    total_connections_received: server.counters.get('connectionsReceived'),
+    total_commands_processed: total.commands,
+    instantaneous_ops_per_sec: perSecond.commands,
+    total_net_input_bytes: total.inputBytes,
+    total_net_output_bytes: total.outputBytes,
+    instantaneous_input_kbps: (perSecond.inputBytes / 1024).toFixed(2),
+    instantaneous_output_kbps: (perSecond.outputBytes / 1024).toFixed(2),
+    rejected_connections: server.counters.get('connectionsRejected'),
+    expired_keys: shards('expiredKeys'),
+    evicted_keys: shards('evictedKeys'),
+    total_error_replies: errorReplies,
+  });
+}
+
+/** Returns the statistics of the commands in the order of their names. */
+export function commandStatistics(server: ServerContext): CommandStatistics[] {
+  return native.commandStatistics(activityId(server)).sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** Returns the section `Commandstats`. */
+export function commandFields(server: ServerContext): Field[] {
+  return commandStatistics(server).map(({ name, calls, micros, rejected, failed }) => {
+    const time = `usec=${Math.round(micros)},usec_per_call=${(micros / (calls || 1)).toFixed(2)}`;
+    return [`cmdstat_${name}`, `calls=${calls},${time},rejected_calls=${rejected},failed_calls=${failed}`];
+  });
+}
+
+/** Returns the section `Errorstats`. */
+export function errorFields(server: ServerContext): Field[] {
+  return native
+    .activity(activityId(server))
+    .errors.map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
+}
+
+function percentile({ calls, histogram }: CommandStatistics, percent: number): number {
+  let seen = 0;
+  for (const [micros, count] of histogram) {
+    seen += count;
+    if (seen * 100 >= calls * percent) return micros;
+  }
+  return 0;
+}
+
+/** Returns the section `Latencystats`. */
+export function latencyFields(server: ServerContext): Field[] {
+  const called = commandStatistics(server).filter(({ calls }) => calls > 0);
+  return called.map((command) => [
+    `latency_percentiles_usec_${command.name}`,
+    PERCENTILES.map((percent) => `p${percent}=${percentile(command, percent).toFixed(3)}`).join(),
+  ]);
+}
+
+/** Runs `CONFIG RESETSTAT`. */
+export function resetStatistics({ keyspaces, counters }: ServerContext): string {
+  for (const id of keyspaces) native.resetActivity(id, 'counts');
+  counters.set('connectionsReceived', 0);
+  counters.set('connectionsRejected', 0);
+  return OK;
+}

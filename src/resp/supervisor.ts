@@ -1,0 +1,176 @@
+/** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
+import { factOf } from '../commands/table.js';
+import { type Encoded, native } from '../native/addon.js';
+import { splitArray } from '../native/reply.js';
+import type { Client, ServerContext } from './client.js';
+import { descriptionOf, fitsArity, nameOf } from './command.js';
+import * as encode from './encode.js';
+import { feedMonitors } from './monitor.js';
+import { ClientPause } from './pause.js';
+import type { Description } from './reference/catalog.js';
+import { activityId, sum } from './statistics.js';
+
+/** A reply or a promise of it. `undefined`: the request must be dispatched again later. */
+export type Dispatched = Encoded | Promise<Encoded> | undefined;
+type Dispatch = (name: string, argv: readonly Buffer[]) => Dispatched;
+
+/** A request for a known command. */
+interface Call {
+  readonly command: Description;
+  readonly argv: readonly Buffer[];
+}
+
+const ERROR_BYTES_MAX = 64;
+const REDACTED = Buffer.from('(redacted)');
+/** `CLIENT REPLY SKIP` does not apply to these commands. */
+const NEVER_SKIPPED = ['client|reply', 'reset'];
+
+/** Runs the requests of a client through its dispatcher. */
+export class Supervisor {
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  readonly #dispatch: Dispatch;
+  readonly #pause: ClientPause;
+  /** The commands after `MULTI`. They count when `EXEC` has run them. */
+  readonly #queued: Call[] = [];
+
+  constructor(client: Client, server: ServerContext, dispatch: Dispatch) {
+    this.#client = client;
+    this.#server = server;
+    this.#dispatch = dispatch;
+    this.#pause = new ClientPause(client, server);
+  }
+
+  /** Whether requests need nothing but statistics, so that native code can run them without {@link run}. */
+  get isPlain(): boolean {
+    const { replies, noTouch } = this.#client;
+    return (
+      replies === 'ON' && !noTouch && !this.#pause.isActive && this.#server.counters.get('monitors') === 0
+    );
+  }
+
+  /** Runs a request. Never throws. */
+  run(argv: readonly Buffer[]): Dispatched {
+    const client = this.#client;
+    const name = nameOf(argv[0]);
+    const command = descriptionOf(argv, name);
+    client.lastCommand = command?.name ?? 'NULL';
+    if (
+      this.#pause.isActive &&
+      command?.name !== 'client|unpause' &&
+      this.#pause.defers(this.#writes(name))
+    ) {
+      return undefined;
+    }
+    const isSkipped = client.replies === 'SKIP' && !NEVER_SKIPPED.includes(client.lastCommand);
+    const reply = this.#runRecorded(name, argv, command);
+    if (reply === undefined || client.replies === 'ON') return reply;
+    if (isSkipped) client.replies = 'ON';
+    // Confirmations of subscriptions are messages, not replies.
+    if (name.endsWith('SUBSCRIBE')) return reply;
+    return reply instanceof Promise ? reply.then(() => '') : '';
+  }
+
+  #writes(name: string): boolean {
+    if (name === 'EXEC') return this.#queued.some(({ argv }) => this.#writes(nameOf(argv[0])));
+    return name === 'HOLDFAST.BLOCK' || factOf(name)?.write === true;
+  }
+
+  #runRecorded(name: string, argv: readonly Buffer[], command: Description | undefined): Dispatched {
+    const client = this.#client;
+    const { queued } = client;
+    const startedAtMs = this.#server.nowMs();
+    const reply = this.#tryDispatch(name, argv);
+    if (reply === undefined) return undefined;
+    if (command === undefined || !fitsArity(command.arity, argv.length)) {
+      const error = reply instanceof Promise ? undefined : errorOf(reply);
+      if (error !== undefined) native.recordRejection(activityId(this.#server), command?.name ?? '', error);
+    } else if (queued >= 0 && client.queued > queued) {
+      this.#queued.push({ command, argv });
+      client.queuedBytes += sum(argv.map(({ length }) => length));
+    } else {
+      this.#observe({ command, argv }, reply, startedAtMs);
+    }
+    if (queued >= 0 && (client.queued < 0 || name === 'EXEC')) {
+      this.#queued.length = 0;
+      client.queuedBytes = 0;
+    }
+    return reply;
+  }
+
+  #tryDispatch(name: string, argv: readonly Buffer[]): Dispatched {
+    try {
+      return this.#dispatch(name, argv);
+    } catch (thrown) {
+      return encode.failure(thrown);
+    }
+  }
+
+  #observe(call: Call, reply: Encoded | Promise<Encoded>, startedAtMs: number): void {
+    const isBlocked = this.#client.unblock !== undefined;
+    // The time for which a client chooses to wait does not make its command slow.
+    const endedAtMs = isBlocked && call.command.name !== 'debug|sleep' ? this.#server.nowMs() : undefined;
+    const queued = call.command.name === 'exec' ? [...this.#queued] : undefined;
+    const finish = (value: Encoded): void => {
+      if (isBlocked) this.#server.counters.add('blockedClients', -1);
+      this.#record(call, (endedAtMs ?? this.#server.nowMs()) - startedAtMs, errorOf(value));
+      if (queued !== undefined) this.#recordTransaction(call, queued, value);
+    };
+    if (isBlocked) this.#server.counters.add('blockedClients', 1);
+    if (reply instanceof Promise) void reply.then(finish);
+    else finish(reply);
+    if (queued === undefined) this.#show(call);
+  }
+
+  #record(call: Call, ms: number, error: string | undefined): void {
+    const id = activityId(this.#server);
+    if (!native.recordCommand(id, call.command.name, ms, error)) return;
+    native.logSlowCommand(id, withoutPasswords(call), ms, `${this.#client.address} ${this.#client.name}`);
+  }
+
+  /** A transaction runs in one step, so `EXEC` has its whole time. */
+  #recordTransaction(exec: Call, queued: readonly Call[], reply: Encoded): void {
+    if (/^\*\d/.test(startOf(reply))) {
+      const replies = reply.includes('\n-') ? itemsOf(reply) : [];
+      queued.forEach((call, at) => {
+        this.#record(call, 0, errorOf(replies[at] ?? ''));
+        this.#show(call);
+      });
+    }
+    this.#show(exec);
+  }
+
+  #show(call: Call): void {
+    if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
+    feedMonitors(this.#server, this.#client, withoutPasswords(call));
+  }
+}
+
+function startOf(reply: Encoded): string {
+  return typeof reply === 'string'
+    ? reply.slice(0, ERROR_BYTES_MAX)
+    : reply.toString('latin1', 0, ERROR_BYTES_MAX);
+}
+
+/** Returns the start of the text of an error reply, and `undefined` for other replies. */
+function errorOf(reply: Encoded): string | undefined {
+  return reply[0] === '-' || reply[0] === 0x2d ? startOf(reply).slice(1) : undefined;
+}
+
+/** Returns no items if the array contains a type that only commands of the connection return. */
+function itemsOf(reply: Encoded): Buffer[] {
+  try {
+    return splitArray(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply);
+  } catch {
+    return [];
+  }
+}
+
+function withoutPasswords({ command, argv }: Call): readonly Buffer[] {
+  if (!['auth', 'hello', 'config|set'].includes(command.name)) return argv;
+  const [keyword, secrets] =
+    command.name === 'config|set' ? [/^(REQUIREPASS|MASTERAUTH)$/, 1] : [/^AUTH$/, 2];
+  const isSecret = (at: number) =>
+    argv.slice(Math.max(0, at - secrets), at).some((word) => keyword.test(nameOf(word)));
+  return argv.map((argument, at) => (isSecret(at) ? REDACTED : argument));
+}
