@@ -25,6 +25,7 @@ const SLOW = [
   'test/failover/witness.test.ts',
   'test/package.test.ts',
   'test/pubsub/*.test.ts',
+  'test/versions/releases.test.ts',
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',

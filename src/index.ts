@@ -10,6 +10,7 @@ export {
 export type { BackupOptions } from './backups/schedule.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
+export type { VersionStatus } from './cluster/version-changes.js';
 export { AsyncCommands } from './commands/async.js';
 export type {
   Bit,
@@ -135,4 +136,4 @@ export type { OpenOptions, RespOptions, StoreListeners } from './options.js';
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { RespAddress } from './resp/endpoint.js';
-export { open, Store, type StoreSaveOptions } from './store.js';
+export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';

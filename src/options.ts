@@ -91,6 +91,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /** Size of the log at which a shard writes a snapshot and removes old entries. Default: 64 MiB. */
   snapshotLogBytes?: number;
   /**
+   * Time in milliseconds for which you can return to the previous release of holdfast, after all peers run a new
+   * one. Then the cluster version rises: see {@link Store.upgrade}. Set the same value on every peer. Default: 24 hours.
+   */
+  rollbackWindowMs?: number | undefined;
+  /**
    * Port for Redis clients. There are no users and passwords: every process that reaches the port can do
    * everything. Default: none.
    */
@@ -152,6 +157,7 @@ export interface CheckedOptions {
   readonly limits: CollectionLimits;
   readonly snapshotLogBytes: number;
   readonly notifyKeyspaceEvents: string;
+  readonly rollbackWindowMs: number;
   readonly memoryLimit: NativeMemoryLimit | undefined;
   readonly resp: CheckedRespOptions | undefined;
   readonly backup: Required<BackupOptions> | undefined;
@@ -176,6 +182,7 @@ const NAMES = [
   'limits',
   'snapshotLogBytes',
   'notifyKeyspaceEvents',
+  'rollbackWindowMs',
   ...MEMORY_OPTIONS,
   'resp',
   'backup',
@@ -222,6 +229,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     limits: checkLimits(options.limits),
     notifyKeyspaceEvents: checkKeyspaceEvents(options),
     snapshotLogBytes: whole(options.snapshotLogBytes ?? 64 * 1024 * 1024, 'snapshotLogBytes', 1024, 2 ** 40),
+    rollbackWindowMs: whole(options.rollbackWindowMs ?? 86_400_000, 'rollbackWindowMs', 0, 2 ** 40),
     memoryLimit: checkMemoryOptions(options),
     resp: checkResp(options.resp),
     backup: checkBackup(options.backup),

@@ -36,6 +36,12 @@ import type { Endpoint, RespAddress } from './resp/endpoint.js';
 /** Options of {@link Store.save}. */
 export type StoreSaveOptions = Omit<SaveOptions, 'aux' | 'exact'>;
 
+/** Options of {@link Store.upgrade}. */
+export interface UpgradeOptions {
+  /** Names of members that need not be connected. They can only return with the new release. Default: none. */
+  without?: readonly string[] | undefined;
+}
+
 /**
  * A store. Each command is a method with the name of the Redis command in lower case, and returns a promise.
  * {@link call} runs the commands without a method, such as `DUMP`.
@@ -62,6 +68,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly members: Members;
   readonly #engine: Engine;
   readonly #events: EventEmitter<StoreEvents>;
+  readonly #timeoutMs: number;
   readonly #jobs = new Jobs();
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
@@ -86,6 +93,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     this.#engine = engine;
     this.#events = events;
     this.#feeds = new Feeds(() => engine.sources());
+    this.#timeoutMs = timeoutMs;
     // The data may be wrong, so it must not replace older backups.
     events.once('fault', (fault) => {
       this.#fault = fault;
@@ -236,6 +244,27 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   safeToStop(): Promise<boolean> {
     return this.#unlessClosed(async () => {
       return (await this.#engine.changeMembers({ action: 'stop', name: this.name })).done;
+    });
+  }
+
+  /**
+   * Raises the cluster version now instead of after `rollbackWindowMs`. New commands then work, and **no peer can
+   * return to the previous release**. Waits until all members and connected replicas run the new release. So do not
+   * wait for it before the application reports that it is ready. Returns the version that all shards use.
+   *
+   * @throws TypeError at once, for an unknown or invalid option.
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `ERR` if a name in `without`
+   * is not a member; `NOT_PEER` in a light client; `CLOSED`.
+   */
+  upgrade(options: UpgradeOptions = {}): Promise<number> {
+    checkNames('upgrade', options, ['without']);
+    const { without = [] } = options;
+    if (!Array.isArray(without) || without.some((name) => typeof name !== 'string'))
+      throw new TypeError('without must be an array of names');
+    return this.#unlessClosed(async () => {
+      const request = { action: 'upgrade', without } as const;
+      const reply = await untilDone(request, () => this.#engine.changeMembers(request), this.#timeoutMs);
+      return Number(reply.version);
     });
   }
 

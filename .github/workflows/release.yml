@@ -52,6 +52,7 @@ jobs:
           path: build
           merge-multiple: true
       - run: node release/package.mjs
+      - run: npm run build:ts && npx vitest run test/versions/golden.test.ts
       - name: try the packages
         run: |
           mkdir try && cd try && npm init -y

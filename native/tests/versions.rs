@@ -294,6 +294,30 @@ fn add_missing(version: u16, commands: &mut BTreeMap<String, Recorded>) {
     }
 }
 
+/// Panics if the rows of a version differ from the recorded commands.
+fn compare<'a>(version: u16, rows: impl Iterator<Item = &'a Spec>, mut commands: BTreeMap<String, Recorded>) {
+    let advice = "docs/compatibility.md explains how to change a command";
+    for spec in rows {
+        let Some(recorded) = commands.remove(spec.name) else {
+            panic!("{} is not in {}: {advice}", spec.name, path(version).display());
+        };
+        assert_eq!(row(spec), recorded.row, "cluster version {version}: {advice}");
+        if spec.write {
+            let found = digests(version, &recorded.requests);
+            assert_eq!(
+                found, recorded.digests,
+                "{}, cluster version {version}: {advice}",
+                spec.name
+            );
+        }
+    }
+    let removed: Vec<_> = commands.keys().collect();
+    assert!(
+        removed.is_empty(),
+        "cluster version {version} has {removed:?}: {advice}"
+    );
+}
+
 #[test]
 fn published_rules_never_change() {
     for version in OLDEST..=NEWEST {
@@ -302,25 +326,21 @@ fn published_rules_never_change() {
             add_missing(version, &mut commands);
             write(version, &commands);
         }
-        let advice = "docs/compatibility.md explains how to change a command";
-        for spec in table(version) {
-            let Some(recorded) = commands.remove(spec.name) else {
-                panic!("{} is not in {}: {advice}", spec.name, path(version).display());
-            };
-            assert_eq!(row(spec), recorded.row, "cluster version {version}: {advice}");
-            if spec.write {
-                let found = digests(version, &recorded.requests);
-                assert_eq!(
-                    found, recorded.digests,
-                    "{}, cluster version {version}: {advice}",
-                    spec.name
-                );
-            }
-        }
-        let removed: Vec<_> = commands.keys().collect();
-        assert!(
-            removed.is_empty(),
-            "cluster version {version} has {removed:?}: {advice}"
-        );
+        compare(version, table(version), commands);
     }
+}
+
+#[test]
+#[should_panic(expected = "nextset is not in")]
+fn a_new_row_without_since_is_found() {
+    let set = table(OLDEST).find(|spec| spec.name == "set").expect("a command");
+    let added = Spec {
+        name: "nextset",
+        ..*set
+    };
+    compare(
+        OLDEST,
+        [&added].into_iter().filter(|spec| spec.is_in(OLDEST)),
+        read(OLDEST),
+    );
 }

@@ -31,6 +31,23 @@ function roleOf({ isMember, isWitness }: PeerInfo): string {
   return isMember ? 'member' : 'replica';
 }
 
+/** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */
+export async function upgradeCommand(options: MembersOptions & { without?: string[] }): Promise<number> {
+  const client = await connectAny(options, await readSecret(options));
+  try {
+    const request = { action: 'upgrade', without: options.without ?? [] } as const;
+    const { version } = await complete(client, request, options);
+    printLine(`cluster version ${version}`);
+    return 0;
+  } finally {
+    await client.close();
+  }
+}
+
+function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: MembersOptions) {
+  return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
+}
+
 /** Makes a change, or lists the members without one. Resolves to the exit code. */
 export async function membersCommand(
   request: MemberRequest | undefined,
@@ -38,8 +55,7 @@ export async function membersCommand(
 ): Promise<number> {
   const client = await connectAny(options, await readSecret(options));
   try {
-    const ask = (members: MemberRequest) => client.status({ members }) as Promise<MemberReply>;
-    if (request !== undefined) await untilDone(request, ask, options.timeoutMs);
+    if (request !== undefined) await complete(client, request, options);
     if (request?.action === 'stop') return 0;
     const { peers } = (await client.status()) as { peers: readonly PeerInfo[] };
     const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer), peer.up ? 'up' : 'down']);

@@ -238,6 +238,20 @@ function members(finish: Finish): Command {
   return command.addHelpText('after', examples('holdfast members add d 10.0.0.4:7600 --peer 10.0.0.1:7600'));
 }
 
+function upgrade(finish: Finish): Command {
+  return new Command('upgrade')
+    .description('use the new release fully now; no peer can return to the previous one')
+    .requiredOption('--peer <host:port,...>', 'a peer, or several; the first that replies is used', addresses)
+    .option('--without <name,...>', 'members that need not be connected', (names) => names.split(','))
+    .addOption(secretFileOption())
+    .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000)
+    .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
+    .action(async (options) => {
+      const { upgradeCommand } = await import('./members.js');
+      finish(await upgradeCommand(options));
+    });
+}
+
 function recover(finish: Finish): Command {
   return new Command('recover')
     .description(
@@ -284,7 +298,8 @@ export function program(finish: Finish): Command {
       'after',
       `${examples('holdfast demo')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
-  for (const command of [demo, serve, status, members, recover, rdb]) root.addCommand(command(finish));
+  for (const command of [demo, serve, status, members, upgrade, recover, rdb])
+    root.addCommand(command(finish));
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {
     command.exitOverride().configureOutput({ outputError: (text, write) => write(usageLine(text, command)) });

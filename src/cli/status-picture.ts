@@ -1,4 +1,5 @@
 /** Combines the status of several peers. */
+import type { VersionStatus } from '../cluster/version-changes.js';
 import { HoldfastError } from '../errors.js';
 
 /** The state of a shard on a peer. */
@@ -16,6 +17,8 @@ export interface PeerStatus {
   name: string;
   shards: ShardView[];
   peers: { name: string; address: string }[];
+  /** Only from the leader of shard 0, which decides about it. */
+  version?: VersionStatus | undefined;
 }
 
 /** The result of a request to a peer. */
@@ -35,6 +38,7 @@ export interface ClusterPicture {
     replicas: { peer: string; role: string; commit: number; applied: number; lag: number }[];
   }[];
   peers: { name: string | undefined; address: string; up: boolean; reason: string | undefined }[];
+  version: VersionStatus | undefined;
 }
 
 /** A leader that was silent for this time counts as lost. An election takes less. */
@@ -82,6 +86,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
   };
   return {
     name: text(value, 'name'),
+    version: parseVersion(list(value, 'shards')[0]),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
       role: value.isWitness === true ? 'witness' : text(shard, 'role'),
@@ -95,9 +100,22 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
   };
 }
 
+function parseVersion({ shard, role, version }: Json = {}): VersionStatus | undefined {
+  if (shard !== 0 || role !== 'leader' || !isObject(version)) return undefined;
+  const { current, available, blockedBy, rollbackUntilMs } = version;
+  const peers = Array.isArray(blockedBy) ? blockedBy.filter(isObject) : [];
+  return {
+    ...{ current: Number(current), available: Number(available) },
+    blockedBy: peers.map(({ name, reason }) => ({ name: String(name), reason: String(reason) })),
+    ...(typeof rollbackUntilMs === 'number' && { rollbackUntilMs }),
+  };
+}
+
 /** Combines the replies. If they differ, the highest term counts. */
 export function pictureOf(answers: readonly Answer[]): ClusterPicture {
-  return { shards: shardsOf(answers), peers: peersOf(answers) };
+  const shards = shardsOf(answers);
+  const version = answers.find(({ status }) => status?.name === shards[0]?.leader)?.status?.version;
+  return { shards, peers: peersOf(answers), version };
 }
 
 function shardsOf(answers: readonly Answer[]): ClusterPicture['shards'] {

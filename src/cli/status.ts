@@ -1,5 +1,6 @@
 import type { MemberReply } from '../cluster/member-changes.js';
 import { untilDone } from '../cluster/members.js';
+import type { VersionStatus } from '../cluster/version-changes.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';
 import { readSecret, type SecretSource } from './arguments.js';
@@ -43,7 +44,14 @@ async function askAll({ peer, timeoutMs }: StatusOptions, secret: string | undef
 
 const isSelf = (status: { name: string }) => (peer: { name: string }) => peer.name === status.name;
 
-function render({ shards, peers }: ClusterPicture): string {
+function versionLine({ current, available, blockedBy, rollbackUntilMs }: VersionStatus): string {
+  const parts = [`cluster version ${current}`];
+  if (available > current) parts.push(`${available} is available`);
+  if (rollbackUntilMs !== undefined) parts.push(`rollback until ${new Date(rollbackUntilMs).toJSON()}`);
+  return [...parts, ...blockedBy.map(({ name, reason }) => `${name} ${reason}`)].join('; ');
+}
+
+function render({ shards, peers, version }: ClusterPicture): string {
   const links = peers.map(({ name, address, up, reason }) => {
     return [name ?? '?', address, up ? 'up' : `down: ${reason ?? 'no answer'}`];
   });
@@ -55,6 +63,7 @@ function render({ shards, peers }: ClusterPicture): string {
   return [
     tableOf(links, { head: ['peer', 'address', 'state'] }),
     tableOf(replicas, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] }),
+    ...(version === undefined ? [] : [versionLine(version)]),
   ].join('\n');
 }
 

@@ -10,6 +10,7 @@ import type { Argument, NativeHandle } from '../native/addon.js';
 import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
+import type { VersionStatus } from './version-changes.js';
 
 /** The state of a shard on one peer. */
 export interface ShardStatus {
@@ -37,6 +38,8 @@ export interface ShardStatus {
   readonly logBytes: number;
   /** Index of the last entry in the last snapshot. */
   readonly snapshotIndex: number;
+  /** Cluster version of the last applied entry. */
+  readonly version: number;
 }
 
 /** The state of a store on one peer. */
@@ -47,6 +50,8 @@ export interface StoreStatus {
   readonly shards: readonly ShardStatus[];
   /** All members and the connected replicas. */
   readonly peers: readonly PeerStatus[];
+  /** The cluster version, and the peers that prevent a higher one. */
+  readonly version: VersionStatus;
 }
 
 /** Synchronous reads from the memory of this process. See `Store.local` and `Store.leased`. */

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../log/identity.js';
-import type { Member } from '../raft/configuration.js';
+import type { Configuration, Member } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 
 /** Returns 128 random bits in hexadecimal digits. */
@@ -13,10 +13,15 @@ export function newId(): string {
 /** Creates the founding record of a new cluster. */
 export function foundingOf(
   members: readonly Member[],
-  { shards, timers, limits }: { shards: number; timers: Timers; limits: FoundingLimits },
+  settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version'>,
 ): FoundingRecord {
   const clusterId = newId();
-  return { clusterId, logId: clusterId, hashSecret: newId(), members, shards, timers, limits };
+  return { clusterId, logId: clusterId, hashSecret: newId(), members, ...settings };
+}
+
+/** Returns the configuration with which all logs begin. */
+export function firstConfiguration({ members, version }: FoundingRecord): Configuration {
+  return { members, outgoing: [], version: { current: version } };
 }
 
 /** Throws `FOREIGN` if the application has set a timer that differs from the one of the cluster. */
@@ -29,14 +34,16 @@ export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>):
   throw new HoldfastError('FOREIGN', `${text}, which cannot be changed to ${value}`);
 }
 
-/** Checks a record from another peer. Throws `PROTOCOL` if it is malformed. */
+/** Checks a record from another peer, and keeps the fields of later releases. Throws `PROTOCOL` if it is malformed. */
 export function readFounding(value: unknown): FoundingRecord {
-  const { clusterId, logId, hashSecret, members, shards, timers, limits } = fields(value);
+  const { clusterId, logId, hashSecret, members, shards, timers, limits, version } = fields(value);
   if (typeof clusterId !== 'string' || typeof logId !== 'string') throw malformed();
   if (typeof hashSecret !== 'string') throw malformed();
   if (!Array.isArray(members) || typeof shards !== 'number') throw malformed();
   const { heartbeatMs, leaseMs, electionTimeoutMs, stepDownMs, drift } = fields(timers);
   return {
+    ...fields(value),
+    version: number(version),
     clusterId,
     logId,
     hashSecret,
@@ -44,6 +51,7 @@ export function readFounding(value: unknown): FoundingRecord {
     shards,
     limits: readLimits(limits),
     timers: {
+      ...fields(timers),
       heartbeatMs: number(heartbeatMs),
       leaseMs: number(leaseMs),
       electionTimeoutMs: number(electionTimeoutMs),
@@ -54,9 +62,9 @@ export function readFounding(value: unknown): FoundingRecord {
 }
 
 function readMember(value: unknown): Member {
-  const { id, name, address, isWitness } = fields(value);
+  const { id, name, address, isWitness, ...later } = fields(value);
   if (typeof name !== 'string' || typeof address !== 'string') throw malformed();
-  return { id: number(id), name, address, ...(isWitness === true && { isWitness }) };
+  return { ...later, id: number(id), name, address, ...(isWitness === true && { isWitness }) };
 }
 
 function readLimits(value: unknown): FoundingLimits {

@@ -13,12 +13,16 @@ import { isCurrent } from './followers.js';
 import type { ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
 import type { ConnectedPeer, Network } from './transport.js';
+import type { UpgradeRequest } from './version-changes.js';
 import { memberOf, witnessConflict } from './witness-members.js';
 
 const CHECK_EVERY_MS = 50;
 
+/** A request to the leader of shard 0. */
+export type MemberRequest = MemberChange | UpgradeRequest;
+
 /** A change that an operator requests. It can be repeated. */
-export type MemberRequest =
+export type MemberChange =
   /** Adds a member. The process with this name gets the vote as soon as it has the data. */
   | { readonly action: 'add'; readonly name: string; readonly address?: string | undefined }
   /** Like `add`, but changes nothing until the process is connected and has the data. */
@@ -30,8 +34,10 @@ export type MemberRequest =
   /** Changes nothing: asks whether all shards keep a majority when the peer stops. */
   | { readonly action: 'stop'; readonly name: string };
 
-/** The state of a requested change. `reason`: why it has not been made yet. */
-export type MemberReply = { readonly done: true } | { readonly done: false; readonly reason: string };
+/** The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade. */
+export type MemberReply =
+  | { readonly done: true; readonly version?: number }
+  | { readonly done: false; readonly reason: string };
 
 const DONE: MemberReply = { done: true };
 
@@ -82,7 +88,7 @@ export class MemberChanges {
    *
    * @throws HoldfastError `ERR` if it can never be made.
    */
-  request(request: MemberRequest): MemberReply {
+  request(request: MemberChange): MemberReply {
     const { configuration, committed } = this.#deps.host.raft.members;
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
     const { members } = configuration;
@@ -94,14 +100,17 @@ export class MemberChanges {
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
-    if (member === undefined || request.action === 'stop') return DONE;
+    // A later release may request more (rule V3).
+    if (request.action !== 'remove')
+      throw new HoldfastError('VERSION', `the leader's release has no action ${request.action}`);
+    if (member === undefined) return DONE;
     if (members.length === 1) throw refused(`${member.name} is the only member`);
     const others = members.filter((other) => other !== member);
     return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
   }
 
   /** Returns the members that would result from a request, as far as their processes are connected. */
-  #requested(members: readonly Member[], request: MemberRequest): readonly Member[] {
+  #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
     const others = members.filter(({ name }) => name !== request.name);
     if (request.action === 'remove') return others;
     const process = this.#processOf(request.action === 'replace' ? request.by : request.name);

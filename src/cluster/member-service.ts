@@ -18,8 +18,10 @@ const REPORT_MS_MAX = 2_000;
 /** How long the leader may take to reply. The caller repeats its request. */
 const REPLY_MS_MAX = 1_000;
 
-/** The voters of a shard, as its leader reports them. */
-export type ShardReport = Pick<HostStatus, 'shard' | 'term' | 'voters' | 'current'>;
+/** The voters and the version of a shard, as its leader reports them. */
+export type ShardReport = Pick<HostStatus, 'shard' | 'term' | 'voters' | 'current'> & {
+  readonly version: Pick<HostStatus['version'], 'current'>;
+};
 
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
@@ -49,7 +51,8 @@ export class MemberService {
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#canStop(request.name);
     const reply = await this.#ask(request);
-    return reply.done ? this.#isComplete() : reply;
+    if (!reply.done) return reply;
+    return reply.version === undefined ? this.#isComplete() : this.#hasVersion(reply.version);
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {
@@ -127,6 +130,14 @@ export class MemberService {
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
   }
 
+  /** Whether all shards use this cluster version. */
+  #hasVersion(version: number): MemberReply {
+    const shards = this.#voters();
+    if (typeof shards === 'string') return waiting(shards);
+    const late = shards.find((report) => report.version.current < version);
+    return late === undefined ? { done: true, version } : waiting(`shard ${late.shard} does not use it yet`);
+  }
+
   /** Whether each shard keeps a majority if this peer stops. */
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
@@ -158,7 +169,9 @@ const noLeader = waiting('shard 0 has no leader');
 /** What a process reports twice a second: how many others it reaches, and the shards that it leads. */
 export function encodeReport(reach: number, shards: readonly HostStatus[]): Buffer {
   const led = shards.filter(({ role }) => role === 'leader');
-  const reports = led.map(({ shard, term, voters, current }) => ({ shard, term, voters, current }));
+  const reports = led.map(({ shard, term, voters, current, version }): ShardReport => {
+    return { shard, term, voters, current, version: { current: version.current } };
+  });
   return encodeFrame(FrameKind.report, noShard, Buffer.from(JSON.stringify({ reach, shards: reports })));
 }
 

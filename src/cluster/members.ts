@@ -4,7 +4,7 @@ import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../options.js';
-import type { MemberReply, MemberRequest } from './member-changes.js';
+import type { MemberChange, MemberReply, MemberRequest } from './member-changes.js';
 
 const ASK_EVERY_MS = 100;
 
@@ -16,17 +16,20 @@ export async function untilDone(
   request: MemberRequest,
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
-): Promise<void> {
+): Promise<Extract<MemberReply, { done: true }>> {
   const expired = AbortSignal.timeout(timeoutMs);
   for (;;) {
     const reply = await ask(request);
-    if (reply.done) return;
-    if (expired.aborted) {
-      const what = request.action === 'stop' ? 'cannot stop safely' : 'is not changed';
-      throw new HoldfastError('TIMEOUT', `${request.name} ${what} after ${timeoutMs} ms: ${reply.reason}`);
-    }
+    if (reply.done) return reply;
+    if (expired.aborted)
+      throw new HoldfastError('TIMEOUT', `${failureText(request)} after ${timeoutMs} ms: ${reply.reason}`);
     await sleep(ASK_EVERY_MS);
   }
+}
+
+function failureText(request: MemberRequest): string {
+  if (request.action === 'upgrade') return 'the cluster version has not risen';
+  return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is not changed'}`;
 }
 
 /**
@@ -36,17 +39,20 @@ export async function untilDone(
  */
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;
-  readonly #change: (request: MemberRequest) => Promise<void>;
+  readonly #change: (request: MemberChange) => Promise<void>;
 
   /** @internal */
-  constructor(list: () => Promise<readonly PeerStatus[]>, change: (request: MemberRequest) => Promise<void>) {
+  constructor(
+    list: () => Promise<readonly PeerStatus[]>,
+    change: (request: MemberRequest) => Promise<unknown>,
+  ) {
     this.#list = list;
     this.#change = (request) => {
       text(request.name, 'name');
       if (request.action === 'replace') text(request.by, 'by');
       if (request.action === 'add' && request.address !== undefined)
         parseAddress(text(request.address, 'address'));
-      return change(request);
+      return change(request).then(() => {});
     };
   }
 

@@ -10,6 +10,8 @@
  * it. Only then it receives the record (rule C10).
  */
 
+import type { HoldfastError } from '../errors.js';
+import { type VersionRange, versionError } from '../log/entry-version.js';
 import { differingLimit, type FoundingLimits, type FoundingRecord } from '../log/identity.js';
 import { type Hello, type PeerRole, zeroId } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
@@ -20,7 +22,7 @@ import { memberOf, twoWitnesses, witnessConflict } from './witness-members.js';
 
 /** Why a process is refused. */
 export interface Refusal {
-  readonly code: 'FOREIGN';
+  readonly code: 'FOREIGN' | 'VERSION';
   readonly message: string;
 }
 
@@ -43,8 +45,12 @@ export interface MembershipDeps {
   readonly isMember: (name: string) => boolean;
   /** The founding record in the data directory. */
   readonly founding: FoundingRecord | undefined;
-  /** Creates a founding record for these members. */
-  readonly found: (members: readonly Member[]) => FoundingRecord;
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
+  /** Called if the cluster uses a later version, so that this process can never take part (rule V5). */
+  readonly outdated: (error: HoldfastError) => void;
+  /** Creates a founding record for these members and this cluster version. */
+  readonly found: (members: readonly Member[], version: number) => FoundingRecord;
   /** Makes the record durable. Throws if it cannot. */
   readonly store: (founding: FoundingRecord) => void;
   readonly send: (to: MemberId, founding: FoundingRecord) => void;
@@ -54,13 +60,12 @@ export interface MembershipDeps {
   readonly founded: (founding: FoundingRecord) => void;
 }
 
-const PROTOCOL = 1;
-
 /** The cluster of one process. */
 export class Membership {
   readonly #deps: MembershipDeps;
   readonly #connected = new Map<MemberId, Hello>();
   #founding: FoundingRecord | undefined;
+  #version = 0;
 
   constructor(deps: MembershipDeps) {
     this.#deps = deps;
@@ -72,20 +77,32 @@ export class Membership {
     return this.#founding;
   }
 
+  /** This cluster version is committed. */
+  setVersion(version: number): void {
+    this.#version = Math.max(this.#version, version);
+  }
+
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
     const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
     const clusterId = this.#founding?.clusterId ?? zeroId;
     const process = { ...self, role, lostData, incarnation, runId };
-    return { clusterId, ...process, protocol: PROTOCOL, shards, peersDigest, limits };
+    const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
+    return {
+      clusterId,
+      ...process,
+      versions: this.#deps.versions,
+      clusterVersion,
+      shards,
+      peersDigest,
+      limits,
+    };
   }
 
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
     const { shards, limits, peersDigest } = this.#deps;
     const clusterId = this.#founding?.clusterId ?? zeroId;
-    if (hello.protocol !== PROTOCOL)
-      return foreign(hello, `uses protocol version ${hello.protocol}, not ${PROTOCOL}`);
     if (hello.shards !== shards) return foreign(hello, `has ${hello.shards} shards, not ${shards}`);
     const differing = differingLimit(hello.limits, limits);
     if (differing !== undefined) {
@@ -102,7 +119,25 @@ export class Membership {
       return { code: 'FOREIGN', message: twoWitnesses(this.#deps.self.name, hello.name) };
     return bothFound && hello.peersDigest !== peersDigest
       ? foreign(hello, 'has a different list of peers, so they cannot found a cluster')
-      : undefined;
+      : this.#checkVersions(hello);
+  }
+
+  /** An outdated process is not refused. It receives the proof of this one, and then stops by itself. */
+  #checkVersions(hello: Hello): Refusal | undefined {
+    const { versions, outdated } = this.#deps;
+    if (hello.clusterVersion > versions.newest) {
+      const error = versionError(hello.clusterVersion, versions, `peer ${hello.name}`);
+      outdated(error);
+      return {
+        code: 'VERSION',
+        message: `the release of peer ${this.#deps.self.name} lacks cluster version ${hello.clusterVersion}`,
+      };
+    }
+    const { oldest, newest } = hello.versions;
+    if (oldest <= versions.newest && newest >= versions.oldest) return undefined;
+    const ranges = `${oldest} to ${newest}, not ${versions.oldest} to ${versions.newest}`;
+    const message = `peer ${hello.name} supports the cluster versions ${ranges}; deploy a release between them first`;
+    return { code: 'VERSION', message };
   }
 
   /** A process that was accepted is connected. */
@@ -154,12 +189,15 @@ export class Membership {
       const its = name === self.name ? this.#deps : hello;
       return its === undefined ? [] : memberOf({ name, address, id: memberIdOf(its.incarnation) }, its.role);
     });
+    const version = Math.min(...[this.#deps, ...connected].map(({ versions }) => versions.newest));
     if (members.length === peers.length && witnessConflict(members) === undefined)
-      this.#setFounding(found(members));
+      this.#setFounding(found(members, version));
   }
 
   /** Stores the record before it is used or sent, so that it survives a crash. */
   #setFounding(founding: FoundingRecord): void {
+    const { versions } = this.#deps;
+    if (founding.version > versions.newest) throw versionError(founding.version, versions, 'the cluster');
     this.#deps.store(founding);
     this.#founding = founding;
     this.admit();

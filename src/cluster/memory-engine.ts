@@ -11,6 +11,9 @@ import { type Engine, type ShardStatus, StoreReads } from './engine.js';
 import { argvOfRequest, loadKeys } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 
+/** No other release reads this data. */
+const VERSION = native.clusterVersions.newest;
+
 /** Creates a store that consists of a single keyspace of this process. */
 export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }: CheckedOptions): Engine {
   const id = native.keyspaceCreate(memoryLimit, limits);
@@ -36,6 +39,7 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
         name: self.name,
         shards: [shardOf(self.name)],
         peers: [{ ...self, isMember: true, up: true }],
+        version: { current: VERSION, available: VERSION, blockedBy: [] },
       };
     },
     transfer: async () => false,
@@ -104,6 +108,7 @@ class MemoryExecutor implements Executor {
 }
 
 async function changeMembers({ action }: MemberRequest): Promise<MemberReply> {
+  if (action === 'upgrade') return { done: true, version: VERSION };
   if (action === 'stop') return { done: false, reason: 'the data exists only in this process' };
   throw new HoldfastError('ERR', 'a store without peers and dir has no members');
 }
@@ -123,5 +128,6 @@ function shardOf(name: string): ShardStatus {
     silentMs: 0,
     logBytes: 0,
     snapshotIndex: 0,
+    version: VERSION,
   };
 }

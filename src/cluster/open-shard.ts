@@ -1,10 +1,10 @@
 /** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
 
 import { type FoundingRecord, shardDirectory } from '../log/identity.js';
-import { native } from '../native/addon.js';
 import { Raft } from '../raft/raft.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../raft/types.js';
 import { encodeTime, newestTime } from './entry-payload.js';
+import { firstConfiguration } from './founding.js';
 import { GroupClock } from './group-clock.js';
 import { MemberChanges } from './member-changes.js';
 import type { Platform } from './platform.js';
@@ -15,6 +15,7 @@ import { DiskLog, MemoryLog, type ShardLog } from './shard-log.js';
 import { SnapshotStore } from './snapshot-store.js';
 import { Snapshots } from './snapshots.js';
 import { type Network, ShardTransport } from './transport.js';
+import { VersionChanges } from './version-changes.js';
 import { offerMark, type WitnessDeps, WitnessReplica, WitnessSnapshots } from './witness.js';
 
 /** Dependencies of {@link openShard}. */
@@ -45,6 +46,7 @@ export interface OpenedShard {
   readonly host: ShardHost;
   readonly snapshots: Snapshots | WitnessSnapshots;
   readonly members: MemberChanges;
+  readonly versions: VersionChanges;
   /** Ends transfers and closes the log. The host must be stopped. */
   close(): Promise<void>;
 }
@@ -73,16 +75,15 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
   if (state !== undefined) machine.restore(mark, state);
   const groupClock = new GroupClock(clock);
-  const version = () => native.clusterVersions.newest;
   const time = newestTime(entries) ?? state?.time;
   if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
   const options = {
     id: deps.self,
-    configuration: state?.configuration ?? { members: founding.members, outgoing: [] },
+    configuration: state?.configuration ?? firstConfiguration(founding),
     timers: founding.timers,
     limits: platform.raft.limits,
     random: () => clock.random32() / 2 ** 32,
-    time: () => encodeTime(version(), groupClock.read()),
+    time: (): Uint8Array => encodeTime(raft.version, groupClock.read()),
     now: clock.now(),
     ...{ hardState, snapshot: mark, entries, isWitness, restarted: deps.restarted },
     ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
@@ -90,7 +91,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const raft = new Raft(options, platform.raft.rules);
   const transport = new ShardTransport(shard, deps.network);
   const host = new ShardHost({
-    ...{ shard, raft, machine, log, transport, clock, groupClock, version },
+    ...{ shard, raft, machine, log, transport, clock, groupClock },
     session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
     ...{ post, guard },
     freshness: setup.freshness,
@@ -99,24 +100,39 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     sendSnapshot: (to) =>
       transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
   });
+  const { members, versions } = newChanges(deps, host, groupClock);
   const parts: WitnessDeps = {
     ...{ shard, self: deps.self, host, machine, log, store, transport, clock, fault, guard },
     logBytesMax: setup.snapshotLogBytes,
+    isOutdated: (mark) => versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
   return {
     host,
     snapshots,
-    members: new MemberChanges({
-      self: { ...setup.self, id: deps.self },
-      ...{ shard, host, clock, network: deps.network, replaceAfterMs: setup.replaceAfterMs },
-    }),
+    members,
+    versions,
     close: async () => {
       await host.holdApply();
       await snapshots.close();
       await log.close();
     },
+  };
+}
+
+function newChanges(
+  deps: ShardDeps,
+  host: ShardHost,
+  groupClock: GroupClock,
+): Pick<OpenedShard, 'members' | 'versions'> {
+  const { shard, network, setup } = deps;
+  const { clock, versions } = deps.platform;
+  const { replaceAfterMs, rollbackWindowMs } = setup;
+  const shared = { self: { ...setup.self, id: deps.self }, shard, host, clock, network };
+  return {
+    members: new MemberChanges({ ...shared, replaceAfterMs }),
+    versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
 }
 
@@ -126,7 +142,7 @@ async function recover(deps: ShardDeps, dir: string | undefined): Promise<Recove
     const nothing = { index: 0, term: 0 };
     return { log: new MemoryLog(), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
   }
-  const options = { port: disk, dir, shard, clusterId: founding.logId, versions: native.clusterVersions };
+  const options = { port: disk, dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
   const { log, recovered } = await DiskLog.open(options, ({ code, message }) => fault({ code, message }));
   return { log, ...recovered };
 }

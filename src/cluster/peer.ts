@@ -49,6 +49,7 @@ export interface PeerOptions
     | 'dir'
     | 'fsync'
     | 'snapshotLogBytes'
+    | 'rollbackWindowMs'
     | 'replaceAfterMs'
   > {
   readonly secret: string | undefined;
@@ -303,6 +304,7 @@ export class Peer {
       ...{ shards, freshness, backlog, sockets, relay },
       replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
+      rollbackWindowMs: this.#options.rollbackWindowMs,
       limited: (memoryLimit?.bytes ?? 0) > 0,
     };
     const ports = [

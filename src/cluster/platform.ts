@@ -1,5 +1,7 @@
 /** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
 import { open, rename, rm } from 'node:fs/promises';
+import type { VersionRange } from '../log/entry-version.js';
+import { native } from '../native/addon.js';
 import { Rules } from '../raft/rules.js';
 import type { Limits } from '../raft/types.js';
 import { loadFile, saveSnapshot } from '../rdb/index.js';
@@ -38,6 +40,8 @@ export interface SnapshotIo {
 export interface Platform {
   readonly clock: Clock;
   readonly io: SnapshotIo;
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
   /** Decisions and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
   /** Returns the state machine of a native replica. */
@@ -65,6 +69,7 @@ export const systemIo: SnapshotIo = {
 export const processPlatform: Platform = {
   clock: processClock,
   io: systemIo,
+  versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   machine: (replica) => new Replica(replica),
 };

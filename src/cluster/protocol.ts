@@ -10,6 +10,7 @@ import type { LinkPeer } from '../net/link.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { Abandoned } from './session.js';
+import type { VersionStatus } from './version-changes.js';
 
 /** The number of a shard, starting at 0. */
 export type ShardId = number;
@@ -98,6 +99,7 @@ export interface HostStatus extends RaftStatus {
   /** Size of the log after the last snapshot. */
   readonly logBytes: number;
   readonly snapshotIndex: number;
+  readonly version: VersionStatus;
   /** The voters, also those that leave during a change. */
   readonly voters: readonly MemberId[];
   /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
@@ -218,6 +220,8 @@ export interface WorkerSetup {
   readonly fsync: FsyncMode;
   /** Size of the log above which a shard takes a snapshot. */
   readonly snapshotLogBytes: number;
+  /** How long all processes must support a higher cluster version before it is used. */
+  readonly rollbackWindowMs: number;
   readonly replaceAfterMs?: number | undefined;
   /** Set for the worker with the sockets. */
   readonly sockets: SocketsSetup | undefined;

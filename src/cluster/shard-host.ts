@@ -58,8 +58,6 @@ export interface ShardHostDeps {
   readonly clock: Clock;
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
-  /** The cluster version of the entries that this peer proposes as the leader (rule V1). */
-  readonly version: () => number;
   readonly post: (message: FromWorker) => void;
   /** For the application's thread: until when the memory of each shard is known to be complete. */
   readonly freshness: Float64Array;
@@ -309,7 +307,7 @@ export class ShardHost {
   }
 
   /** Returns the state of this shard. */
-  status(): HostStatus {
+  status(): Omit<HostStatus, 'version'> {
     const now = this.#clock.now();
     const status = this.raft.status();
     return {
@@ -473,7 +471,7 @@ export class ShardHost {
   #propose(runs: readonly Uint8Array[]): number | undefined {
     const now = this.#clock.now();
     const seed = [this.#clock.random32(), this.#clock.random32()] as const;
-    const { data, taken } = this.#evictions.encode(this.#deps.version(), this.#groupClock.read(), seed, runs);
+    const { data, taken } = this.#evictions.encode(this.raft.version, this.#groupClock.read(), seed, runs);
     const index = this.raft.propose(now, data);
     if (typeof index !== 'number') return undefined;
     this.#evictions.proposed(index);
@@ -485,7 +483,7 @@ export class ShardHost {
 
   #proposeComparison(): void {
     const now = this.#clock.now();
-    const index = this.raft.propose(now, encodeComparison(this.#deps.version(), this.#groupClock.read()));
+    const index = this.raft.propose(now, encodeComparison(this.raft.version, this.#groupClock.read()));
     if (typeof index === 'number') this.#comparedIndex = index;
   }
 

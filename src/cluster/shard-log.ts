@@ -1,6 +1,6 @@
 /** The log of a shard: in a directory, or only in memory. */
 import type { HoldfastError } from '../errors.js';
-import { checkEntryVersions } from '../log/entry-version.js';
+import { checkEntryVersions, type VersionRange } from '../log/entry-version.js';
 import type { LogRecord } from '../log/log-records.js';
 import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../log/log-writer.js';
 import { native } from '../native/addon.js';
@@ -70,8 +70,8 @@ interface Waiting {
 const bytesOf = (entries: readonly Entry[]): number =>
   entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
 
-const checkVersions = (entries: readonly Entry[]): void =>
-  checkEntryVersions(entries, native.clusterVersions, 'the log of the leader');
+const checkVersions = (entries: readonly Entry[], versions: VersionRange = native.clusterVersions): void =>
+  checkEntryVersions(entries, versions, 'the log of the leader');
 
 /** A log in a directory, written by the disk thread. */
 export class DiskLog implements ShardLog {
@@ -79,13 +79,15 @@ export class DiskLog implements ShardLog {
   bytes = 0;
   mark: SnapshotMark;
   readonly #writer: LogWriter;
+  readonly #versions: VersionRange | undefined;
   #seq = 0;
   #durableSeq = 0;
   #waiting: Waiting[] = [];
   #failure: HoldfastError | undefined;
 
-  private constructor(writer: LogWriter, mark: SnapshotMark) {
+  private constructor(writer: LogWriter, mark: SnapshotMark, versions: VersionRange | undefined) {
     this.#writer = writer;
+    this.#versions = versions;
     this.mark = mark;
   }
 
@@ -101,7 +103,7 @@ export class DiskLog implements ShardLog {
       onError(error);
     };
     const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
-    log = new DiskLog(writer, recovered.mark);
+    log = new DiskLog(writer, recovered.mark, options.versions);
     log.bytes = bytesOf(recovered.entries);
     return { log, recovered };
   }
@@ -112,7 +114,7 @@ export class DiskLog implements ShardLog {
 
   append(persist: Persist): void {
     const { hardState, entries } = persist;
-    checkVersions(entries);
+    checkVersions(entries, this.#versions);
     const records: LogRecord[] = entries.map((entry) => ({ type: 'entry', entry }));
     if (hardState !== undefined) records.unshift({ type: 'hardState', hardState });
     this.bytes += bytesOf(entries);

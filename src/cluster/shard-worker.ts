@@ -173,16 +173,21 @@ export class ShardWorker {
     this.#guard(() => this.host(shard)?.transfer(to));
   }
 
-  /** Changes the members, if this thread leads shard 0. */
+  /** Changes the members or the cluster version, if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply {
-    const members = this.#shards.get(0)?.members;
-    if (members === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
-    return members.request(request);
+    const first = this.#shards.get(0);
+    if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+    return request.action === 'upgrade'
+      ? first.versions.upgrade(request.without)
+      : first.members.request(request);
   }
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host }) => host.status());
+    return [...this.#shards.values()].map(({ host, versions }) => ({
+      ...host.status(),
+      version: versions.status(),
+    }));
   }
 
   /** Transfers the leadership of all shards, and waits for pending requests. The caller sets a time limit. */
@@ -224,10 +229,11 @@ export class ShardWorker {
     this.#guard(() => {
       if (this.#wasSuspended())
         for (const { host } of this.#shards.values()) host.stepDown('the host was suspended');
-      for (const { host, snapshots, members } of this.#shards.values()) {
+      for (const { host, snapshots, members, versions } of this.#shards.values()) {
         host.tick();
         snapshots.tick();
         members.tick();
+        versions.tick();
       }
     });
   }

@@ -22,6 +22,7 @@ import type { Raft } from '../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { Clock } from './clock.js';
+import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import type { OpenFile, SnapshotIo } from './platform.js';
 import type { Failure, ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
@@ -33,8 +34,6 @@ import type { ShardTransport } from './transport.js';
 const CHUNK_BYTES = 256 * 1024;
 /** Bytes that may be sent before the follower has written them. */
 const CREDIT_BYTES = 8 * CHUNK_BYTES;
-/** After this time without a reply, a transfer has failed. */
-const ACK_TIMEOUT_MS = 30_000;
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
 export const RETRY_MS = 10_000;
 /** How often to check the lag of followers that were sent a snapshot. */
@@ -84,73 +83,13 @@ export interface SnapshotsDeps {
   readonly clock: Clock;
   /** Size of the log above which a snapshot is taken. */
   readonly logBytesMax: number;
+  /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
+  readonly isOutdated: (mark: SnapshotMark) => boolean;
   readonly fault: (failure: Failure) => void;
   /** A snapshot could not be written. The log is still complete, so it is tried again later. */
   readonly failed: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
-}
-
-/** The transfer of a snapshot to a follower. */
-class OutgoingTransfer {
-  readonly transfer: number;
-  readonly #clock: Clock;
-  #ack: SnapshotAck | undefined;
-  #wake: (() => void) | undefined;
-  #closed = false;
-  #sent = false;
-
-  constructor(transfer: number, clock: Clock) {
-    this.transfer = transfer;
-    this.#clock = clock;
-  }
-
-  /** Handles an acknowledgement of the follower. */
-  onAck(ack: SnapshotAck): void {
-    if (ack.transfer !== this.transfer) return;
-    this.#ack = ack;
-    this.#wake?.();
-  }
-
-  /** The connection to the follower is closed. */
-  end(): void {
-    this.#closed = true;
-    this.#wake?.();
-  }
-
-  /** Waits until the bytes up to `offset` may be sent. Returns false if the transfer has ended. */
-  async waitForCredit(offset: number): Promise<boolean> {
-    return this.#waitUntil((ack) => offset <= ack.offset + ack.creditBytes);
-  }
-
-  /** Whether all bytes are sent, and only the last acknowledgement is missing. */
-  get isSent(): boolean {
-    return this.#sent;
-  }
-
-  /**
-   * Called when all bytes are sent. Returns true when the snapshot is durable on the follower, or false if
-   * the transfer ends before.
-   */
-  async waitUntilDurable(): Promise<boolean> {
-    this.#sent = true;
-    return (await this.#waitUntil((ack) => ack.state === 'done')) && this.#ack?.state === 'done';
-  }
-
-  async #waitUntil(reached: (ack: SnapshotAck) => boolean): Promise<boolean> {
-    while (!this.#closed && this.#ack?.state !== 'refused') {
-      if (this.#ack !== undefined && reached(this.#ack)) return true;
-      const acknowledged = await new Promise<boolean>((resolve) => {
-        const cancel = this.#clock.after(ACK_TIMEOUT_MS, () => resolve(false));
-        this.#wake = () => {
-          cancel();
-          resolve(true);
-        };
-      });
-      if (!acknowledged) return false;
-    }
-    return false;
-  }
 }
 
 /** The transfer of a snapshot from a leader. */
@@ -214,7 +153,8 @@ export class Snapshots {
       host.limitWrites(this.#sent, this.#deps.logBytesMax);
     }
     if (this.#taking !== undefined || this.#incoming !== undefined || now < this.#retryAtMs) return;
-    if (log.bytes <= this.#logBytesMax || machine.applied <= log.mark.index) return;
+    if (machine.applied <= log.mark.index) return;
+    if (log.bytes <= this.#logBytesMax && !this.#deps.isOutdated(log.mark)) return;
     this.#logBytesMax = this.#randomLogBytesMax();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.#runReporting(this.#take().then(() => {}));

@@ -12,7 +12,7 @@ import { decodeJson, encodeJson } from '../net/json-body.js';
 import { Link, type LinkPeer } from '../net/link.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../net/message-codec.js';
 import type { PeerConnection } from '../net/peer-link.js';
-import type { Configuration, Member } from '../raft/configuration.js';
+import { type Configuration, type Member, versionOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { readFounding } from './founding.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
@@ -43,8 +43,8 @@ export interface SocketsOwner {
   refused(name: string | undefined, error: HoldfastError): void;
   /** The known processes have changed. */
   peers(peers: readonly PeerInfo[]): void;
-  /** The members have changed. Stores them, to find the cluster after a restart. */
-  members(members: readonly Member[]): void;
+  /** The members or the cluster version have changed. Stores them for the next start. */
+  members(configuration: Configuration): void;
   /** Changes the members. Called if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply;
   /** Returns the state of this thread's shards. */
@@ -144,7 +144,8 @@ export class Sockets implements Network {
     this.#members = members;
     this.#toRelays({ type: 'members', members });
     this.#link?.setPeers(this.#others());
-    this.#owner.members(members.members);
+    this.#membership.setVersion(versionOf(members));
+    this.#owner.members(members);
     this.announce();
   }
 
@@ -266,7 +267,7 @@ export class Sockets implements Network {
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, { name, address, role, ...hello }, slot) => {
-        this.#connect({ id, name, address, role, slot });
+        this.#connect({ id, name, address, role, slot, newest: hello.versions.newest });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
       },
       onDown: (peer) => this.#disconnect(peer),

@@ -1,4 +1,5 @@
 /** Converts the reports of the shard workers to the public status. */
+import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import type { MemberId } from '../raft/types.js';
 import type { StoreStatus } from './engine.js';
@@ -12,13 +13,17 @@ interface KnownPeers {
 
 /** Returns the status of the peer `name`. */
 export function storeStatusOf(name: string, shards: readonly HostStatus[], known: KnownPeers): StoreStatus {
+  const version = shards[0]?.version;
+  if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
   return {
     name,
     shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, ...shard }) => ({
       ...shard,
       leader: known.nameOf(shard.leader),
+      version: shard.version.current,
     })),
     peers: known.peers.map(peerStatusOf),
+    version,
   };
 }
 

@@ -18,6 +18,11 @@ export interface ConnectedPeer {
   readonly address: string;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
+  /**
+   * The newest cluster version of its release. It must receive no kind of frame or message of a later version
+   * (rule V6).
+   */
+  readonly newest: number;
   /** Its slot in the backlog. */
   readonly slot: number;
 }

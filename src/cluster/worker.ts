@@ -4,10 +4,12 @@
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../log/identity.js';
+import { native } from '../native/addon.js';
 import { FrameKind } from '../net/frame.js';
 import { memberIdOf } from '../net/member-id.js';
 import { decodeMessage } from '../net/message-codec.js';
 import { digestOf } from '../options.js';
+import { type Configuration, versionOf } from '../raft/configuration.js';
 import { type Caller, Callers, isShardReply } from './callers.js';
 import { processClock } from './clock.js';
 import { checkTimers, foundingOf, newId } from './founding.js';
@@ -16,7 +18,7 @@ import { Membership } from './membership.js';
 import type { FromData, FromWorker, SocketsSetup, ToData, ToWorker, WorkerSetup } from './protocol.js';
 import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
-import { Sockets, sentBy } from './sockets.js';
+import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
 import type { ConnectedPeer } from './transport.js';
 
 /** How often a thread without sockets reports the state of its shards. */
@@ -119,27 +121,18 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     ...{ self, role, peers, incarnation, shards, limits, founding: identity?.founding },
     ...{ lostData: sockets.lostData, runId: newId(), peersDigest: digestOf(peers) },
     isMember: (name) => network.isMember(name),
-    found: (members) => foundingOf(members, { shards, timers, limits }),
+    versions: native.clusterVersions,
+    // The refusal is sent before the fault closes the connections.
+    outdated: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
+    found: (members, version) => foundingOf(members, { shards, timers, limits, version }),
     store: (founding) => storeFounding(founding, incarnation),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),
     founded: (founding) => started(founding),
   });
+  membership.setVersion(identity?.version ?? 0);
   const known = { self: { ...self, id }, membership, members: identity?.members ?? [] };
-  const network: Sockets = new Sockets(setup, sockets, known, {
-    message: (shard, message) => worker.message(shard, message),
-    frame: (from, kind, shard, body) => worker.frame(from, kind, shard, body),
-    up: (peer) => connected(worker, peer, true),
-    down: (peer) => connected(worker, peer, false),
-    refused: reportRefusal,
-    peers: (known) => post({ type: 'peers', peers: known }),
-    members: (members) => identity?.setMembers(members),
-    change: (request) => worker.change(request),
-    status: () => worker.status(),
-    transfer: (move) => worker.transfer(move),
-    data: postData,
-    failed: (error) => worker.fault(failureOf(error)),
-  });
+  const network: Sockets = new Sockets(setup, sockets, known, socketsOwner());
   // A faulted store closes its connections, so that the other peers notice it at once.
   const worker = new ShardWorker(setup, network, post, ({ code, message }) => {
     if (code === 'LOST_STATE') identity?.lose(message);
@@ -166,6 +159,29 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
       identity?.close(clean);
     },
   };
+}
+
+/** Passes the events of the sockets on. None arrives before `thread` is set. */
+function socketsOwner(): SocketsOwner {
+  return {
+    message: (shard, message) => thread.worker.message(shard, message),
+    frame: (from, kind, shard, body) => thread.worker.frame(from, kind, shard, body),
+    up: (peer) => connected(thread.worker, peer, true),
+    down: (peer) => connected(thread.worker, peer, false),
+    refused: reportRefusal,
+    peers: (known) => post({ type: 'peers', peers: known }),
+    members: storeConfiguration,
+    change: (request) => thread.worker.change(request),
+    status: () => thread.worker.status(),
+    transfer: (move) => thread.worker.transfer(move),
+    data: postData,
+    failed: (error) => thread.worker.fault(failureOf(error)),
+  };
+}
+
+function storeConfiguration(configuration: Configuration): void {
+  identity?.setMembers(configuration.members);
+  identity?.setVersion(versionOf(configuration));
 }
 
 /** A process is connected, or no longer. */
@@ -246,7 +262,7 @@ function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToR
   }
 }
 
-/** Malformed frames come from a peer with another version. They are reported and ignored. */
+/** Malformed frames are reported and ignored. */
 function receiveFrame(
   worker: ShardWorker,
   network: RelayNetwork,

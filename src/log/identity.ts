@@ -9,10 +9,13 @@ import { mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
+import { native } from '../native/addon.js';
+import { checkLimits } from '../native/collection-limits.js';
 import type { Member } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 import { readBootId } from './boot-id.js';
 import { corrupt, fileError, isDiskFull, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
+import { versionError } from './entry-version.js';
 import { LogFile } from './log-file.js';
 import { type LogPosition, readWatermark } from './log-watermark.js';
 
@@ -35,6 +38,8 @@ export interface FoundingRecord {
   readonly shards: number;
   readonly timers: Timers;
   readonly limits: FoundingLimits;
+  /** The first cluster version: the newest one that all founders support. */
+  readonly version: number;
 }
 
 /** Options of {@link Identity.open}. */
@@ -74,6 +79,8 @@ interface IdentityRecord {
   readonly founding: FoundingRecord | null;
   /** The newest known members. */
   readonly members: readonly Member[];
+  /** The highest cluster version that is known to be committed. */
+  readonly version?: number;
   /** The end of each log at the last clean shutdown. */
   readonly ends: readonly LogPosition[];
   /** The id of the system start in which the directory was last opened. */
@@ -115,7 +122,8 @@ export class Identity {
    * Reads the identity in `dir`, or creates one. The caller must have locked the directory.
    *
    * @throws HoldfastError `IO` if the directory cannot be used. `FOREIGN` if it belongs to another peer or
-   * cluster. `CORRUPT` if its identity is damaged or missing. `LOST_STATE` if acknowledged data may be
+   * cluster. `VERSION` if the cluster uses a later version.
+   * `CORRUPT` if its identity is damaged or missing. `LOST_STATE` if acknowledged data may be
    * missing.
    */
   static open(dir: string, options: IdentityOptions): Identity {
@@ -124,6 +132,8 @@ export class Identity {
     const bootId = options.bootId ?? readBootId();
     if (found === undefined) refuseLogs(dir, `${path} is missing`, () => true);
     else {
+      const { version = 0 } = found;
+      if (version > native.clusterVersions.newest) throw versionError(version, native.clusterVersions, dir);
       refuseForeign(dir, found, options);
       checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
@@ -201,6 +211,16 @@ export class Identity {
     if (JSON.stringify(members) !== JSON.stringify(this.#record.members)) this.#update({ members });
   }
 
+  /** The highest cluster version that is known to be committed, or 0. */
+  get version(): number {
+    return this.#record.version ?? 0;
+  }
+
+  /** Stores a committed cluster version. Older releases then refuse the directory before they change a file. */
+  setVersion(version: number): void {
+    if (version > this.version) this.#update({ version });
+  }
+
   /** Rule P2: whether the logs may lack their last second, and this peer has not caught up since. */
   get incomplete(): boolean {
     return this.#record.incomplete === true;
@@ -240,7 +260,7 @@ export class Identity {
     for (let shard = 0; shard < shards; shard += 1) {
       LogFile.create(shardDirectory(dirname(this.#path), shard), { shard, clusterId: logId });
     }
-    const record = { ...this.#record, founding, members: founding.members };
+    const record = { ...this.#record, founding, members: founding.members, version: founding.version };
     writeRecord(this.#path, record);
     this.#record = record;
   }
@@ -430,11 +450,15 @@ function refuseForeign(
   }
 }
 
-/** Returns the first limit that differs, or undefined. */
+/**
+ * Returns the first limit of this process (`right`) that differs, or undefined. A limit that an earlier release
+ * lacks has its default there. A limit that only a later release has is compared by that release.
+ */
 export function differingLimit(
-  left: FoundingLimits,
+  other: FoundingLimits,
   right: FoundingLimits,
 ): { name: string; left: number | undefined; right: number | undefined } | undefined {
-  const name = Object.keys({ ...left, ...right }).find((name) => left[name] !== right[name]);
+  const left: FoundingLimits = { ...checkLimits(undefined), ...other };
+  const name = Object.keys(right).find((name) => left[name] !== right[name]);
   return name === undefined ? undefined : { name, left: left[name], right: right[name] };
 }

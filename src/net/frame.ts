@@ -11,7 +11,7 @@ import { protocolError } from '../errors.js';
 import { limits } from '../limits.js';
 import { ByteWriter } from '../log/byte-cursor.js';
 
-/** Version of the frame format. A frame with another version ends the connection. */
+/** Version of the header. Another one ends the connection. A new layout of a body needs a new kind (rule V6). */
 export const frameVersion = 1;
 
 /** The kinds of frames. Other versions know these numbers, so they are never reused. */

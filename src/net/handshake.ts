@@ -14,6 +14,7 @@
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
+import type { VersionRange } from '../log/entry-version.js';
 import { parseAddress } from './address.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './frame.js';
 import { decodeBye, decodeJson, encodeJson } from './json-body.js';
@@ -29,8 +30,10 @@ export interface Hello {
   readonly incarnation: string;
   /** 32 hexadecimal digits, created at each start of a process. */
   readonly runId: string;
-  /** Version of the messages. */
-  readonly protocol: number;
+  /** The cluster versions of its release (rule V6). */
+  readonly versions: VersionRange;
+  /** The highest cluster version that it knows to be committed, or 0. */
+  readonly clusterVersion: number;
   readonly shards: number;
   readonly role: PeerRole;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
@@ -61,7 +64,8 @@ export function clientHello(name: string): Hello {
     address: '',
     incarnation: zeroId,
     runId: randomBytes(16).toString('hex'),
-    protocol: 1,
+    versions: { oldest: 0, newest: 0 },
+    clusterVersion: 0,
     shards: 0,
     role: 'replica',
     lostData: false,
@@ -214,13 +218,15 @@ function isRole(value: unknown): value is ConnectionRole {
  */
 function readHello(value: unknown): Hello {
   const fields = fieldsOf(value);
+  const versions = fieldsOf(fields.versions);
   return {
     clusterId: id(fields, 'clusterId'),
     name: text(fields, 'name', NAME_LENGTH_MAX),
     address: address(fields),
     incarnation: id(fields, 'incarnation'),
     runId: id(fields, 'runId'),
-    protocol: integer(fields, 'protocol'),
+    versions: { oldest: integer(versions, 'oldest'), newest: integer(versions, 'newest') },
+    clusterVersion: integer(fields, 'clusterVersion'),
     shards: integer(fields, 'shards'),
     role: peerRole(fields),
     lostData: fields.lostData === true,

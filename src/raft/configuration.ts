@@ -16,6 +16,14 @@ export interface Member {
   readonly isWitness?: true;
 }
 
+/** The cluster version of a group (rules V1 and V4). */
+export interface ClusterVersion {
+  /** The version of the following entries. */
+  readonly current: number;
+  /** A higher version that all processes support, with the clocks at the start of its rollback window. */
+  readonly next?: { readonly version: number; readonly groupMs: number; readonly wallMs: number };
+}
+
 /** The members of a group. */
 export interface Configuration {
   readonly members: readonly Member[];
@@ -24,6 +32,13 @@ export interface Configuration {
    * Otherwise empty.
    */
   readonly outgoing: readonly MemberId[];
+  /** An entry without it keeps the version of the previous configuration. */
+  readonly version?: ClusterVersion;
+}
+
+/** Returns the cluster version of the entries that follow a configuration. */
+export function versionOf({ version }: Configuration): number {
+  return version?.current ?? 1;
 }
 
 /** Returns the ids of the members that vote, without those that are leaving. */
@@ -73,8 +88,8 @@ function equal(left: readonly MemberId[], right: readonly MemberId[]): boolean {
 }
 
 /** Encodes a configuration as the data of a log entry. */
-export function encodeConfiguration({ members, outgoing }: Configuration): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ members, outgoing }));
+export function encodeConfiguration({ members, outgoing, version }: Configuration): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify({ members, outgoing, version }));
 }
 
 /** Decodes the data of a log entry. */
@@ -107,7 +122,8 @@ export class ConfigurationHistory {
   }
 
   append(index: LogIndex, configuration: Configuration): void {
-    this.#points.push({ index, configuration });
+    const { version } = this.newest.configuration;
+    this.#points.push({ index, configuration: { ...(version && { version }), ...configuration } });
   }
 
   /** C1: the entries from `index` on are removed, so the previous configuration returns. */

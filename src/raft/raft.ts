@@ -1,4 +1,5 @@
 import type { Configuration } from './configuration.js';
+import { versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
@@ -117,6 +118,11 @@ export class Raft {
   get members(): { readonly configuration: Configuration; readonly committed: boolean } {
     const { configuration, index } = this.#core.log.configurations.newest;
     return { configuration, committed: index <= this.#core.commit };
+  }
+
+  /** V1: the cluster version of the next entry. */
+  get version(): number {
+    return versionOf(this.#core.log.configurations.newest.configuration);
   }
 
   /** Returns the configuration that applies at `index`, which must not be compacted. */

@@ -14,6 +14,7 @@ const clusterId = 'c1'.repeat(16);
 const founding = {
   clusterId,
   logId: clusterId,
+  version: 1,
   hashSecret: 'a5'.repeat(16),
   limits: {},
   members: [{ id: 1, name: 'a', address: '' }],

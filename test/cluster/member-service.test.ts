@@ -2,7 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { MemberService, type ShardReport } from '../../src/cluster/member-service.js';
 import type { PeerInfo } from '../../src/cluster/protocol.js';
 
-const REPORT: ShardReport = { shard: 0, term: 1, voters: [1, 2, 3], current: [1, 2, 3] };
+const REPORT: ShardReport = {
+  shard: 0,
+  term: 1,
+  voters: [1, 2, 3],
+  current: [1, 2, 3],
+  version: { current: 1 },
+};
 
 /** The service of a process that is connected to the peers in `up`. */
 function serviceOf(up: readonly string[]): MemberService {

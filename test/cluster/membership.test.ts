@@ -46,7 +46,9 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
       founding,
     },
     isMember: (name) => founding?.members.some((member) => member.name === name) ?? false,
-    found: (members) => foundingOf(members, { shards: 1, timers: TIMERS, limits }),
+    versions: { oldest: 2, newest: 4 },
+    outdated: (error) => expect.fail(error.message),
+    found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
     send: (to, record) => {
       expect([...stored, founding]).toContain(record);
@@ -171,9 +173,15 @@ describe('a process is refused with', () => {
     ['another number of shards', { shards: 3 }],
     ['other limits', { limits: { listMaxListpackSize: -1 } }],
     ['another cluster', { clusterId: hex('d') }],
-    ['another protocol', { protocol: 2 }],
+    ['another cluster with a later version', { clusterId: hex('d'), clusterVersion: 9 }],
   ])('%s', (_, change) => {
     expect(a.membership.checkPeer(hello(b, change))?.code).toBe('FOREIGN');
+  });
+
+  it('no common cluster version (V6)', () => {
+    const codeOf = (version: number) =>
+      a.membership.checkPeer(hello(b, { versions: { oldest: version, newest: version } }))?.code;
+    expect([1, 2, 4, 5].map(codeOf)).toEqual(['VERSION', undefined, undefined, 'VERSION']);
   });
 
   it('the name of a member, if it is a replica', () => {

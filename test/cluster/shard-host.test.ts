@@ -109,7 +109,7 @@ const open = (voters: readonly MemberId[], random32 = () => 1) => {
     ...{ shard: 0, raft, machine, log, timeoutMs: 10_000, limited: false },
     session: new Session(() => ++sessions),
     transport: new ShardTransport(0, network),
-    ...{ clock, groupClock, version: () => 1 },
+    ...{ clock, groupClock },
     post: (message) => posted.push(message),
     freshness: new Float64Array(1),
     sendSnapshot: () => {},

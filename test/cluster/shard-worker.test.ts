@@ -28,6 +28,7 @@ test('requests that arrive before the shards are open get their own replies', as
       shardCount: 1,
       timeoutMs: 10_000,
       limited: false,
+      rollbackWindowMs: 0,
     },
     ...{ shards: [{ shard: 0, replica, disk: undefined }], freshness: new Float64Array(1), backlog },
     ...{ dir: undefined, fsync: 'always', snapshotLogBytes: 1e9, sockets: undefined, relay: undefined },
@@ -41,7 +42,12 @@ test('requests that arrive before the shards are open get their own replies', as
     const early = client.request(['SET', 'early', '1'], decodeText);
     // Handed over at the end of this turn.
     await Promise.resolve();
-    const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, limits: { ...limits } });
+    const founding = foundingOf([{ ...self, id: 1 }], {
+      shards: 1,
+      timers,
+      version: 1,
+      limits: { ...limits },
+    });
     await worker.begin({
       type: 'founded',
       founding,

@@ -79,7 +79,7 @@ const setUp = (overrides: Overrides = {}) => {
   writeFileSync(file, 'the bytes of a snapshot');
   const configuration = { members: [], outgoing: [] };
   const parts: SnapshotsDeps = {
-    ...{ shard: 0, self: 1, logBytesMax: 100 },
+    ...{ shard: 0, self: 1, logBytesMax: 100, isOutdated: () => false },
     host: {
       applying: false,
       holdApply: async () => note('hold'),

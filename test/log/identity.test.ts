@@ -31,6 +31,7 @@ const open = (dir: string, fields: Partial<IdentityOptions> = {}): Identity =>
 const founding: FoundingRecord = {
   clusterId: 'c1'.repeat(16),
   logId: 'c1'.repeat(16),
+  version: 1,
   hashSecret: 'a5'.repeat(16),
   limits: { listMaxListpackSize: -2 },
   members: ['a', 'b', 'c'].map((name, i) => ({ id: i + 1, name, address: `${name}:1` })),

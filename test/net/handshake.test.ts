@@ -79,7 +79,7 @@ describe('handshake', () => {
     ['null', encodeJson(FrameKind.hello, null), /not an object/],
     ['no role', encodeJson(FrameKind.hello, { role: 'root' }), /without a known role/],
     ['no nonce', encodeJson(FrameKind.hello, { role: 'bulk', secret: true, nonce: 'ff' }), /without a nonce/],
-    ['a number below 0', encodeHello({ protocol: -1 }), /invalid protocol/],
+    ['a number below 0', encodeHello({ clusterVersion: -1 }), /invalid clusterVersion/],
     ['no incarnation', encodeHello({ incarnation: undefined }), /invalid incarnation/],
     ['a malformed address', encodeHello({ address: 'nowhere' }), /invalid address/],
     ['an unknown role of the process', encodeHello({ role: 'arbiter' }), /invalid role/],

@@ -1,6 +1,7 @@
 import { encodeControl } from '../../src/cluster/entry-payload.js';
 import { ShardHost } from '../../src/cluster/shard-host.js';
 import { Replica } from '../../src/cluster/state-machine.js';
+import { VersionChanges } from '../../src/cluster/version-changes.js';
 import { LogFile } from '../../src/log/log-file.js';
 import { LogState } from '../../src/log/log-state.js';
 import { native } from '../../src/native/addon.js';
@@ -365,6 +366,23 @@ const defects = {
         };
       }),
     flavour: 'witnessStragglers',
+  },
+  'rise-without-all-members': {
+    text: 'V4: the cluster version rises while a member is not connected',
+    seed: 1,
+    install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
+    flavour: 'deployments',
+  },
+  'no-rollback-window': {
+    text: 'V4: the cluster version rises as soon as all members support it',
+    seed: 2,
+    install: () =>
+      replace(VersionChanges.prototype, 'tick', () => {
+        return function (this: VersionChanges) {
+          this.upgrade([]);
+        };
+      }),
+    flavour: 'deployments',
   },
 } as const satisfies Readonly<Record<string, Defect>>;
 

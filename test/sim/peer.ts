@@ -35,6 +35,8 @@ export class Peer {
   readonly #world: World;
   process: Process | undefined;
   hasLostLog = false;
+  /** The newest cluster version of the release that runs, or ran last. */
+  newest = 1;
   /** Its data is lost, and another process has its name. */
   isGone = false;
   #runs = 0;
@@ -69,6 +71,7 @@ export class Peer {
     if (identity === undefined) return;
     identity.found(founding);
     const { restarted, isSameBoot, incomplete } = identity;
+    this.#world.releases.install(this);
     this.#runs++;
     this.process = new Process(this.#world, this);
     this.process.start({ type: 'founded', founding, self: this.id, restarted, isSameBoot, incomplete });

@@ -62,6 +62,7 @@ export class Process {
       {
         clock: this.#clock(),
         io: this.#files,
+        versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualReplica,
       },
@@ -179,6 +180,7 @@ export class Process {
       })),
       ...{ timeoutMs: TIMEOUT_MS, limited: false, freshness: this.freshness, fsync: 'always' },
       ...{ dir: this.#peer.disk.dir, snapshotLogBytes: swarm.snapshotLogBytes },
+      rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       ...{ backlog: backlogBytes(), sockets: undefined, relay: undefined },
     };
   }
@@ -230,6 +232,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, name, role }: Peer): ConnectedPeer {
-  return { id, name, address: `${name}:1`, role, slot: 0 };
+function connectedPeer({ id, name, role, newest }: Peer): ConnectedPeer {
+  return { id, name, address: `${name}:1`, role, slot: 0, newest };
 }

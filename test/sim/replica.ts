@@ -1,5 +1,7 @@
 import type { SessionId } from '../../src/cluster/entry-payload.js';
 import { type MachineState, type Outcomes, Replica } from '../../src/cluster/state-machine.js';
+import { entryVersion } from '../../src/log/entry-version.js';
+import { native } from '../../src/native/addon.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';
 
 /** What a {@link VirtualReplica} reports, and how long entries take. */
@@ -16,6 +18,15 @@ export interface ReplicaOptions {
 
 /** Real time passes while an entry is executed, but no virtual time. */
 const WAIT_MS = 60_000;
+
+/** The simulated releases have the same commands, so the addon executes all entries by its own rules. */
+function withNativeVersion(entry: Entry): Entry {
+  const { newest } = native.clusterVersions;
+  if (entry.kind === 'configuration' || (entryVersion(entry) ?? newest) === newest) return entry;
+  const data = Buffer.from(entry.data);
+  data.writeUInt16LE(newest);
+  return { ...entry, data };
+}
 
 /** The native replica, in virtual time. */
 export class VirtualReplica extends Replica {
@@ -55,7 +66,7 @@ export class VirtualReplica extends Replica {
   }
 
   #apply(entry: Entry, own: SessionId): Outcomes {
-    const outcomes = super.apply(entry, own);
+    const outcomes = super.apply(withNativeVersion(entry), own);
     this.#options.onApplied(entry, this);
     return outcomes === 'pending' ? undefined : outcomes;
   }

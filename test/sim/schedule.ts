@@ -67,6 +67,8 @@ function heal(world: World, faults: Faults): Peer[] {
   const lost = world.peers.filter(({ hasLostLog, isGone }) => hasLostLog && !isGone);
   for (const { name } of lost) world.join(name);
   const peers = world.peers.filter(({ isGone }) => !isGone);
+  // The cluster version only rises with all members.
+  if (world.swarm.rollbackWindowMs !== undefined) return peers;
   if (lost.length > 0 || !world.isSettled || world.voters < 3) return peers;
   const victim = drawVictim(world, peers);
   if (victim === undefined || world.isLastCopy(victim)) return peers;
@@ -125,6 +127,8 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   check(lagging() === undefined, 'liveness', () => `${lagging()?.id} does not catch up`);
   await runUntil(world, scheduler.now + TIMEOUT_MS, () => world.isSettled);
   check(world.isSettled, 'liveness', () => 'a change of the members does not end');
+  await runUntil(world, scheduler.now + TIMEOUT_MS, () => !world.releases.mustRise);
+  check(!world.releases.mustRise, 'liveness', () => 'the cluster version does not rise');
 }
 
 /** Runs until `reached` returns true, or until the time has come. */

@@ -52,6 +52,10 @@ describe('simulated clusters', () => {
     },
   );
 
+  it('lose nothing while two releases alternate (V4)', { timeout: 120_000 }, async () => {
+    expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
+  });
+
   it('replay exactly', { timeout: 60_000 }, async () => {
     for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
   });

@@ -46,6 +46,8 @@ export interface Swarm {
   readonly weights: Readonly<Record<FaultKind, number>>;
   /** Chance of a fault right after a rare action (a new leader and its first commits, a hand-over, a restart). */
   readonly buggify: number;
+  /** If it is set, each process starts with one of two releases. See `releases.ts`. */
+  readonly rollbackWindowMs?: number;
 }
 
 export const FAULTS = [
@@ -246,6 +248,16 @@ const MEMBER_FLAVOURS = {
       ...{ replace: 10, add: 0.2, remove: 0.2, transfer: 0.3, heal: 4 },
       ...{ kill: 0.05, powerFailure: 0.03, isolate: 0.1, cutPair: 0.2, oneWay: 0.1, pause: 0.05 },
     }),
+  }),
+  /** Peers restart with the next release, and return to the previous one until the cluster version rises. */
+  deployments: (random: Random): Partial<Swarm> => ({
+    ...brisk(random),
+    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+    limits: {},
+    peers: random.pick([3, 3, 5]),
+    ...{ clients: 1, thinkMs: random.pick([50, 500]), faultsMs: 4_000, faultEveryMs: 120, buggify: 0.1 },
+    rollbackWindowMs: random.pick([0, 200, 800]),
+    weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
   }),
   /** The members change while connections fail, which the processes notice late. */
   memberChanges: (random: Random): Partial<Swarm> => {

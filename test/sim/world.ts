@@ -26,6 +26,7 @@ import { Client } from './client.js';
 import { Network } from './network.js';
 import { Peer } from './peer.js';
 import { Random } from './random.js';
+import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
 import { addHostFaults, drawSwarm, type Flavour, type Swarm } from './swarm.js';
@@ -59,6 +60,7 @@ export class World {
   readonly random: Random;
   readonly swarm: Swarm;
   readonly rules: Rules;
+  readonly releases = new Releases(this);
   readonly scheduler = new Scheduler();
   readonly truths: readonly ShardTruth[];
   readonly lists = new Map<string, ListHistory>();
@@ -125,6 +127,7 @@ export class World {
       ...{ clusterId, logId: clusterId },
       hashSecret: id(),
       limits: {},
+      version: 1,
       members,
       shards: this.swarm.shards,
       timers: this.swarm.timers,
@@ -343,6 +346,7 @@ export class World {
     this.checked(() => {
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current)) return;
+      this.releases.committed(shard, entry);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, current);
     });

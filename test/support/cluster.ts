@@ -47,12 +47,15 @@ export class TestCluster implements AsyncDisposable {
     this.#peers = peers;
   }
 
-  /** Opens all peers. */
-  static async open(options: ClusterOptions = {}): Promise<TestCluster> {
+  /** Opens all peers. `releases`: other builds of the package, by the name of the peer. */
+  static async open(
+    options: ClusterOptions = {},
+    releases: Readonly<Record<string, { open: typeof open }>> = {},
+  ): Promise<TestCluster> {
     const names = options.names ?? ['a', 'b', 'c'];
     const cluster = new TestCluster(options, await freePeers(names));
     try {
-      await Promise.all(names.map((name) => cluster.start(name)));
+      await Promise.all(names.map((name) => cluster.start(name, {}, releases[name])));
     } catch (error) {
       await cluster[Symbol.asyncDispose]();
       throw error;
@@ -91,9 +94,9 @@ export class TestCluster implements AsyncDisposable {
     return store;
   }
 
-  /** Opens a peer that is not open. */
-  async start(name: string, more: OpenOptions = {}): Promise<Store> {
-    const store = await open({ ...this.options(name), ...more });
+  /** Opens a peer that is not open. `release`: another build of the package. */
+  async start(name: string, more: OpenOptions = {}, release = { open }): Promise<Store> {
+    const store = await release.open({ ...this.options(name), ...more });
     this.#stores.set(name, store);
     return store;
   }

@@ -140,6 +140,7 @@ const answers = {
   },
   outcome: (name) => waits.get(name),
   transfer: (shard) => store.transfer(shard),
+  upgrade: () => store.upgrade(),
   safeToStop: () => store.safeToStop(),
   startClients(options) {
     stopClients = startClients(store, { ...options, openedFromMs }, (records) => process.send({ records }));

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { HoldfastError, type OpenOptions } from 'holdfast';
 import { freePeers, temporaryDirectory } from './cluster.js';
 
-const entry = fileURLToPath(new URL('./peer-process.mjs', import.meta.url));
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
 /** What a hammer did; see `peer-process.mjs`. */
 export interface HammerResult {
@@ -47,10 +47,11 @@ export class PeerProcess {
   /**
    * @param temporary - For what the process would have removed, had it not been killed.
    * @param prefix - Command that runs the process, with its first arguments.
+   * @param release - Directory of the package that the process runs.
    */
-  constructor(temporary: string, prefix: readonly string[] = []) {
+  constructor(temporary: string, prefix: readonly string[] = [], release = ROOT) {
     const [execPath = '', ...execArgv] = [...prefix, process.execPath];
-    this.#child = fork(entry, {
+    this.#child = fork(join(release, 'test/support/peer-process.mjs'), {
       ...{ execPath, execArgv },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       serialization: 'advanced',
@@ -111,6 +112,8 @@ interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on
   durable?: boolean;
   /** The name of the peer without data. */
   witness?: string;
+  /** Directory of the package that the peers run. Default: this one. */
+  release?: string;
 }
 
 /** A cluster of three processes. */
@@ -152,10 +155,10 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   /** Starts a peer, again if it was killed. */
-  async start(name: string): Promise<void> {
-    const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name));
+  async start(name: string, release = this.#options.release): Promise<void> {
+    const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name), release);
     this.#processes.set(name, peer);
-    const { durable = true, witness, ...rest } = this.#options;
+    const { durable = true, witness, release: _, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
     const role = name === witness ? { role: 'witness' } : {};
     await peer.ask('open', { ...rest, ...role, name, peers: this.#peers, ...dir });

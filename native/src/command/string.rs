@@ -40,6 +40,9 @@ pub const COMMANDS: &[Spec] = &[
     grow("incrbyfloat", 3, ONE, incrbyfloat),
     #[cfg(feature = "next-version")]
     grow("nextset", 3, ONE, set).since(2),
+    // A deliberate defect that the tests of two releases must find: the row lacks `since`.
+    #[cfg(feature = "next-version")]
+    grow("brokenset", 3, ONE, set),
 ];
 
 /// The string as a reply, null if the key does not exist.

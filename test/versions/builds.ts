@@ -1,0 +1,73 @@
+/** Two copies of the built package: this release, and a test release with the next cluster version. */
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const COPIED = ['package.json', 'dist', 'build', 'test/support', 'test/chaos'];
+
+/** A file in `dist/`, a text in it, and its replacement. `$&` stands for the text. */
+type Patch = readonly [file: string, text: string, replacement: string];
+
+const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.js', 'EVERY_ENTRIES = 1024', 'EVERY_ENTRIES = 16'];
+
+/** One change of each kind in docs/compatibility.md. The cargo feature `next-version` adds the commands. */
+const NEXT_RELEASE: readonly Patch[] = [
+  ['native/collection-limits.js', 'const RANGES = {', '$& nextLimit: entries(2),'],
+  ['cluster/membership.js', 'versions: this.#deps.versions,', '$& nextField: 1,'],
+  ['cluster/founding.js', 'logId: clusterId,', '$& nextField: 1,'],
+  ['cluster/snapshot-store.js', "'holdfast-exact',", "$& 'holdfast-next',"],
+  [
+    'cluster/snapshot-store.js',
+    "['holdfast-cluster',",
+    "...(state.version >= 2 ? [['holdfast-next', '1']] : []), $&",
+  ],
+  [
+    'net/message-codec.js',
+    'const typeCodes = {',
+    "layouts.nextAppend = { ...layouts.append, nextField: 'count' }; $& nextAppend: 200,",
+  ],
+  ['net/message-codec.js', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
+  [
+    'cluster/transport.js',
+    'const connection = URGENT',
+    `if (message.type === 'append' && this.#network.connected.get(message.to)?.newest >= 2)
+       message = { ...message, type: 'nextAppend', nextField: 1 }; $&`,
+  ],
+];
+
+/** The directories of the two packages. */
+export interface Builds {
+  readonly present: string;
+  readonly next: string;
+}
+
+/** Creates both packages in `dir`. Compiles the addon of the next release if it is not up to date. */
+export function createBuilds(dir: string): Builds {
+  const present = copyPackage(join(dir, 'present'), [FREQUENT_COMPARISONS]);
+  const next = copyPackage(join(dir, 'next'), [FREQUENT_COMPARISONS, ...NEXT_RELEASE]);
+  const addon = compileNextAddon();
+  for (const name of readdirSync(join(next, 'build')))
+    if (name.endsWith('.node')) copyFileSync(addon, join(next, 'build', name));
+  return { present, next };
+}
+
+/** Returns the path of the library. */
+function compileNextAddon(): string {
+  const args = ['run', '--silent', 'build:next', '--', '--quiet', '--message-format=json-render-diagnostics'];
+  const lines = execFileSync('npm', args, { cwd: ROOT, encoding: 'utf8' }).trim().split('\n');
+  return lines.map((line) => JSON.parse(line)).findLast(({ filenames }) => filenames).filenames[0];
+}
+
+function copyPackage(dir: string, patches: readonly Patch[]): string {
+  for (const name of COPIED) cpSync(join(ROOT, name), join(dir, name), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));
+  for (const [file, text, replacement] of patches) {
+    const path = join(dir, 'dist', file);
+    const code = readFileSync(path, 'utf8');
+    if (!code.includes(text)) throw new Error(`dist/${file} lacks "${text}": update test/versions/builds.ts`);
+    writeFileSync(path, code.replace(text, replacement));
+  }
+  return dir;
+}

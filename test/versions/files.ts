@@ -1,0 +1,9 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** Returns the data files of a store's directory in base64, by their relative paths. */
+export function filesOf(dir: string): Record<string, string> {
+  const names = readdirSync(dir, { recursive: true, encoding: 'utf8' });
+  const files = names.filter((name) => statSync(join(dir, name)).isFile() && !/(lock|reserve)$/i.test(name));
+  return Object.fromEntries(files.map((name) => [name, readFileSync(join(dir, name), 'base64')]));
+}
