@@ -28,6 +28,10 @@ export type ErrorCode =
   | 'OVERFLOW'
   /** `changes`: the changes after the position are no longer known. The caller has to read the keys again. */
   | 'POSITION_LOST'
+  /** `transaction`: in every attempt, a key changed after it was read. Nothing was written. */
+  | 'CONFLICT'
+  /** `lock`: the lock was still held after `waitMs`. */
+  | 'LOCKED'
   /** The request was repeated after its session had expired. It may have taken effect. */
   | 'SESSION_EXPIRED'
   /** An invariant is broken. The store refuses all further calls. */

@@ -52,6 +52,8 @@ export type {
 export type { FieldValue, HrandfieldOptions } from './commands/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/lists.js';
+export type { Lock, LockOptions } from './commands/lock.js';
+export type { OptimisticTransaction, TransactionBody, TransactionOptions } from './commands/optimistic.js';
 export type { Cursor, ScanOptions } from './commands/scan.js';
 export type { FunctionInfo, FunctionListOptions, LibraryInfo, ScriptOptions } from './commands/scripts.js';
 export type { SintercardOptions } from './commands/sets.js';
@@ -101,6 +103,7 @@ export type {
   XsetidOptions,
 } from './commands/streams.js';
 export type {
+  CompareAndSetOptions,
   ExpiryOptions,
   GetexOptions,
   LcsMatch,
@@ -114,6 +117,7 @@ export { Transaction, TransactionError } from './commands/transaction.js';
 export type {
   Async,
   Bulk,
+  Deferred,
   Delivery,
   Fields,
   Iteration,

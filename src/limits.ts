@@ -119,6 +119,8 @@ export const limits = {
   respChangesWaitMs: 500,
   /** Size of the commands between `MULTI` and `EXEC`, with {@link limits.respArgumentBytes} for each argument. */
   respTransactionBytesMax: 64 * MiB,
+  /** Size of the keys that a transaction watches, counted in the same way. */
+  watchedBytesMax: 16 * MiB,
   /** Estimated overhead of a queued argument. */
   respArgumentBytes: 64,
   /** How long `close()` waits for pending requests of Redis clients. */

@@ -1,9 +1,10 @@
 /** Checks the options of `open` and adds the defaults. Unknown options and invalid values throw at once. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { BackupOptions } from './backups/schedule.js';
+import { checkSignal } from './commands/options.js';
 import { EVENTS, type StoreEvents } from './events.js';
-import { isAbortSignal } from './kinds.js';
 import { limits } from './limits.js';
 import type { FsyncMode } from './log/disk-protocol.js';
 import type { NativeMemoryLimit } from './native/addon.js';
@@ -308,11 +309,6 @@ export function socketPath(value: unknown, name: string): string {
   const path = directory(value, name);
   if (Buffer.byteLength(path) <= limits.socketPathBytesMax) return path;
   throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
-}
-
-export function checkSignal(signal: OpenOptions['signal']): AbortSignal | undefined {
-  if (signal !== undefined && !isAbortSignal(signal)) throw new TypeError('signal must be an AbortSignal');
-  return signal;
 }
 
 function checkResp(resp: OpenOptions['resp']): CheckedOptions['resp'] {

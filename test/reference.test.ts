@@ -112,7 +112,9 @@ describe('the documentation lists', () => {
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());
     const named = (text = ''): string[] => text.toUpperCase().match(/(?<=`)[A-Z_]+(?=[ `])/g) ?? [];
     const listed = new Set(named(supported));
-    expect(commands.filter((name) => !listed.has(name) && !/^X(GROUP|INFO)$/.test(name))).toEqual([]);
+    expect(commands.filter((name) => !listed.has(name) && !/^X(GROUP|INFO)$|^HOLDFAST\./.test(name))).toEqual(
+      [],
+    );
     const missing = unsupported.split('\n## ')[0]?.match(/`[A-Z]+/g) ?? [];
     expect(missing.length).toBeGreaterThan(20);
     expect(missing.map((name) => name.slice(1)).filter((name) => commands.includes(name))).toEqual([]);

@@ -344,3 +344,35 @@ fn a_new_row_without_since_is_found() {
         read(OLDEST),
     );
 }
+
+/// A command that does not call `Db::notify` would let a transaction overwrite its change.
+#[test]
+fn every_change_of_a_key_ends_its_watches() {
+    // As in Redis, consumer groups and the last id of a stream do not count.
+    const EXEMPT: &[&str] = &["xack", "xautoclaim", "xclaim", "xgroup", "xreadgroup", "xsetid"];
+    let commands = read(NEWEST);
+    for spec in table(NEWEST).filter(|spec| spec.write && !EXEMPT.contains(&spec.name)) {
+        let keyspace = prepared(NEWEST);
+        let call = |argv: &[&[u8]]| execute(&keyspace, argv, BEGIN_MS, 0);
+        let state = |key: &&[u8]| (call(&[b"DUMP", key]), call(&[b"PEXPIRETIME", key]));
+        for request in commands
+            .get(spec.name)
+            .iter()
+            .flat_map(|command| &command.requests)
+        {
+            let argv: Vec<&[u8]> = request.iter().map(Vec::as_slice).collect();
+            let keys = spec.keys_of(&argv);
+            let before: Vec<_> = keys.iter().map(state).collect();
+            keys.iter().for_each(|key| keyspace.db_for(key).watch(2, key));
+            let _ = call(&argv);
+            for (key, before) in keys.iter().zip(before) {
+                let is_watched = keyspace.db_for(key).unwatch(2, key);
+                assert!(
+                    !is_watched || state(key) == before,
+                    "{}",
+                    requests::printed(request)
+                );
+            }
+        }
+    }
+}

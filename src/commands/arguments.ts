@@ -151,3 +151,9 @@ export function pushPairs<V>(
   if (argv.length === before) throw new RangeError(`${name} must not be empty`);
   return argv;
 }
+
+/** Checks an integer that is at least 1. */
+export function positive(value: number, name: string): number {
+  if (count(value, name) === 0) throw new RangeError(`${name} must be at least 1`);
+  return value;
+}

@@ -8,6 +8,8 @@ import type { Executor } from './executor.js';
 import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
 import type { FieldValue } from './hashes.js';
 import type { KeyScanOptions } from './keys.js';
+import { Lock, type LockOptions } from './lock.js';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
 import { FIRST_PAGE, type ScanOptions, scanFrom } from './scan.js';
 import type { ScoredMember } from './sorted-sets.js';
 import { type Commands, reads, type ScanIterators, writes } from './table.js';
@@ -50,6 +52,30 @@ export class AsyncCommands<B extends Bulk> {
   /** Starts a transaction. Its methods queue commands, and `await exec()` runs them atomically. */
   multi(): Transaction<B, 'promised', []> {
     return new Transaction((requests) => this.#executor.transaction(requests), this.#bytes);
+  }
+
+  /**
+   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
+   * again. Resolves to its result. If `body` throws, nothing is written. All keys must belong to one shard.
+   *
+   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @example
+   * await store.transaction(async (tx) => {
+   *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
+   * });
+   */
+  transaction<T>(body: TransactionBody<B, T>, options?: TransactionOptions): Promise<T> {
+    return transact(this.#executor, this.#bytes, body, options);
+  }
+
+  /**
+   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
+   * callers have no order.
+   *
+   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   */
+  lock(name: string, options: LockOptions): Promise<Lock> {
+    return Lock.acquire(this.#executor, name, options);
   }
 
   /** Iterates over the keys with `SCAN`. */

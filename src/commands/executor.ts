@@ -57,17 +57,31 @@ export interface BlockingExecutor {
   wait(request: Request, runner: AttemptRunner<ReplyValue>, end?: WaitEnd): Promise<ReplyValue>;
 }
 
+/** The watched keys of a single transaction. It ends with either `commit` or `release`. */
+export interface Watch {
+  add(keys: readonly Argument[]): Promise<void>;
+  /** Runs the commands atomically. Resolves to `null`, without any effect, if a watched key has changed. */
+  commit(requests: readonly Request[]): Promise<ReplyValue[] | null>;
+  release(): void;
+}
+
 /** Runs requests asynchronously. */
-export interface Executor {
+export interface RequestRunner {
+  execute(request: Request): Promise<ReplyValue>;
+  /** Runs the commands atomically, and resolves to their replies in order. */
+  transaction(requests: readonly Request[]): Promise<ReplyValue[]>;
+  /** Begins a watch. Only for servers that do not have `HOLDFAST.WATCH`. */
+  watch?(): Watch;
+}
+
+/** Runs the requests of a client API with promises. */
+export interface Executor extends RequestRunner {
   /**
    * Native functions for reads from memory. They return `undefined` if the read has to go through `execute`.
    */
   readonly reads: NativeHandle<Bulk>;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockingExecutor;
-  execute(request: Request): Promise<ReplyValue>;
-  /** Runs the commands atomically, and resolves to their replies in order. */
-  transaction(requests: readonly Request[]): Promise<ReplyValue[]>;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
+import { isAbortSignal } from '../kinds.js';
 import type { Argument, Bytes } from '../native/addon.js';
 import { bytes, count, instant, integer } from './arguments.js';
 
@@ -85,6 +86,12 @@ export function checkNames(owner: string, options: object, known: readonly strin
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) throw unknownOption(owner, name, known);
   }
+}
+
+/** Checks the option `signal`. */
+export function checkSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
+  if (signal !== undefined && !isAbortSignal(signal)) throw new TypeError('signal must be an AbortSignal');
+  return signal;
 }
 
 /** Throws if the path is not a non-empty string. */

@@ -42,6 +42,9 @@ export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions {
   get?: Get;
 }
 
+/** Options of `compareAndSet`. */
+export type CompareAndSetOptions = Omit<SetOptions, 'nx' | 'xx' | 'get'>;
+
 /** Options of `getex`. */
 export interface GetexOptions extends ExpiryOptions {
   /** Remove the expiry. */
@@ -137,6 +140,26 @@ export interface StringWrites<F extends Variant> {
     options?: SetOptions<Get>,
   ): Reply<F, Get extends true ? F['bulk'] | null : boolean>;
   /**
+   * Sets a key only if its value equals `expected`. `null` expects that the key does not exist. Returns whether
+   * the key was set.
+   *
+   * Redis 8.4 and Valkey 8.1: `SET` with `IFEQ`. O(n) for n compared bytes.
+   * @throws HoldfastError `WRONGTYPE`; `ERR` as for `set`.
+   */
+  compareAndSet(
+    key: Bytes,
+    expected: Argument | null,
+    value: Argument,
+    options?: CompareAndSetOptions,
+  ): Reply<F, boolean>;
+  /**
+   * Deletes a key only if its value equals `expected`. Returns whether the key was deleted.
+   *
+   * Valkey 9: `DELIFEQ`. O(n) for n compared bytes.
+   * @throws HoldfastError `WRONGTYPE`.
+   */
+  compareAndDelete(key: Bytes, expected: Argument): Reply<F, boolean>;
+  /**
    * Deletes a key and returns its value, or `null` if it does not exist.
    *
    * Redis: `GETDEL`. O(1).
@@ -223,6 +246,7 @@ const pushSetOptions = optionsOf<SetOptions>('set', {
   xx: flag,
   get: flag,
 });
+const pushCompareOptions = optionsOf<CompareAndSetOptions>('compareAndSet', { ...expiry, keepTtl: flag });
 const pushGetexOptions = optionsOf<GetexOptions>('getex', { ...expiry, persist: flag });
 
 const pushLcsOptions = optionsOf<LcsOptions>('lcs', {
@@ -289,6 +313,17 @@ export const stringWrites = {
     encode: (key, value, options) =>
       pushSetOptions(['SET', bytes(key, 'key'), argument(value, 'value')], options),
     shape: (reply, [, , options]) => (options?.get === true ? shape.bulkOrNull(reply) : reply !== null),
+  },
+  compareAndSet: {
+    encode: (key, expected, value, options) => {
+      const condition = expected === null ? ['NX'] : ['IFEQ', argument(expected, 'expected')];
+      return pushCompareOptions(['SET', bytes(key, 'key'), argument(value, 'value'), ...condition], options);
+    },
+    shape: (reply) => reply !== null,
+  },
+  compareAndDelete: {
+    encode: (key, expected) => ['DELIFEQ', bytes(key, 'key'), argument(expected, 'expected')],
+    shape: shape.yes,
   },
   getdel: { encode: (key) => ['GETDEL', bytes(key, 'key')], shape: shape.bulkOrNull },
   getex: {

@@ -6,10 +6,12 @@ import { type BlockedClients, valueRunner } from './blocked-clients.js';
 import { type BlockingCommands, type BlockingDefinition, installBlocking, WAIT } from './blocking.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from './client-api.js';
 import type { Definition } from './definition.js';
-import type { Request } from './executor.js';
+import type { Request, RequestRunner } from './executor.js';
 import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
 import type { FieldValue } from './hashes.js';
 import type { KeyScanOptions } from './keys.js';
+import { Lock, type LockOptions } from './lock.js';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
 import { FIRST_PAGE, type ScanOptions, scanFrom } from './scan.js';
 import type { ScoredMember } from './sorted-sets.js';
 import { type ReadCommands, reads, type ScanIterators, type WriteCommands, writes } from './table.js';
@@ -129,6 +131,10 @@ export interface SyncCommands<B extends Bulk> extends WriteCommands<Sync<B>>, Bl
 export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
   readonly #bytes: boolean;
   readonly #blockedClients: BlockedClients;
+  readonly #runner: RequestRunner = {
+    execute: async ({ argv }) => this[HANDLE].call(argv) ?? null,
+    transaction: async (requests) => this.#runTogether(requests),
+  };
 
   /** @internal */
   constructor(backend: WritableBackend<B>) {
@@ -149,9 +155,35 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
 
   /** Starts a transaction. Its methods queue commands, and `exec()` runs them atomically. */
   multi(): Transaction<B, 'now', []> {
-    const run = (requests: readonly Request[]): ReplyValue[] =>
-      this[HANDLE].transaction(requests.map(({ argv }) => argv)) ?? this[REFUSE](undefined);
-    return new Transaction(run, this.#bytes);
+    return new Transaction((requests) => this.#runTogether(requests), this.#bytes);
+  }
+
+  /**
+   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
+   * again. Resolves to its result. If `body` throws, nothing is written.
+   *
+   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @example
+   * await keyspace.transaction(async (tx) => {
+   *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
+   * });
+   */
+  transaction<T>(body: TransactionBody<B, T>, options?: TransactionOptions): Promise<T> {
+    return transact(this.#runner, this.#bytes, body, options);
+  }
+
+  /**
+   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
+   * callers have no order.
+   *
+   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   */
+  lock(name: string, options: LockOptions): Promise<Lock> {
+    return Lock.acquire(this.#runner, name, options);
+  }
+
+  #runTogether(requests: readonly Request[]): ReplyValue[] {
+    return this[HANDLE].transaction(requests.map(({ argv }) => argv)) ?? this[REFUSE](undefined);
   }
 
   /** @internal */

@@ -36,6 +36,12 @@ export class TransactionError extends HoldfastError {
   }
 }
 
+/** Throws a {@link TransactionError} if a command has failed. */
+export function checkReplies(replies: readonly ReplyValue[]): void {
+  const refused = replies.find((reply) => reply instanceof HoldfastError);
+  if (refused !== undefined) throw new TransactionError(refused, replies);
+}
+
 // `install` below adds the methods that the interface declares.
 export interface Transaction<B extends Bulk, D extends Delivery, Results extends readonly unknown[]>
   extends Commands<Queued<B, D, Results>> {}
@@ -110,8 +116,7 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
   }
 
   #shape(replies: readonly ReplyValue[]): unknown[] {
-    const refused = replies.find((reply) => reply instanceof HoldfastError);
-    if (refused !== undefined) throw new TransactionError(refused, replies);
+    checkReplies(replies);
     return this.#queued.map(({ shape }, i) => shape(replies[i] ?? null));
   }
 }

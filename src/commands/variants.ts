@@ -15,8 +15,8 @@ export type Delivery = 'now' | 'promised';
 export interface Variant {
   /** Type of values, fields and members. */
   readonly bulk: Bulk;
-  /** What methods return: the result, a promise, or (`queued`) the transaction. */
-  readonly reply: Delivery | 'queued';
+  /** What methods return: the result, a promise, the transaction (`queued`), or nothing (`deferred`). */
+  readonly reply: Delivery | 'queued' | 'deferred';
 }
 
 /** Methods return the result. */
@@ -51,6 +51,14 @@ export interface Queued<B extends Bulk, D extends Delivery, Results extends read
   readonly results: Results;
 }
 
+/** Methods return nothing. The command runs at the commit of an optimistic transaction. */
+export interface Deferred<B extends Bulk> extends Variant {
+  /** Type of values. */
+  readonly bulk: B;
+  /** Methods return nothing. */
+  readonly reply: 'deferred';
+}
+
 /** What a method with the result `T` returns in the variant `F`. */
 export type Reply<F extends Variant, T> = F['reply'] extends 'now'
   ? T
@@ -58,7 +66,7 @@ export type Reply<F extends Variant, T> = F['reply'] extends 'now'
     ? Promise<T>
     : F extends Queued<infer B, infer D, infer Results>
       ? Transaction<B, D, [...Results, T]>
-      : never;
+      : undefined;
 
 /** An iterator over items of type `T`: for `for` or, with promises, for `for await`. */
 export type Iteration<F extends Variant, T> = F['reply'] extends 'now'

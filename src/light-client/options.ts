@@ -1,8 +1,8 @@
 /** Checks the options of a light client. */
+import { checkSignal } from '../commands/options.js';
 import { parseAddress } from '../net/address.js';
 import {
   checkListeners,
-  checkSignal,
   type OpenOptions,
   type StoreListeners,
   socketPath,

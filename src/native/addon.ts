@@ -362,6 +362,8 @@ export interface Native extends NativeActivity, NativeSubscribers {
    * wrong.
    */
   slotsOf(argv: readonly Argument[]): number[] | null;
+  /** Like {@link slotsOf}, but returns the keys. */
+  keysOf(argv: readonly Argument[]): Buffer[] | null;
   /** Converts a reply of the log to RESP. */
   transcodeReply(reply: Uint8Array, encoding: ReplyEncoding): Encoded;
   /**

@@ -87,7 +87,7 @@ const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, Connect
   ['AUTH', { arity: -2, run: auth }],
   ...SUBSCRIPTION_COMMANDS,
   ['SELECT', { arity: 2, run: select }],
-  // WATCH is not supported, so there is nothing to do.
+  // The dispatcher ends the watches.
   ['UNWATCH', { arity: 1, run: () => encode.OK }],
   ['CLIENT', family(CLIENT)],
   ['CONFIG', family(CONFIG)],

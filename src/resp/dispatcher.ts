@@ -18,6 +18,7 @@ import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
+import { WatchedKeys } from './watched-keys.js';
 
 const QUOTED_CHARACTERS_MAX = 128;
 
@@ -63,6 +64,7 @@ export class Dispatcher {
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
   readonly #server: ServerContext;
+  readonly #watched: WatchedKeys;
   #queue: TransactionQueue | undefined;
   /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
   #logRequests = 0;
@@ -74,6 +76,7 @@ export class Dispatcher {
 
   constructor(executor: EncodedExecutor, client: Client, server: ServerContext) {
     this.#executor = executor;
+    this.#watched = new WatchedKeys(executor);
     this.#client = client;
     this.#server = server;
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
@@ -94,9 +97,10 @@ export class Dispatcher {
     return this.#blocked !== undefined;
   }
 
-  /** Ends the waits of a client that has disconnected. */
+  /** Ends the waits and watches of a client that has disconnected. */
   leave(): void {
     this.#client.stopListening();
+    this.#watched.clear();
     this.#blocked?.cancel();
     this.waits.cancel();
   }
@@ -131,6 +135,7 @@ export class Dispatcher {
     }
     const own = connectionCommand(name, argv);
     if (typeof own === 'string') return this.#refuse(own);
+    if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
     if (own !== undefined) return this.#runOwn(name, argv, own);
     const fact = factOf(name);
     if (fact === undefined) return this.#refuse(unknownCommand(argv));
@@ -170,7 +175,7 @@ export class Dispatcher {
         return encode.OK;
       case 'WATCH':
         if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
-        return encode.error('ERR WATCH is not supported here yet; MULTI and EXEC are');
+        return this.#run(true, () => this.#watched.add(argv.slice(1), this.#client.database));
       case 'HOLDFAST.BLOCK':
         return this.#startWait(argv);
       case 'HOLDFAST.DB':
@@ -190,6 +195,7 @@ export class Dispatcher {
   }
 
   #setQueue(queue: TransactionQueue | undefined): void {
+    if (queue === undefined) this.#watched.clear();
     this.#queue = queue;
     this.#client.queued = queue === undefined ? -1 : 0;
   }
@@ -227,13 +233,17 @@ export class Dispatcher {
       this.#setQueue(undefined);
       return encode.error('EXECABORT Transaction discarded because of previous errors.');
     }
-    const { requests, length, writes } = queue;
+    const { requests, length } = queue;
+    const writes = queue.writes || this.#watched.any;
     if (requests.length < length) return this.#execMixed(queue);
     const { protocol } = this.#client;
-    if (writes && this.#barrierReads > 0) return undefined;
-    this.#setQueue(undefined);
-    if (length === 0) return encode.array([]);
-    return this.#run(writes, (strategy) => this.#executor.transaction(requests, protocol, strategy));
+    return this.#run(writes, (strategy) => {
+      try {
+        return this.#watched.exec(requests, protocol, strategy);
+      } finally {
+        this.#setQueue(undefined);
+      }
+    });
   }
 
   /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
@@ -242,9 +252,7 @@ export class Dispatcher {
     this.#exclusive = true;
     const finish = async (): Promise<Encoded> => {
       try {
-        const { requests } = queue;
-        const stored =
-          requests.length === 0 ? encode.array([]) : this.#executor.transaction(requests, 0, 'quickest');
+        const stored = this.#watched.exec(queue.requests, 0, 'quickest');
         return await queue.finish(await stored, this.#client, this.#server);
       } catch (thrown) {
         return encode.failure(thrown);

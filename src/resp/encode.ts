@@ -36,6 +36,10 @@ export function nil(protocol: ReplyEncoding): string {
   return protocol === 2 ? '$-1\r\n' : '_\r\n';
 }
 
+export function nilArray(protocol: ReplyEncoding): string {
+  return protocol === 3 ? '_\r\n' : '*-1\r\n';
+}
+
 /** An array of encoded replies. */
 export function array(replies: readonly string[]): string {
   return `*${replies.length}\r\n${replies.join('')}`;

@@ -6,6 +6,7 @@ import { splitArray } from '../native/reply.js';
 import type { Client, ServerContext } from './client.js';
 import { nameOf } from './command.js';
 import { type BoundCommand, databaseOf } from './connection-commands.js';
+import { nilArray } from './encode.js';
 
 const ARRAY = '*'.charCodeAt(0);
 
@@ -51,11 +52,12 @@ export class TransactionQueue {
 
   /**
    * Runs the commands of the connection, and returns the reply to EXEC with the replies of all commands in order.
-   * `stored` is the lossless reply to the commands of the store, which have run as one transaction. If it is an error,
-   * nothing runs. HELLO changes the protocol of the replies after it.
+   * `stored` is the lossless reply to the commands of the store, which have run as one transaction. If it is an error
+   * or null, nothing runs. HELLO changes the protocol of the replies after it.
    */
   async finish(stored: Encoded, client: Client, server: ServerContext): Promise<Encoded> {
     const bytes = bytesOf(stored);
+    if (stored === nilArray(0)) return nilArray(client.protocol);
     if (bytes[0] !== ARRAY) return stored;
     const replies = splitArray(bytes).values();
     const parts: Buffer[] = [Buffer.from(`*${this.length}\r\n`)];

@@ -6,13 +6,16 @@ import { native } from '../../dist/native/addon.js';
 const facts = new Map(native.commandTable().map((fact) => [fact.name, fact]));
 
 /** Members of the surfaces that are no commands. */
-const OTHERS = ['constructor', 'call', 'multi'];
+const OTHERS = ['constructor', 'call', 'multi', 'transaction', 'lock'];
 
 /** Commands without a method, and why. */
 const UNTYPED: Readonly<Record<string, string>> = {
   getset: 'set with `get` does the same',
   setex: 'set with `ex` does the same',
   psetex: 'set with `px` does the same',
+  delifeq: 'compareAndDelete',
+  'holdfast.watch': 'for WATCH and transaction',
+  'holdfast.unwatch': 'for WATCH and transaction',
   substr: 'an old name of getrange',
   georadius: 'geosearch does the same',
   georadius_ro: 'geosearch does the same',
@@ -48,9 +51,12 @@ function methodsOf(prototype: object): string[] {
   );
 }
 
+/** Methods that are not named after their commands. */
+const RENAMED: Readonly<Record<string, string>> = { compareAndSet: 'set', compareAndDelete: 'delifeq' };
+
 /** The command of a method: one for a subcommand is named after both. */
 const commandOf = (name: string): string =>
-  facts.has(name) ? name : name.replace(/Ro$/, '_ro').replace(/[A-Z].*/, '');
+  RENAMED[name] ?? (facts.has(name) ? name : name.replace(/Ro$/, '_ro').replace(/[A-Z].*/, ''));
 
 const reading = methodsOf(ReadOnlyCommands.prototype);
 const writing = methodsOf(SyncCommands.prototype);

@@ -231,7 +231,7 @@ describe('transactions', () => {
       ['RESET', '+RESET\r\n'],
       ['EXEC', '-ERR EXEC without MULTI\r\n'],
       ['GET k', '$-1\r\n'],
-      ['WATCH k', '-ERR WATCH is not supported here yet; MULTI and EXEC are\r\n'],
+      ['WATCH k', '+OK\r\n'],
       ['UNWATCH', '+OK\r\n'],
     );
   });

@@ -13,6 +13,8 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/cluster/sockets.ts': 'gives the link its dice',
   'src/cluster/load.ts': 'tells how long a load took',
   'src/backups/schedule.ts': 'knows when a backup is due',
+  'src/commands/backoff.ts': 'spreads the attempts of competing callers',
+  'src/commands/lock.ts': 'limits the wait, and starts counters at the present time',
   'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
   'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
 };

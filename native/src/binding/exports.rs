@@ -4,7 +4,7 @@ use super::argument::{self, Accept, ArgBuffer, Requests, each_element};
 use super::env::{CLOSED, Failure, Outcome, make, remember, text, throw};
 use super::guard::caught;
 use super::handle::{Handle, Mode};
-use super::js::{array, boolean, integer, null, number, object, set, undefined};
+use super::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
 use super::{blocked_clients, fast_collections, fast_path, generic, resp_reply};
 use crate::clock;
 use crate::command::route::SHARDS_MAX;
@@ -212,6 +212,10 @@ fn slot(env: napi_env, [key]: [napi_value; 1]) -> Outcome {
 
 /// The slots of the keys of a request, null if it may access any key.
 fn slots(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
+    map_keys(env, args, |key| integer(env, i64::from(slot_of(key))))
+}
+
+fn map_keys(env: napi_env, args: napi_value, convert: impl Fn(&[u8]) -> Outcome) -> Outcome {
     let mut requests = Requests::default();
     requests.read(env, args, "argv")?;
     let args = requests.all_args();
@@ -220,9 +224,12 @@ fn slots(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
         return null(env);
     }
     let keys = spec.keys_of(&args);
-    array(env, keys.as_slice(), |key: &&[u8]| {
-        integer(env, i64::from(slot_of(key)))
-    })
+    array(env, keys.as_slice(), |key: &&[u8]| convert(key))
+}
+
+/// The keys of a request, null if it may access any key.
+fn request_keys(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
+    map_keys(env, args, |key| bulk(env, key, false, true))
 }
 
 /// The clock of leases, in milliseconds with a fraction.
@@ -271,6 +278,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"commandTable" command_table;
         c"slotOf" slot;
         c"slotsOf" slots;
+        c"keysOf" request_keys;
         c"transcodeReply" resp_reply::transcode;
         c"openWakeUpSocket" blocked_clients::open_wakeup_socket;
         c"readyWaiters" blocked_clients::ready_waiters;

@@ -37,6 +37,7 @@ pub mod string;
 #[cfg(test)]
 pub mod testing;
 mod transaction;
+mod watch;
 pub mod zset;
 
 pub use crate::keyspace::OUT_OF_MEMORY;
@@ -228,6 +229,7 @@ const FAMILIES: &[&[Spec]] = &[
     stream::COMMANDS,
     key::COMMANDS,
     database::COMMANDS,
+    watch::COMMANDS,
     sort::COMMANDS,
     object::COMMANDS,
     pubsub::COMMANDS,

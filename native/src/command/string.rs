@@ -23,6 +23,7 @@ pub const COMMANDS: &[Spec] = &[
     grow("psetex", 4, ONE, psetex),
     grow("getset", 3, ONE, getset),
     write("getdel", 2, ONE, getdel),
+    write("delifeq", 3, ONE, delifeq),
     write("getex", -2, ONE, getex),
     read("mget", -2, REST, mget),
     grow("mset", -3, PAIRS, mset),
@@ -64,17 +65,18 @@ fn get(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     bulk(db, argv[1])
 }
 
-/// The condition of `SET`: `NX` or `XX`.
+/// The condition of `SET`: `NX`, `XX` or `IFEQ`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Condition {
+enum Condition<'a> {
     Always,
     IfMissing,
     IfPresent,
+    IfEqual(&'a [u8]),
 }
 
 /// The options of `SET` and `GETEX`.
 struct SetOptions<'a> {
-    condition: Condition,
+    condition: Condition<'a>,
     get: bool,
     keep: bool,
     persist: bool,
@@ -104,15 +106,26 @@ impl<'a> SetOptions<'a> {
                 options.keep = true;
             } else if !reading && is_option(arg, "GET") {
                 options.get = true;
-            } else if !reading && is_option(arg, "NX") && options.condition != Condition::IfPresent {
-                options.condition = Condition::IfMissing;
-            } else if !reading && is_option(arg, "XX") && options.condition != Condition::IfMissing {
-                options.condition = Condition::IfPresent;
+            } else if !reading && is_option(arg, "NX") {
+                options.require(Condition::IfMissing)?;
+            } else if !reading && is_option(arg, "XX") {
+                options.require(Condition::IfPresent)?;
+            } else if !reading && is_option(arg, "IFEQ") {
+                options.require(Condition::IfEqual(rest.next().ok_or(Status::Syntax)?))?;
             } else {
                 return Err(Status::Syntax);
             }
         }
         Ok(options)
+    }
+
+    /// Sets the condition. Different conditions exclude each other.
+    fn require(&mut self, condition: Condition<'a>) -> Result<(), Status> {
+        if ![Condition::Always, condition].contains(&self.condition) {
+            return Err(Status::Syntax);
+        }
+        self.condition = condition;
+        Ok(())
     }
 
     fn expire_at(&self, db: &Db<'_>, command: &'static str) -> Result<Option<i64>, Status> {
@@ -140,6 +153,7 @@ fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         Condition::Always => true,
         Condition::IfMissing => !db.exists(key),
         Condition::IfPresent => db.exists(key),
+        Condition::IfEqual(expected) => db.string(key)? == Some(expected),
     };
     if wanted {
         assign(db, key, value, expiry);
@@ -179,6 +193,11 @@ fn getdel(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let old = bulk(db, argv[1])?;
     db.delete(argv[1]);
     Ok(old)
+}
+
+fn delifeq(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let is_equal = db.string(argv[1])? == Some(argv[2]);
+    Ok(Reply::flag(is_equal && db.delete(argv[1])))
 }
 
 fn getex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

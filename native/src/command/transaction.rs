@@ -1,7 +1,9 @@
 //! Transactions: several requests run without others in between.
+//!
+//! Leading [`watch::UNWATCH`] requests are conditions without replies. If one fails, nothing else runs.
 
 use super::execute::{KeyList, resolve};
-use super::{Args, CommandResult, Locks, Spec, split_database};
+use super::{Args, CommandResult, Locks, Spec, split_database, watch};
 use crate::keyspace::{Keyspace, OUT_OF_MEMORY, Scope};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -97,6 +99,19 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
             }
             (spec.handler)(&mut db, argv)
         });
+    reply_of(&specs, replies)
+}
+
+/// Collects the replies, unless a condition fails. A request runs when `replies` returns its item.
+fn reply_of(specs: &[&Spec], mut replies: impl Iterator<Item = CommandResult>) -> CommandResult {
+    let conditions = specs
+        .iter()
+        .take_while(|spec| spec.name == watch::UNWATCH)
+        .count();
+    // All conditions run, so that all watches end.
+    if let Some(conflict) = replies.by_ref().take(conditions).filter_map(Result::err).last() {
+        return Err(conflict);
+    }
     Ok(Reply::Array(
         replies
             .map(|result| result.unwrap_or_else(Reply::Error))

@@ -248,7 +248,7 @@ impl<'k> Db<'k> {
         self.stripe_mut(hash).get_mut(database)
     }
 
-    fn stripe_mut(&mut self, hash: u64) -> &mut Stripe {
+    pub(super) fn stripe_mut(&mut self, hash: u64) -> &mut Stripe {
         self.changed = true;
         let wanted = segment_of(hash);
         match &mut self.locked {

@@ -213,6 +213,7 @@ impl Keyspace {
         } else {
             self.notifier(database).evicted(key);
         }
+        guard.watches.evict(database, hash);
         if let Some(budget) = &self.budget {
             budget.report(&mut guard);
         }

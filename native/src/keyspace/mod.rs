@@ -46,6 +46,7 @@ mod strings;
 mod stripe;
 mod time;
 mod usage;
+mod watch;
 
 pub use budget::{Budget, MemoryLimit, Policy, Pressure};
 pub use db::{Db, Expiry};
@@ -62,6 +63,7 @@ pub use strings::{NO_MEMORY, check_memory};
 pub use stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
 pub use usage::Usage;
+pub use watch::Watch;
 
 use crate::clock;
 use crate::lazy_free::drop_lazily;
@@ -181,6 +183,8 @@ pub struct Keyspace {
     seed: AtomicU64,
     blocked_clients: BlockedClients,
     listeners: Listeners,
+    /// Whether a key was ever watched. Until then, writes do not look for watches.
+    has_watched: AtomicBool,
     pool: Mutex<Pool>,
     evicted: AtomicU64,
     /// The segment with which the cron thread continues.
@@ -228,6 +232,7 @@ impl Keyspace {
             seed: AtomicU64::new(clock::boottime_ns()),
             blocked_clients: BlockedClients::default(),
             listeners: Listeners::default(),
+            has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
             evicted: AtomicU64::new(0),
             cron_segment: AtomicUsize::new(0),

@@ -222,6 +222,7 @@ impl<'k> Db<'k> {
     /// that it has changed.
     #[inline]
     pub fn notify(&mut self, class: Class, event: &str, key: &[u8]) {
+        self.end_watches(key);
         self.notifier().changed(Cause::Write, key, true);
         self.announce(class, event, key);
     }

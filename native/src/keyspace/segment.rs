@@ -317,6 +317,15 @@ impl Segment {
         self.next_due_field = self.due_fields.first().map_or(i64::MAX, |(at, _)| at);
     }
 
+    /// Whether a key with this hash is visible at `now`.
+    pub fn has_hash(&self, hash: u64, now: i64) -> bool {
+        let is_visible = |entry: &Entry| entry.due_at().is_none_or(|at| at > now);
+        self.find_where(hash, |entry| {
+            is_visible(entry) && self.hasher.hash(entry.key()) == hash
+        })
+        .is_some()
+    }
+
     fn find_where(&self, hash: u64, matches: impl Fn(&Entry) -> bool) -> Option<&Entry> {
         let page = &self.pages[self.page_number(hash)];
         page.entries.find(hash, matches)

@@ -4,6 +4,7 @@
 //! other locks, and routing ignores databases. Only database 0 needs memory before its first write.
 
 use super::snapshot::KeyspaceSnapshot;
+use super::watch::Watches;
 use super::{Db, Segment};
 use crate::lazy_free::drop_lazily;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ pub struct Stripe {
     first: Segment,
     /// The value of [`Stripe::used`] that the budget of the keyspace knows.
     pub reported: usize,
+    pub(super) watches: Watches,
 }
 
 impl Stripe {
@@ -109,6 +111,7 @@ impl Stripe {
 
     /// Replaces all databases by those of `other`. Adds the old content to `replaced`, unless a snapshot needs it.
     pub fn replace(&mut self, mut other: Stripe, replaced: &mut Vec<Segment>) {
+        self.watches = Watches::default();
         replaced.extend(self.iter_mut().skip(1).filter_map(|(_, segment)| segment.clear()));
         for (database, segment) in other.iter_mut() {
             replaced.extend(self.get_mut(database).replace(std::mem::take(segment)));
@@ -145,6 +148,9 @@ impl Db<'_> {
 
     /// Removes all keys of one database, or of all for `None`. The command must have locked all segments.
     pub fn clear(&mut self, only: Option<Database>) {
+        self.all()
+            .iter_mut()
+            .for_each(|stripe| stripe.watches.flush(only));
         let segments = self.all().iter_mut().flat_map(|stripe| stripe.iter_mut());
         let selected = segments.filter(|(database, _)| only.is_none_or(|only| only == *database));
         let emptied: Vec<Segment> = selected.filter_map(|(_, segment)| segment.clear()).collect();
@@ -156,6 +162,7 @@ impl Db<'_> {
     /// Exchanges the keys of two databases. The command must have locked all segments.
     pub fn swap(&mut self, a: Database, b: Database) {
         if a != b {
+            self.end_watches_in([a, b]);
             self.all().iter_mut().for_each(|stripe| stripe.swap(a, b));
             self.keyspace.notifier(a.min(b)).flushed();
         }

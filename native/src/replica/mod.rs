@@ -11,6 +11,7 @@ mod request;
 mod session;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 pub use background::Background;
 pub use control::{Control, EVICT, EVICT_EXPIRING};
@@ -189,9 +190,13 @@ impl Replica {
         self.sessions.received_bytes()
     }
 
-    /// The sessions, for a snapshot (rule X5). Their layout belongs to [`Replica::version`].
+    /// The watches and sessions, for a snapshot (rules D5, X5). Their layout belongs to [`Replica::version`].
     pub fn save_sessions(&self) -> Vec<u8> {
-        self.sessions.save()
+        [
+            watches::save(&self.registered.keyspace.watches()),
+            self.sessions.save(),
+        ]
+        .concat()
     }
 
     /// Continues from a snapshot. The keyspace must already contain its keys.
@@ -205,7 +210,9 @@ impl Replica {
         clocks: Clocks,
         sessions: &[u8],
     ) -> Result<(), MalformedPayload> {
+        let (watches, sessions) = watches::load(sessions)?;
         self.sessions = Sessions::load(sessions)?;
+        self.registered.keyspace.restore_watches(&watches);
         self.applied = index;
         self.version = version;
         self.set_clocks(clocks);

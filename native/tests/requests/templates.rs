@@ -26,6 +26,7 @@ const STRINGS: Commands = &[
     ("bitpos", "<key> {0|1} [<index> [<index> [BYTE|BIT]]]"),
     ("decr", "<key>"),
     ("decrby", "<key> <int>"),
+    ("delifeq", "<key> {<text>|<int>}"),
     ("get", "<key>"),
     ("getbit", "<key> <bit>"),
     ("getdel", "<key>"),
@@ -45,7 +46,7 @@ const STRINGS: Commands = &[
     ("psetex", "<key> <ms> <text>"),
     (
         "set",
-        "<key> {<text>|<int>} [NX|XX] [GET] [EX <seconds>|PX <ms>|PXAT <at-ms>|EXAT <at-seconds>|KEEPTTL]",
+        "<key> {<text>|<int>} [NX|XX|IFEQ <int>] [GET] [EX <seconds>|PX <ms>|PXAT <at-ms>|EXAT <at-seconds>|KEEPTTL]",
     ),
     ("setbit", "<key> <bit> {0|1}"),
     ("setex", "<key> <seconds> <text>"),
@@ -207,6 +208,8 @@ const HYPERLOGLOGS: Commands = &[
 ];
 
 const KEYS: Commands = &[
+    ("holdfast.unwatch", "1 <key>"),
+    ("holdfast.watch", "1 <key>+"),
     ("copy", "<key> <key> [REPLACE]"),
     ("dbsize", ""),
     ("del", "<key>"),

@@ -1,5 +1,6 @@
 import { describeBitmaps } from './bitmaps.js';
 import { describeCalls } from './calls.js';
+import { describeConditionalWrites } from './conditional.js';
 import { describeGeo } from './geo.js';
 import { describeHashes } from './hashes.js';
 import { describeHyperloglogs } from './hyperloglogs.js';
@@ -32,5 +33,6 @@ export function describeCommands(openOnce: Open): void {
   describeKeys(open);
   describeTransactions(open);
   describeScripts(open);
+  describeConditionalWrites(open);
   describeCalls(open);
 }

@@ -5,6 +5,7 @@
 import type {
   Argument,
   Async,
+  AsyncCommands,
   BlockingCommands,
   Bulk,
   Bytes,
@@ -20,6 +21,7 @@ import { afterAll, beforeAll, beforeEach } from 'vitest';
 export interface Surface<B extends Bulk>
   extends Commands<Async<B>>,
     ScanIterators<Async<B>>,
+    Pick<AsyncCommands<B>, 'transaction' | 'lock'>,
     BlockingCommands<B> {
   call(name: Bytes, ...argv: Argument[]): Promise<ReplyValue>;
   multi(): Transaction<B, 'promised', []>;
