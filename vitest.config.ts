@@ -30,7 +30,7 @@ const SLOW = [
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
-  'test/resp/databases.test.ts',
+  'test/resp/{config-set,databases}.test.ts',
   'test/cluster/damage.test.ts',
 ];
 

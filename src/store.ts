@@ -29,8 +29,8 @@ import {
 } from './options.js';
 import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
-import type { StoreServices } from './resp/client.js';
-import { type Settings, settingsOf } from './resp/config.js';
+import type { Settings, StoreServices } from './resp/client.js';
+import { settingsOf } from './resp/config.js';
 import type { Endpoint, RespAddress } from './resp/endpoint.js';
 
 /** Options of {@link Store.save}. */

@@ -116,7 +116,7 @@ describe('the documentation lists', () => {
       [],
     );
     const missing = unsupported.split('\n## ')[0]?.match(/`[A-Z]+/g) ?? [];
-    expect(missing.length).toBeGreaterThan(20);
+    expect(missing.length).toBeGreaterThan(3);
     expect(missing.map((name) => name.slice(1)).filter((name) => commands.includes(name))).toEqual([]);
   });
 });

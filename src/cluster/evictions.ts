@@ -20,16 +20,13 @@ interface Encoded {
 /** The evictions of one shard. */
 export class Evictions {
   readonly #machine: StateMachine;
-  readonly #limited: boolean;
   /** Whether the last encoded entry evicts keys. */
   #evicts = false;
   /** The newest proposed entry of this term that evicts keys. */
   #index: LogIndex = 0;
 
-  /** @param limited - Whether this process has a memory limit. */
-  constructor(machine: StateMachine, limited: boolean) {
+  constructor(machine: StateMachine) {
     this.#machine = machine;
-    this.#limited = limited;
   }
 
   /**
@@ -49,7 +46,7 @@ export class Evictions {
     seed: readonly [number, number],
     runs: readonly Uint8Array[],
   ): Encoded {
-    const state = this.#limited && runs.length > 0 ? this.#machine.planEviction() : undefined;
+    const state = runs.length > 0 ? this.#machine.planEviction() : undefined;
     const { full, more, eviction } = state ?? NO_EVICTION;
     const included = more ? [] : runs;
     this.#evicts = eviction !== undefined;

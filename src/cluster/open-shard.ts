@@ -96,7 +96,6 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     ...{ post, guard },
     freshness: setup.freshness,
     timeoutMs: setup.timeoutMs,
-    limited: setup.limited,
     sendSnapshot: (to) =>
       transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
   });

@@ -281,7 +281,6 @@ export class Peer {
       dir,
       fsync,
       snapshotLogBytes,
-      memoryLimit,
     } = this.#options;
     const shards = this.#shardsOf(i, workers).map((shard) => {
       return { shard, replica: this.replicas[shard] ?? 0, disk: this.#disk?.connect() };
@@ -305,7 +304,6 @@ export class Peer {
       replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
       rollbackWindowMs: this.#options.rollbackWindowMs,
-      limited: (memoryLimit?.bytes ?? 0) > 0,
     };
     const ports = [
       ...[relay, setup.respPort],

@@ -210,8 +210,6 @@ export interface WorkerSetup {
   readonly limits: CollectionLimits;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: number;
-  /** Whether this process has a memory limit. */
-  readonly limited: boolean;
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
   readonly freshness: Float64Array;
   /** The shared memory of `net/backlog.ts`. */

@@ -63,8 +63,6 @@ export interface ShardHostDeps {
   readonly freshness: Float64Array;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: Milliseconds;
-  /** Whether this process has a memory limit. */
-  readonly limited: boolean;
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
@@ -112,7 +110,7 @@ export class ShardHost {
     this.#clock = deps.clock;
     this.#groupClock = deps.groupClock;
     this.#barriers = new Barriers(deps.clock.random32() * 2 ** 16);
-    this.#evictions = new Evictions(deps.machine, deps.limited);
+    this.#evictions = new Evictions(deps.machine);
     this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#applier = new Applier({
       clock: deps.clock,

@@ -351,6 +351,8 @@ export interface Native extends NativeActivity, NativeSubscribers {
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
   statistics(id: number): NativeStatistics;
+  /** The settings of a keyspace that `CONFIG SET` can change, with the names of Redis. */
+  settings(id: number): [name: string, value: string][];
   /** The number of keys, and the number of keys with an expiry, for each database. */
   databaseSizes(id: number): [keys: number, expires: number][];
   /** A digest of the content as 32 hex digits, independent of the order of insertion. Not atomic. */

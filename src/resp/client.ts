@@ -1,8 +1,8 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
 import type { StoreStatus } from '../cluster/engine.js';
+import type { EncodedExecutor } from '../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
-import type { Settings } from './config.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { Subscriptions } from './subscriptions.js';
 
@@ -110,6 +110,9 @@ export interface StoreServices {
   status(): Promise<StoreStatus>;
 }
 
+/** Values of settings by name. */
+export type Settings = ReadonlyMap<string, string>;
+
 /** What commands such as `INFO` and `CLIENT` read from the server and its store. */
 export interface ServerContext {
   /** A monotonic clock in milliseconds. */
@@ -123,7 +126,8 @@ export interface ServerContext {
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */
   readonly clients: ReadonlyMap<number, Client>;
-  /** The reply of `CONFIG GET`. */
+  readonly executor: EncodedExecutor;
+  /** The settings that never change. */
   readonly settings: Settings;
   readonly port: number;
   readonly startedAtMs: number;

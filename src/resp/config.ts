@@ -1,39 +1,41 @@
-/** The settings that `CONFIG GET` returns for a store, under the names of Redis. `CONFIG SET` is not supported. */
+/** `CONFIG GET`, `SET` and `REWRITE`, with the names of Redis. */
 
+import { requestOf } from '../commands/client-api.js';
 import { limits } from '../limits.js';
-import type { NativeMemoryLimit } from '../native/addon.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
-import { redisNameOf } from '../native/collection-limits.js';
+import { native } from '../native/addon.js';
+import type { SlowThresholds } from '../native/addon-activity.js';
+import type { Client, ServerContext, Settings } from './client.js';
+import { integerOf } from './command.js';
+import * as encode from './encode.js';
+import { activityId } from './statistics.js';
 
-/** Values by name. */
-export type Settings = ReadonlyMap<string, string>;
+/** Integers that apply to this process. The settings of keyspaces are in `keyspace/settings.rs`. */
+const LOCAL_SETTINGS = new Map<string, { field: keyof SlowThresholds; min: number; max: number }>([
+  ['slowlog-log-slower-than', { field: 'slowMicros', min: -1, max: Number.MAX_SAFE_INTEGER }],
+  ['slowlog-max-len', { field: 'entriesMax', min: 0, max: 2 ** 31 - 1 }],
+  ['latency-monitor-threshold', { field: 'spikeMs', min: 0, max: 2 ** 31 - 1 }],
+]);
 
-/** The checked options of a store that Redis has a setting for. */
+/** The checked options of a store that Redis has a setting for, and that never change. */
 export interface StoreConfig {
-  readonly limits: CollectionLimits;
-  readonly memoryLimit: NativeMemoryLimit | undefined;
   readonly dir: string | undefined;
   readonly fsync: 'always' | 'everysec';
 }
 
 /** Older names of the listpack limits. Redis still supports them. */
-const OLD_NAMES: readonly (readonly [string, string])[] = [
+const OLD_NAMES: ReadonlyMap<string, string> = new Map([
   ['hash-max-ziplist-entries', 'hash-max-listpack-entries'],
   ['hash-max-ziplist-value', 'hash-max-listpack-value'],
   ['zset-max-ziplist-entries', 'zset-max-listpack-entries'],
   ['zset-max-ziplist-value', 'zset-max-listpack-value'],
   ['list-max-ziplist-size', 'list-max-listpack-size'],
-];
-const SAMPLES_DEFAULT = 5;
+]);
 /** Longer patterns match nothing: no name is half as long. */
-const PATTERN_CHARACTERS_MAX = 128;
+const PATTERN_BYTES_MAX = 128;
 
-/** Returns the settings of a store. Settings without a counterpart are missing, like unknown names in Redis. */
-export function settingsOf({ limits: sizes, memoryLimit, dir, fsync }: StoreConfig): Settings {
-  const settings = new Map<string, string>([
-    ['maxmemory', String(memoryLimit?.bytes ?? 0)],
-    ['maxmemory-policy', memoryLimit?.policy ?? 'noeviction'],
-    ['maxmemory-samples', String(memoryLimit?.samples ?? SAMPLES_DEFAULT)],
+/** Returns the fixed settings of a store. Settings without a counterpart are missing, like unknown names in Redis. */
+export function settingsOf({ dir, fsync }: StoreConfig): Settings {
+  return new Map([
     // Snapshots depend on the size of the log, not on time.
     ['save', ''],
     ['appendonly', dir === undefined ? 'no' : 'yes'],
@@ -45,37 +47,84 @@ export function settingsOf({ limits: sizes, memoryLimit, dir, fsync }: StoreConf
     ['timeout', '0'],
     ['requirepass', ''],
     ['cluster-enabled', 'no'],
-    ['notify-keyspace-events', ''],
   ]);
-  for (const [name, value] of Object.entries(sizes)) settings.set(redisNameOf(name), String(value));
+}
+
+function allSettings(server: ServerContext): Settings {
+  const id = activityId(server);
+  const settings = new Map([...server.settings, ...native.settings(id)]);
+  for (const [name, { field }] of LOCAL_SETTINGS)
+    settings.set(name, String(native.slowThresholds(id)[field]));
   for (const [old, name] of OLD_NAMES) settings.set(old, settings.get(name) ?? '');
   return settings;
 }
 
-/** Returns the settings with names that match at least one of the patterns. */
-export function settingsLike(settings: Settings, patterns: readonly string[]): [string, string][] {
-  const wanted = patterns
-    .filter(({ length }) => length <= PATTERN_CHARACTERS_MAX)
-    .map((pattern) => pattern.toLowerCase());
-  return [...settings].filter(([name]) => wanted.some((pattern) => matches(pattern, name)));
+/** Runs `CONFIG GET`. */
+export function configGet(argv: readonly Buffer[], { protocol }: Client, server: ServerContext): string {
+  const patterns = argv
+    .slice(2)
+    .filter(({ length }) => length <= PATTERN_BYTES_MAX)
+    .map((pattern) => pattern.toString().toLowerCase());
+  const found = [...allSettings(server)].filter(([name]) =>
+    patterns.some((pattern) => native.matchesGlob(pattern, name)),
+  );
+  return encode.map(
+    found.map(([name, value]) => [encode.bulk(name), encode.bulk(value)]),
+    protocol,
+  );
 }
 
-/** Matches `*` and `?`. It backtracks only to the last `*`, so the time is at most the product of both lengths. */
-function matches(pattern: string, name: string): boolean {
-  let [at, star, resume] = [0, -1, 0];
-  for (let i = 0; i < name.length; ) {
-    if (pattern[at] === '*') {
-      [star, resume] = [at, i];
-      at++;
-    } else if (pattern[at] === '?' || pattern[at] === name[i]) {
-      at++;
-      i++;
-    } else if (star >= 0) {
-      resume++;
-      [at, i] = [star + 1, resume];
-    } else {
-      return false;
+/** Returns why a fixed or local setting cannot have this value, or `undefined` if it can. */
+function refusalOf(name: string, value: string, { settings }: ServerContext): string | undefined {
+  // Tools set values such as `save ""` without reading them first.
+  if (settings.has(name)) return settings.get(name) === value ? undefined : "can't set immutable config";
+  const local = LOCAL_SETTINGS.get(name);
+  if (local === undefined) return undefined;
+  const number = integerOf(Buffer.from(value));
+  if (number === undefined) return "argument couldn't be parsed into an integer";
+  const { min, max } = local;
+  return number < min || number > max ? `argument must be between ${min} and ${max} inclusive` : undefined;
+}
+
+/** Returns the new values by name, or an error reply. */
+function changesOf(argv: readonly Buffer[], server: ServerContext): Settings | string {
+  if (argv.length % 2 !== 0) return encode.error('ERR syntax error');
+  const known = allSettings(server);
+  const changes = new Map<string, string>();
+  for (let at = 2; at < argv.length; at += 2) {
+    const given = argv[at]?.toString('utf8', 0, PATTERN_BYTES_MAX) ?? '';
+    const name = OLD_NAMES.get(given.toLowerCase()) ?? given.toLowerCase();
+    if (!known.has(name))
+      return encode.error(`ERR Unknown option or number of arguments for CONFIG SET - '${given}'`);
+    const value = String(argv[at + 1]);
+    const refusal = changes.has(name) ? 'duplicate parameter' : refusalOf(name, value, server);
+    if (refusal !== undefined) {
+      return encode.error(`ERR CONFIG SET failed (possibly related to argument '${given}') - ${refusal}`);
     }
+    changes.set(name, value);
   }
-  return /^\**$/.test(pattern.slice(at));
+  return changes;
+}
+
+/** Runs `CONFIG SET`. The settings of keyspaces are a write to each shard. An invalid value changes nothing. */
+export async function configSet(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
+  const changes = changesOf(argv, server);
+  if (typeof changes === 'string') return changes;
+  const replicated = [...changes].filter(([name]) => !LOCAL_SETTINGS.has(name) && !server.settings.has(name));
+  if (replicated.length > 0) {
+    const request = requestOf(['HOLDFAST.CONFIG', ...replicated.flat()]);
+    const reply = await server.executor.execute(request, 2, 'quickest');
+    if (reply !== encode.OK) return String(reply);
+  }
+  const id = activityId(server);
+  for (const [name, { field }] of LOCAL_SETTINGS) {
+    if (changes.has(name))
+      native.slowThresholds(id, { ...native.slowThresholds(id), [field]: Number(changes.get(name)) });
+  }
+  return encode.OK;
+}
+
+/** Runs `CONFIG REWRITE`. The log and the snapshots of a directory already contain the changed settings. */
+export function configRewrite(_: readonly Buffer[], __: Client, { settings }: ServerContext): string {
+  return settings.get('dir') ? encode.OK : encode.error('ERR The server is running without a config file');
 }

@@ -14,7 +14,7 @@ import {
   wrongArity,
 } from './command.js';
 import { COMMAND } from './command-info.js';
-import { settingsLike } from './config.js';
+import { configGet, configRewrite, configSet } from './config.js';
 import { DEBUG, lolwut } from './debug.js';
 import * as encode from './encode.js';
 import { hello } from './hello.js';
@@ -59,25 +59,11 @@ function auth(argv: readonly Buffer[]): string {
   return encode.error('WRONGPASS invalid username-password pair or user is disabled.');
 }
 
-function configGet(argv: readonly Buffer[], { protocol }: Client, { settings }: ServerContext): string {
-  const patterns = argv.slice(2).map((argument) => argument.toString('latin1'));
-  const found = settingsLike(settings, patterns);
-  return encode.map(
-    found.map(([name, value]) => [encode.bulk(name), encode.bulk(value)]),
-    protocol,
-  );
-}
-
-function configFixed(argv: readonly Buffer[]): string {
-  const advice = 'use the options of open() or the flags of holdfast serve';
-  return encode.error(`ERR CONFIG ${nameOf(argv[1])} is not supported: ${advice}`);
-}
-
 const CONFIG: Readonly<Record<string, ConnectionCommand>> = {
   GET: { arity: -3, run: configGet },
-  SET: { arity: -4, run: configFixed },
+  SET: { arity: -4, run: configSet },
   RESETSTAT: { arity: 2, run: (_, __, server) => resetStatistics(server) },
-  REWRITE: { arity: 2, run: configFixed },
+  REWRITE: { arity: 2, run: configRewrite },
 };
 
 const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, ConnectionCommand>([

@@ -5,8 +5,7 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
-import { Client, type ServerContext, type StoreServices } from './client.js';
-import type { Settings } from './config.js';
+import { Client, type ServerContext, type Settings, type StoreServices } from './client.js';
 import { Connection } from './connection.js';
 import { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
@@ -20,7 +19,7 @@ export interface SharedSetup {
   readonly startedAtMs: number;
   /** The ids of the keyspaces, in the order of the shards. */
   readonly keyspaces: readonly number[];
-  /** The reply of `CONFIG GET`. */
+  /** The settings that never change. */
   readonly settings: Settings;
 }
 

@@ -106,7 +106,7 @@ const open = (voters: readonly MemberId[], random32 = () => 1) => {
     time: () => encodeTime(1, groupClock.read()),
   });
   const host = new ShardHost({
-    ...{ shard: 0, raft, machine, log, timeoutMs: 10_000, limited: false },
+    ...{ shard: 0, raft, machine, log, timeoutMs: 10_000 },
     session: new Session(() => ++sessions),
     transport: new ShardTransport(0, network),
     ...{ clock, groupClock },

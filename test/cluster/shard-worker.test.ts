@@ -27,7 +27,6 @@ test('requests that arrive before the shards are open get their own replies', as
       limits,
       shardCount: 1,
       timeoutMs: 10_000,
-      limited: false,
       rollbackWindowMs: 0,
     },
     ...{ shards: [{ shard: 0, replica, disk: undefined }], freshness: new Float64Array(1), backlog },

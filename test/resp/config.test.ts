@@ -54,13 +54,6 @@ describe('CONFIG GET', () => {
   });
 });
 
-test('CONFIG SET is refused, and the error names the alternatives', async () => {
-  await expect(redis.call('CONFIG', 'SET', 'maxmemory', '1')).rejects.toThrow(
-    'ERR CONFIG SET is not supported: use the options of open() or the flags of holdfast serve',
-  );
-  await expect(redis.call('CONFIG', 'SET', 'maxmemory')).rejects.toThrow('wrong number of arguments');
-});
-
 test('INFO contains the limit', async () => {
   const info = await redis.info('memory');
   expect(info).toMatch(/^maxmemory:50000000\r$/m);

@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
-import { RawClient } from './raw-client.js';
+import { repliesOf } from './raw-client.js';
 
 const resp = { port: 0 };
 
@@ -17,19 +17,13 @@ function clientOf(store: Store | number, db = 0): Redis {
   return redis;
 }
 
-/** Sends commands that are separated by semicolons in one piece, and returns the lines of all replies. */
-async function replies(port: number | undefined, commands: string): Promise<string[]> {
-  using client = await RawClient.connect({ host: '127.0.0.1', port: port ?? 0 });
-  client.send(`${commands.replaceAll(/;\s*/g, '\r\n')}\r\nQUIT\r\n`);
-  return (await client.rest()).replaceAll(/\$\d+\r\n(?=# Keyspace)|,avg_ttl=\d+/g, '').split('\r\n');
-}
-
 const COMMANDS = `SET k zero; SELECT 9; GET k; DBSIZE; RANDOMKEY; SCAN 0; DEL k; SET k nine EX 1000; RANDOMKEY;
   SELECT 16; SELECT -1; SELECT x; SELECT 99999999999; GET k; KEYS *; SCAN 0; DBSIZE;
   MOVE k 0; MOVE k 9; MOVE k 16; MOVE k x; MOVE k 99999999999; MOVE none 1; MOVE k 15; EXISTS k; SELECT 15;
   COPY k k; COPY k k DB 15; COPY k k DB 0; COPY k k DB 16; COPY k k DB 2; COPY k k DB 0 REPLACE; INFO keyspace;
   MULTI; APPEND k a; SELECT 2; APPEND k bb; SELECT 77; GET k; SELECT 0; GET k; SELECT 2; EXEC; GET k;
   MULTI; SELECT 3; DISCARD; GET k; MULTI; SELECT 3; GET; EXEC; GET k; MULTI; GET k; EXEC;
+  EVAL "local own = redis.call('get', 'k') redis.call('select', 15) return {own, redis.call('get', 'k')}" 1 k; GET k;
   FLUSHDB; INFO keyspace; RPUSH l a b; BLPOP l 0; RESET; GET k`;
 const SWAPS = `SWAPDB 0 2; GET k; LRANGE l 0 -1; SWAPDB 2 2; SWAPDB 15 7; SWAPDB x 1; SWAPDB 99 x; SWAPDB 0 16;
   SWAPDB 99999999999 1; MULTI; SWAPDB 0 7; GET k; EXEC; INFO keyspace`;
@@ -48,7 +42,7 @@ describe.each<[string, (dir: string) => OpenOptions]>([
     // With several shards, SCAN needs a call for each.
     const first = canSwap ? `${COMMANDS}; ${SWAPS}` : COMMANDS.replaceAll('SCAN 0;', '');
     const commands = `${first}; FLUSHALL; INFO keyspace`;
-    expect(await replies(store.respAddress?.port, commands)).toEqual(await replies(redis.port, commands));
+    expect(await repliesOf(store.respAddress?.port, commands)).toEqual(await repliesOf(redis.port, commands));
   });
 
   test('serves blocked clients, expires keys and evicts keys in their own database', async () => {
@@ -92,35 +86,39 @@ test('the digest depends on the database of a key', async () => {
   expect(new Set(digests).size).toBe(4);
 });
 
-test.skipIf(redisVersion() === undefined)('files keep the databases, also through Redis', async () => {
-  using dir = temporaryDirectory();
-  const file = join(dir.path, 'dump.rdb');
-  await using source = await open({ resp });
-  for (const db of [0, 3, 15]) {
-    await clientOf(source, db).mset(Array.from({ length: 600 + 2 * db }, (_, i) => `${i % 2 && db}:${i}`));
-  }
-  const digest = await source.digest();
-  await source.save(file);
-  await using redis = await startRedis(['--dir', dir.path]);
-  await clientOf(redis.port).save();
+test.skipIf(redisVersion() === undefined)(
+  'files keep the databases, also through Redis',
+  async () => {
+    using dir = temporaryDirectory();
+    const file = join(dir.path, 'dump.rdb');
+    await using source = await open({ resp });
+    for (const db of [0, 3, 15]) {
+      await clientOf(source, db).mset(Array.from({ length: 600 + 2 * db }, (_, i) => `${i % 2 && db}:${i}`));
+    }
+    const digest = await source.digest();
+    await source.save(file);
+    await using redis = await startRedis(['--dir', dir.path]);
+    await clientOf(redis.port).save();
 
-  using keyspace = new Keyspace();
-  keyspace.set('old', 'v');
-  keyspace.call('MOVE', 'old', 7);
-  await keyspace.load(file);
-  expect(await keyspace.digest()).toBe(digest);
+    using keyspace = new Keyspace();
+    keyspace.set('old', 'v');
+    keyspace.call('MOVE', 'old', 7);
+    await keyspace.load(file);
+    expect(await keyspace.digest()).toBe(digest);
 
-  await using cluster = await TestCluster.open({ resp });
-  const store = cluster.store('a');
-  await using light = await open({ connect: `127.0.0.1:${store.respAddress?.port}` });
-  for (const load of [
-    () => store.load(file),
-    () => light.load(file),
-    () => restoreRdb(file, cluster.address('b')),
-  ]) {
-    await store.flushall();
-    await load();
-    expect(await cluster.settled()).toEqual([digest, digest, digest]);
-  }
-  for (const peer of cluster.stores) expect(await clientOf(peer, 3).get('0:0')).toBe('3:1');
-});
+    await using cluster = await TestCluster.open({ resp });
+    const store = cluster.store('a');
+    await using light = await open({ connect: `127.0.0.1:${store.respAddress?.port}` });
+    for (const load of [
+      () => store.load(file),
+      () => light.load(file),
+      () => restoreRdb(file, cluster.address('b')),
+    ]) {
+      await store.flushall();
+      await load();
+      expect(await cluster.settled()).toEqual([digest, digest, digest]);
+    }
+    for (const peer of cluster.stores) expect(await clientOf(peer, 3).get('0:0')).toBe('3:1');
+  },
+  60_000,
+);

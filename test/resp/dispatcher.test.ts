@@ -46,6 +46,7 @@ function connection() {
   const executor = new HeldExecutor();
   const client = new Client(1, '', '', 0);
   const around = {
+    executor,
     nowMs: () => 0,
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
     store: {} as StoreServices,

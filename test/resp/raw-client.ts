@@ -87,3 +87,11 @@ export class RawClient implements Disposable {
 export function request(...argv: string[]): string {
   return `*${argv.length}\r\n${argv.map((argument) => `$${argument.length}\r\n${argument}\r\n`).join('')}`;
 }
+
+/** Sends commands that are separated by semicolons in one piece, and returns the lines of all replies. */
+export async function repliesOf(port: number | undefined, commands: string): Promise<string[]> {
+  using client = await RawClient.connect({ host: '127.0.0.1', port: port ?? 0 });
+  client.send(`${commands.replaceAll(/;\s*/g, '\r\n')}\r\nQUIT\r\n`);
+  // Redis estimates `avg_ttl` in the background.
+  return (await client.rest()).replaceAll(/\$\d+\r\n(?=# Keyspace)|,avg_ttl=\d+/g, '').split('\r\n');
+}

@@ -178,7 +178,7 @@ export class Process {
         replica: id,
         disk: this.#disk.connect(this.#peer.disk.log(shard)),
       })),
-      ...{ timeoutMs: TIMEOUT_MS, limited: false, freshness: this.freshness, fsync: 'always' },
+      ...{ timeoutMs: TIMEOUT_MS, freshness: this.freshness, fsync: 'always' },
       ...{ dir: this.#peer.disk.dir, snapshotLogBytes: swarm.snapshotLogBytes },
       rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       ...{ backlog: backlogBytes(), sockets: undefined, relay: undefined },

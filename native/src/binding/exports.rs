@@ -11,7 +11,7 @@ use crate::command::route::SHARDS_MAX;
 use crate::command::{Grows, Keys, Spec, resolve, table};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::slot::slot_of;
-use crate::keyspace::{Keyspace, Policy, Statistics};
+use crate::keyspace::{Keyspace, MemoryLimit, Statistics};
 use crate::version::{LOCAL, NEWEST, OLDEST};
 use napi_derive::napi;
 use napi_sys::{self as sys, napi_callback_info, napi_env, napi_value};
@@ -150,11 +150,7 @@ fn statistics(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 
 /// The memory limit in bytes, 0 for none, and the name of the policy.
 fn limit_of(env: napi_env, keyspace: &Keyspace) -> Result<(napi_value, napi_value), Failure> {
-    let (bytes, policy) = match keyspace.limit() {
-        Some(limit) => (limit.bytes, limit.policy),
-        None => (usize::MAX, Policy::NoEviction),
-    };
-    let bytes = if bytes == usize::MAX { 0 } else { bytes };
+    let MemoryLimit { bytes, policy, .. } = keyspace.limit();
     Ok((number(env, bytes as f64)?, text(env, policy.name())?))
 }
 
@@ -163,6 +159,13 @@ fn database_sizes(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     let sizes = in_use(env, id)?.keyspace.statistics().databases;
     array(env, &sizes, |&(keys, expires)| {
         array(env, &[keys, expires], |&n| number(env, n as f64))
+    })
+}
+
+fn settings(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    let settings = Vec::from_iter(in_use(env, id)?.keyspace.settings());
+    array(env, &settings, |(name, value)| {
+        array(env, &[*name, value], |part| text(env, part))
     })
 }
 
@@ -274,6 +277,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"keyspaceClose" keyspace_close;
         c"statistics" statistics;
         c"databaseSizes" database_sizes;
+        c"settings" settings;
         c"digest" digest;
         c"commandTable" command_table;
         c"slotOf" slot;

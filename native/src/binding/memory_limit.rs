@@ -28,12 +28,8 @@ impl MemoryLimitOptions {
             let text = format!("there is no policy '{}'", self.policy);
             return Err(Refused::new("ERR", text));
         };
-        let bytes = match self.bytes as usize {
-            0 => usize::MAX,
-            bytes => bytes,
-        };
         Ok(Budget::new(MemoryLimit {
-            bytes,
+            bytes: self.bytes as usize,
             policy,
             samples: self.samples.max(1) as usize,
         }))

@@ -98,7 +98,7 @@ pub fn replica_create(
     }
     let shared = sibling
         .and_then(registry::get)
-        .and_then(|registered| registered.keyspace.share_budget());
+        .map(|registered| registered.keyspace.share_budget());
     let keyspace = match shared {
         Some(budget) => keyspace.with_budget(budget),
         None => limited(keyspace, limit)?,

@@ -12,6 +12,10 @@ pub const COMMANDS: &[Spec] = &[
     read("echo", 2, Keys::None, echo),
     read("time", 1, Keys::None, time),
     read("dbsize", 1, Keys::All, dbsize),
+    // The replicated part of `CONFIG SET`.
+    write("holdfast.config", -3, Keys::All, |db, argv| {
+        db.configure(&argv[1..]).map(|()| Reply::OK)
+    }),
     write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None)),
     write("flushdb", -1, Keys::All, |db, argv| {
         flush(db, argv, Some(db.database()))

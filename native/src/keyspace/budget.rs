@@ -7,8 +7,9 @@
 use super::SEGMENTS;
 use super::access::Tracking;
 use super::stripe::Stripe;
+use parking_lot::Mutex;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicIsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicUsize, Ordering};
 
 /// The eviction policy, with the names of Redis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,14 +35,14 @@ pub enum Policy {
 impl Policy {
     /// All policies with their names.
     pub const ALL: [(&'static str, Policy); 8] = [
-        ("noeviction", Policy::NoEviction),
-        ("allkeys-lru", Policy::AllKeysLru),
         ("volatile-lru", Policy::VolatileLru),
-        ("allkeys-lfu", Policy::AllKeysLfu),
         ("volatile-lfu", Policy::VolatileLfu),
-        ("allkeys-random", Policy::AllKeysRandom),
         ("volatile-random", Policy::VolatileRandom),
         ("volatile-ttl", Policy::VolatileTtl),
+        ("allkeys-lru", Policy::AllKeysLru),
+        ("allkeys-lfu", Policy::AllKeysLfu),
+        ("allkeys-random", Policy::AllKeysRandom),
+        ("noeviction", Policy::NoEviction),
     ];
 
     /// Returns the name of the policy.
@@ -58,14 +59,6 @@ impl Policy {
         found.map(|(_, policy)| policy)
     }
 
-    /// What keyspaces with this policy track for each key.
-    pub(super) fn tracking(self) -> Tracking {
-        match self {
-            Policy::AllKeysLfu | Policy::VolatileLfu => Tracking::Frequency,
-            _ => Tracking::Recency,
-        }
-    }
-
     /// Whether the policy only evicts keys with an expiry.
     pub(super) fn is_volatile(self) -> bool {
         use Policy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
@@ -76,12 +69,21 @@ impl Policy {
 /// A memory limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryLimit {
-    /// Maximum memory in bytes.
+    /// Maximum memory in bytes, or 0 for no limit.
     pub bytes: usize,
     /// Selects the keys to evict above the limit.
     pub policy: Policy,
     /// Number of keys that are sampled to choose one.
     pub samples: usize,
+}
+
+impl MemoryLimit {
+    /// The defaults of Redis.
+    pub const NONE: MemoryLimit = MemoryLimit {
+        bytes: 0,
+        policy: Policy::NoEviction,
+        samples: 5,
+    };
 }
 
 /// Whether a command that needs memory may run.
@@ -103,35 +105,74 @@ struct Count(AtomicIsize);
 /// The memory use of a keyspace. Several keyspaces can share a limit.
 #[derive(Debug)]
 pub struct Budget {
-    limit: MemoryLimit,
-    step: usize,
+    limit: Mutex<MemoryLimit>,
+    /// The parts of the limit that commands read without a lock.
+    bytes: AtomicUsize,
+    tracks_frequency: AtomicBool,
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
 }
 
+impl Drop for Budget {
+    fn drop(&mut self) {
+        self.total.0.fetch_sub(*self.own.0.get_mut(), Ordering::Relaxed);
+    }
+}
+
 impl Budget {
     /// Creates the budget of a single keyspace.
     pub fn new(limit: MemoryLimit) -> Budget {
-        Budget {
-            limit,
-            step: (limit.bytes / SEGMENTS / SEGMENTS).min(64 * 1024),
+        let budget = Budget {
+            limit: Mutex::new(limit),
+            bytes: AtomicUsize::new(0),
+            tracks_frequency: AtomicBool::new(false),
             total: Arc::default(),
             own: Count::default(),
-        }
+        };
+        budget.set_limit(limit);
+        budget
     }
 
     /// Creates a budget for another keyspace under the same limit.
     pub fn share(&self) -> Budget {
-        Budget {
-            total: self.total.clone(),
-            ..Budget::new(self.limit)
-        }
+        let mut shared = Budget::new(self.limit());
+        shared.total = self.total.clone();
+        shared
     }
 
     /// The limit.
     pub fn limit(&self) -> MemoryLimit {
-        self.limit
+        *self.limit.lock()
+    }
+
+    /// Changes the limit for this keyspace. Its segments must then report their memory.
+    pub(super) fn set_limit(&self, limit: MemoryLimit) {
+        *self.limit.lock() = limit;
+        self.bytes.store(limit.bytes, Ordering::Relaxed);
+        let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
+        self.tracks_frequency.store(is_lfu, Ordering::Relaxed);
+    }
+
+    /// Returns the limit in bytes, or `None` if there is no limit.
+    #[inline]
+    pub(super) fn bytes(&self) -> Option<usize> {
+        Some(self.bytes.load(Ordering::Relaxed)).filter(|&bytes| bytes > 0)
+    }
+
+    /// What the policy needs to know about each key.
+    #[inline]
+    pub(super) fn tracking(&self) -> Tracking {
+        if self.tracks_frequency.load(Ordering::Relaxed) {
+            Tracking::Frequency
+        } else {
+            Tracking::Recency
+        }
+    }
+
+    #[inline]
+    fn step(&self) -> usize {
+        (self.bytes.load(Ordering::Relaxed) / SEGMENTS / SEGMENTS).min(64 * 1024)
     }
 
     /// Returns the memory use of all keyspaces that share the limit.
@@ -142,7 +183,7 @@ impl Budget {
     /// Whether the limit is exceeded.
     #[inline]
     pub fn is_exceeded(&self) -> bool {
-        self.used() > self.limit.bytes
+        self.bytes().is_some_and(|bytes| self.used() > bytes)
     }
 
     /// Returns the bytes that this keyspace has to free: a part of the excess in proportion to its memory
@@ -150,7 +191,7 @@ impl Budget {
     pub(super) fn excess(&self) -> usize {
         let used = self.used();
         let own = (self.own.0.load(Ordering::Relaxed).max(0) as usize).min(used);
-        let excess = used.saturating_sub(self.limit.bytes);
+        let excess = self.bytes().map_or(0, |bytes| used.saturating_sub(bytes));
         (excess as u128 * own as u128).div_ceil(used.max(1) as u128) as usize
     }
 
@@ -164,7 +205,7 @@ impl Budget {
     pub(super) fn report(&self, stripe: &mut Stripe) {
         let used = stripe.used();
         let change = used as isize - stripe.reported as isize;
-        if change.unsigned_abs() > self.step {
+        if change.unsigned_abs() > self.step() {
             stripe.reported = used;
             self.add(change);
         }

@@ -69,7 +69,7 @@ impl Drop for Db<'_> {
             return;
         }
         self.gate = None;
-        if let Some(budget) = &self.keyspace.budget {
+        if let Some(budget) = self.keyspace.budget() {
             self.locked.report(budget);
         }
         if let Some(snapshot) = self.locked.throttled_by() {
@@ -314,7 +314,7 @@ impl<'k> Db<'k> {
     fn touch_entry(&self, segment: &Segment, entry: &Entry) {
         let keyspace = self.keyspace;
         let used = keyspace
-            .tracking
+            .tracking()
             .used(entry.access(), keyspace.access_s(), || segment.random_bits());
         if used != entry.access() {
             entry.set_access(used);
@@ -331,7 +331,7 @@ impl<'k> Db<'k> {
     /// Inserts an entry for a key that the command has removed.
     #[inline]
     fn reinsert(&mut self, hash: u64, entry: Entry) {
-        entry.set_access(self.keyspace.tracking.fresh(self.keyspace.access_s()));
+        entry.set_access(self.keyspace.tracking().fresh(self.keyspace.access_s()));
         self.segment_mut(hash).insert(hash, entry);
     }
 
@@ -398,9 +398,13 @@ impl<'k> Db<'k> {
             self.peek(key)
                 .is_none_or(|entry| self.has_no_expired_fields(entry))
         );
+        let limits = self.limits();
         let segment = self.segment_mut(hash);
         let edited = segment.update(hash, key, |entry| {
             let collection = entry.value_mut().and_then(C::of_mut).ok_or(Status::WrongType)?;
+            if collection.limits() != limits {
+                *collection = std::mem::take(collection).limited(limits);
+            }
             let result = change(collection);
             Ok((result, collection.is_empty()))
         });
@@ -448,7 +452,6 @@ impl<'k> Db<'k> {
         {
             hash.hide_due(self.now_ms());
         }
-        debug_assert_eq!(value.limits(), self.limits());
         let expire_at = self.resolve(key, expiry);
         let insert = if self.remove(key) {
             Db::reinsert
@@ -505,7 +508,7 @@ impl<'k> Db<'k> {
         Some(match entry.view() {
             EntryView::Str(bytes) => string_encoding(bytes, entry.is_raw()),
             EntryView::Value(Value::Hash(hash)) => hash.encoding(),
-            EntryView::Value(Value::List(list)) => list.encoding(),
+            EntryView::Value(Value::List(list)) => list.encoding_within(self.limits()),
             EntryView::Value(Value::Set(set)) => set.encoding(),
             EntryView::Value(Value::ZSet(zset)) => zset.encoding(),
             EntryView::Value(Value::Stream(stream)) => stream.encoding(),

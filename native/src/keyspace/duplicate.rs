@@ -3,7 +3,7 @@
 use super::snapshot::RemovedEntry;
 use super::{Database, Db, Entry, EntryView, drop_entry};
 use crate::status::Status;
-use crate::value::{Collection, HashValue, ListValue, SetValue, Value, ZSetValue};
+use crate::value::{Collection, HashValue, LimitsRef, ListValue, SetValue, Value, ZSetValue};
 
 impl<'k> Db<'k> {
     /// Copies the value and the expiry of `from` to `to` in `database`, and replaces any value there.
@@ -13,7 +13,7 @@ impl<'k> Db<'k> {
         let raw = entry.is_raw();
         let mut copy = match entry.view() {
             EntryView::Str(bytes) => Entry::string(to, bytes, expire_at),
-            EntryView::Value(value) => Entry::collection(to, duplicate(value), expire_at),
+            EntryView::Value(value) => Entry::collection(to, duplicate(value, self.limits()), expire_at),
         };
         if raw {
             copy.set_raw();
@@ -62,11 +62,12 @@ impl<'k> Db<'k> {
     }
 }
 
-pub(super) fn duplicate(value: &Value) -> Value {
+/// Copies a collection. `limits` determine the nodes of a list.
+pub(super) fn duplicate(value: &Value, limits: LimitsRef) -> Value {
     match value {
         Value::Hash(hash) => copy_of_hash(hash).into_value(),
         Value::List(list) => {
-            let mut copy = ListValue::default().limited(list.limits());
+            let mut copy = ListValue::default().limited(limits);
             list.iter().for_each(|element| copy.push_back(&element.to_cow()));
             copy.into_value()
         }
@@ -77,7 +78,7 @@ pub(super) fn duplicate(value: &Value) -> Value {
             } else {
                 ZSetValue::packed()
             }
-            .limited(zset.limits());
+            .limited(LimitsRef::MAX);
             for (member, score) in zset.iter() {
                 copy.insert(score, &member.to_cow());
             }
@@ -93,7 +94,7 @@ fn copy_of_hash(hash: &HashValue) -> HashValue {
         (false, true) => HashValue::packed(),
         (false, false) => HashValue::table(),
     }
-    .limited(hash.limits());
+    .limited(LimitsRef::MAX);
     for (field, value, expire_at) in hash.iter_exact() {
         let field = field.to_cow();
         copy.set(&field, &value.to_cow());
@@ -110,7 +111,7 @@ fn copy_of_set(set: &SetValue) -> SetValue {
         "intset" => SetValue::intset(),
         _ => SetValue::packed(),
     }
-    .limited(set.limits());
+    .limited(LimitsRef::MAX);
     for member in set.iter() {
         copy.add(&member.to_cow());
     }

@@ -94,7 +94,7 @@ impl Keyspace {
         if !heap::check_growth() {
             return Err(NO_MEMORY);
         }
-        match &self.budget {
+        match self.budget() {
             Some(budget) if budget.is_exceeded() => match self.evict(budget, SLICE_NS) {
                 Pressure::Fits | Pressure::Tight => Ok(()),
                 Pressure::Full => Err(OUT_OF_MEMORY),
@@ -133,15 +133,13 @@ impl Keyspace {
 
     /// Continues evictions that commands left unfinished. Returns whether there are more.
     pub(super) fn evict_in_background(&self) -> bool {
-        let Some(budget) = &self.budget else { return false };
+        let Some(budget) = self.budget() else { return false };
         budget.is_exceeded() && !self.follows_log() && self.evict(budget, SLICE_NS) == Pressure::Tight
     }
 
     /// Whether the policy only evicts keys with an expiry.
     pub fn evicts_expiring(&self) -> bool {
-        self.budget
-            .as_ref()
-            .is_some_and(|budget| budget.limit().policy.is_volatile())
+        self.limit().policy.is_volatile()
     }
 
     /// Chooses keys to evict for a keyspace that follows a log, in which evictions are entries. Does not
@@ -149,7 +147,7 @@ impl Keyspace {
     /// afterwards.
     pub fn choose_victims(&self) -> (Vec<DatabaseKey>, Pressure) {
         let (mut chosen, mut taken) = (Vec::new(), HashSet::new());
-        let Some(budget) = self.budget.as_ref().filter(|budget| budget.is_exceeded()) else {
+        let Some(budget) = self.budget().filter(|budget| budget.is_exceeded()) else {
             return (chosen, Pressure::Fits);
         };
         let mut pool = self.pool.lock();
@@ -214,7 +212,7 @@ impl Keyspace {
             self.notifier(database).evicted(key);
         }
         guard.watches.evict(database, hash);
-        if let Some(budget) = &self.budget {
+        if let Some(budget) = self.budget() {
             budget.report(&mut guard);
         }
         let full_snapshot = guard.throttled_by();
@@ -297,7 +295,11 @@ impl Keyspace {
             let wanted = left;
             for (database, segment) in guard.iter() {
                 sample(segment, policy, (position, random), wanted, |entry| {
-                    pool.offer(score(entry, policy, self.tracking, now_s), database, entry.key());
+                    pool.offer(
+                        score(entry, policy, self.tracking(), now_s),
+                        database,
+                        entry.key(),
+                    );
                     left = left.saturating_sub(1);
                 });
             }

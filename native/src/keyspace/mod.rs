@@ -37,6 +37,7 @@ mod replica_state;
 mod scan;
 mod scripts;
 mod segment;
+mod settings;
 pub mod slot;
 pub mod snapshot;
 mod spin_lock;
@@ -57,6 +58,7 @@ pub use notify::{Class, Classes, Listeners};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
+pub use settings::{SettingTexts, check_settings};
 pub use staging::{StagingPlan, StagingTable};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
@@ -68,7 +70,7 @@ pub use watch::Watch;
 use crate::clock;
 use crate::lazy_free::drop_lazily;
 use crate::structure::prefetch;
-use crate::value::{LimitsRef, Value};
+use crate::value::{CurrentLimits, LimitsRef, Value};
 use access::Tracking;
 use blocking::{BlockedClients, ChangedKeys};
 use entry::Entry;
@@ -172,8 +174,7 @@ pub struct Keyspace {
     gate: Mutex<()>,
     scripts: Scripts,
     hasher: CurrentHasher,
-    budget: Option<Budget>,
-    tracking: Tracking,
+    budget: Budget,
     /// The clock for access times of keys, in seconds. Updated by the cron thread and by the log.
     access_s: AtomicU32,
     clock: Clock,
@@ -198,7 +199,9 @@ pub struct Keyspace {
     is_in_snapshot: AtomicBool,
     /// Size of the snapshot's pre-image queue.
     preimage_bytes: Arc<AtomicUsize>,
-    limits: LimitsRef,
+    limits: CurrentLimits,
+    /// The settings that `CONFIG SET` has changed.
+    changed_settings: Mutex<SettingTexts>,
 }
 
 impl std::fmt::Debug for Keyspace {
@@ -219,13 +222,14 @@ impl Default for Keyspace {
 impl Keyspace {
     /// Creates an empty keyspace that uses the wall clock.
     pub fn new() -> Keyspace {
+        let budget = Budget::new(MemoryLimit::NONE);
+        budget.add((SEGMENTS * size_of::<Padded>()) as isize);
         Keyspace {
             segments: (0..SEGMENTS).map(|_| Padded::default()).collect(),
             gate: Mutex::default(),
             scripts: Scripts::default(),
             hasher: CurrentHasher::default(),
-            budget: None,
-            tracking: Tracking::default(),
+            budget,
             access_s: AtomicU32::new(seconds(clock::wall_ms())),
             clock: Clock::default(),
             faulted: AtomicBool::new(false),
@@ -240,7 +244,8 @@ impl Keyspace {
             is_written: AtomicBool::new(false),
             is_in_snapshot: AtomicBool::new(false),
             preimage_bytes: Arc::default(),
-            limits: LimitsRef::default(),
+            limits: CurrentLimits::default(),
+            changed_settings: Mutex::default(),
         }
     }
 
@@ -273,23 +278,34 @@ impl Keyspace {
 
     /// Limits the memory. No other thread may use the keyspace yet.
     pub fn with_budget(mut self, budget: Budget) -> Keyspace {
-        self.tracking = budget.limit().policy.tracking();
         budget.add(self.fixed_bytes() as isize);
-        self.segments
-            .iter_mut()
-            .for_each(|segment| budget.report(segment.0.get_mut()));
-        self.budget = Some(budget);
+        for Padded(stripe) in &mut self.segments {
+            stripe.get_mut().reported = 0;
+            budget.report(stripe.get_mut());
+        }
+        self.budget = budget;
         self
     }
 
-    /// The memory limit, if any.
-    pub fn limit(&self) -> Option<MemoryLimit> {
-        self.budget.as_ref().map(Budget::limit)
+    /// Returns the budget if the memory is limited.
+    #[inline]
+    fn budget(&self) -> Option<&Budget> {
+        self.budget.bytes().map(|_| &self.budget)
+    }
+
+    #[inline]
+    fn tracking(&self) -> Tracking {
+        self.budget.tracking()
+    }
+
+    /// The memory limit.
+    pub fn limit(&self) -> MemoryLimit {
+        self.budget.limit()
     }
 
     /// Returns a budget for another keyspace under the same limit.
-    pub fn share_budget(&self) -> Option<Budget> {
-        self.budget.as_ref().map(Budget::share)
+    pub fn share_budget(&self) -> Budget {
+        self.budget.share()
     }
 
     /// Heap size of the array of segments.
@@ -304,14 +320,14 @@ impl Keyspace {
     }
 
     /// Sets the limits for compact encodings of collections. The keyspace must be empty.
-    pub fn limited(mut self, limits: LimitsRef) -> Keyspace {
-        self.limits = limits;
+    pub fn limited(self, limits: LimitsRef) -> Keyspace {
+        self.limits.set(limits);
         self
     }
 
     /// The limits for compact encodings of collections.
     pub fn limits(&self) -> LimitsRef {
-        self.limits
+        self.limits.get()
     }
 
     /// Returns a seed for a command without a seed from a log.
@@ -444,7 +460,7 @@ impl Keyspace {
             );
             expires |= segment.next_due().is_some();
         }
-        if let Some(budget) = self.budget.as_ref().filter(|_| reclaimed > 0) {
+        if let Some(budget) = self.budget().filter(|_| reclaimed > 0) {
             budget.report(&mut guard);
         }
         drop(guard);
@@ -465,10 +481,8 @@ impl Keyspace {
         .min()
     }
 
-    /// Replaces the content by that of `other` in one step. Clock, seed and limits do not change. `other`
-    /// must have the same limits.
+    /// Replaces the content by that of `other` in one step. Clock, seed and limits do not change.
     pub fn replace_with(&self, mut other: Keyspace) {
-        debug_assert_eq!(self.limits, other.limits);
         assert_eq!(self.hasher(), other.hasher());
         let segments = std::mem::take(&mut other.segments);
         self.replace_segments(
@@ -485,7 +499,7 @@ impl Keyspace {
         let mut guards = self.lock_all();
         for (guard, new) in guards.iter_mut().zip(segments) {
             guard.replace(new, &mut replaced);
-            if let Some(budget) = &self.budget {
+            if let Some(budget) = self.budget() {
                 budget.report(guard);
             }
         }
@@ -532,17 +546,7 @@ impl Drop for Keyspace {
     /// Drops the content in the background.
     fn drop(&mut self) {
         let mut segments = std::mem::take(&mut self.segments);
-        let mut bytes = 0;
-        for segment in &mut segments {
-            let segment = segment.0.get_mut();
-            bytes += segment.used();
-            if let Some(budget) = &self.budget {
-                budget.add(-(segment.reported as isize));
-            }
-        }
-        if let Some(budget) = self.budget.as_ref().filter(|_| !segments.is_empty()) {
-            budget.add(-(size_of_val(&*segments) as isize));
-        }
+        let bytes = segments.iter_mut().map(|stripe| stripe.0.get_mut().used()).sum();
         drop_lazily(segments, bytes);
     }
 }

@@ -48,12 +48,12 @@ pub use shared_string::is_long;
 
 use super::segment::{PAGE_KEYS_MAX, Segment};
 use super::{
-    Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, WallOffset, drop_entry, duplicate,
-    segment_of,
+    Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, SettingTexts, WallOffset,
+    drop_entry, duplicate, segment_of,
 };
 use crate::script::Catalog;
 use crate::structure::prefetch::Hint;
-use crate::value::{Frozen, Value};
+use crate::value::{Frozen, LimitsRef, Value};
 use preimage_queue::{Content, PreimageQueue};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,6 +109,8 @@ pub struct KeyspaceSnapshot {
     at_ms: i64,
     wall_offset: WallOffset,
     counts: BTreeMap<Database, (usize, usize)>,
+    /// The settings that were changed before the start.
+    pub settings: SettingTexts,
     recorder: Arc<dyn Recorder>,
     preimages: PreimageQueue,
     is_cancelled: AtomicBool,
@@ -133,7 +135,7 @@ fn visit_entry<R>(entry: &Entry, at_ms: i64, visit: impl FnOnce(SnapshotItem<'_>
     if entry.next_due_field().is_some_and(|at| at <= at_ms)
         && let Some(value) = entry.value()
     {
-        let Value::Hash(mut hash) = duplicate::duplicate(value) else {
+        let Value::Hash(mut hash) = duplicate::duplicate(value, LimitsRef::MAX) else {
             unreachable!("only hashes have fields that expire")
         };
         hash.hide_due(at_ms);
@@ -337,6 +339,7 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         at_ms,
         wall_offset: keyspace.wall_offset(),
         counts,
+        settings: keyspace.changed_settings.lock().clone(),
         recorder: recorder.clone(),
         preimages: PreimageQueue::new(
             PREIMAGE_BYTES_MIN.max(bytes / DATA_PER_PREIMAGE_BYTES),

@@ -163,7 +163,6 @@ impl StagingTable {
 
     /// Inserts a collection, which must not be empty. The key must not exist.
     pub fn put_value(&mut self, hash: u64, key: &[u8], value: Value, expiry: Expiry, usage: Option<Usage>) {
-        debug_assert_eq!(value.limits(), self.limits());
         let entry = Entry::collection(key, value, expire_at(expiry));
         self.put(hash, entry, usage);
     }
@@ -203,9 +202,9 @@ impl Keyspace {
         StagingPlan {
             hasher: self.hasher(),
             partitioning: Partitioning::new(parts, keys),
-            tracking: self.tracking,
+            tracking: self.tracking(),
             access_s: self.access_s(),
-            limits: self.limits,
+            limits: self.limits(),
         }
     }
 
@@ -214,7 +213,6 @@ impl Keyspace {
         let Some(plan) = staging_tables.first().map(|staging_table| staging_table.plan) else {
             return;
         };
-        debug_assert_eq!(self.limits, plan.limits);
         assert_eq!(self.hasher(), plan.hasher);
         let databases: BTreeSet<Database> = staging_tables
             .iter()

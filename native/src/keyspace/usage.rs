@@ -33,7 +33,7 @@ impl Db<'_> {
     pub fn usage(&self, key: &[u8]) -> Option<Usage> {
         let bits = self.peek(key)?.access();
         let now_s = self.keyspace.access_s();
-        Some(match self.keyspace.tracking {
+        Some(match self.keyspace.tracking() {
             Tracking::Recency => Usage::IdleSeconds(access::idle_s(bits, now_s)),
             Tracking::Frequency => Usage::Frequency(access::frequency(bits, now_s)),
         })
@@ -42,7 +42,7 @@ impl Db<'_> {
     /// Sets the access time or frequency of the key, if the keyspace tracks it.
     pub fn set_usage(&mut self, key: &[u8], usage: Usage) {
         let now_s = self.keyspace.access_s();
-        if let Some(bits) = access_bits(self.keyspace.tracking, usage, now_s)
+        if let Some(bits) = access_bits(self.keyspace.tracking(), usage, now_s)
             && let Some(entry) = self.peek(key)
         {
             entry.set_access(bits);

@@ -46,7 +46,7 @@ pub enum End {
 }
 
 impl<L: NodeLimits> Quicklist<L> {
-    /// Sets the limits. The list must be empty, or satisfy them.
+    /// Sets the limits. Existing nodes do not change.
     pub fn limited(self, limits: L) -> Self {
         Quicklist { limits, ..self }
     }

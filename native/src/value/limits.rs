@@ -1,12 +1,15 @@
 //! Limits for the encodings of collections.
 //!
 //! They influence the order of set members and the nodes of lists, which are replicated. Therefore all peers
-//! of a cluster must have the same limits. They are fixed when a keyspace is created. Each collection refers
-//! to them by a number of two bytes.
+//! of a cluster must have the same limits. Each collection refers to limits by a number of two bytes.
+//!
+//! Limits can change. A collection receives those of its keyspace before each write, and keeps its encoding
+//! until then. So its earlier limits have no effect, and snapshots do not need them.
 
 use parking_lot::Mutex;
 use std::ops::Deref;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The limits of a keyspace. The defaults are those of Redis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +55,21 @@ impl Limits {
         stream_node_entries: 100,
     };
 
+    /// The greatest values.
+    pub const MAX: Limits = Limits {
+        hash_entries: 32_767,
+        hash_bytes: 16_384,
+        set_entries: 32_767,
+        set_bytes: 16_384,
+        intset_entries: (1 << 30) - 1,
+        zset_entries: 32_767,
+        zset_bytes: 16_384,
+        list_size: 32_767,
+        hll_sparse_bytes: 16_000,
+        stream_node_bytes: STREAM_NODE_BYTES_MAX,
+        stream_node_entries: 32_767,
+    };
+
     /// Whether a stream node can take another entry. `bytes` is the size with the new entry, `entries` the
     /// current number.
     #[inline]
@@ -77,7 +95,7 @@ impl Limits {
     pub fn list_node_entries(&self) -> usize {
         match self.list_size {
             ..0 => usize::MAX,
-            entries => entries.unsigned_abs() as usize,
+            entries => entries.unsigned_abs().max(1) as usize,
         }
     }
 }
@@ -101,14 +119,34 @@ fn known(number: u16) -> &'static OnceLock<Limits> {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct LimitsRef(u16);
 
+/// Limits that change only while all segments of their keyspace are locked.
+#[derive(Debug, Default)]
+pub struct CurrentLimits(AtomicU16);
+
+impl CurrentLimits {
+    /// Returns the limits.
+    #[inline]
+    pub fn get(&self) -> LimitsRef {
+        LimitsRef(self.0.load(Ordering::Acquire))
+    }
+
+    /// Replaces the limits.
+    pub fn set(&self, limits: LimitsRef) {
+        self.0.store(limits.0, Ordering::Release);
+    }
+}
+
 impl LimitsRef {
-    /// Returns the number of these limits. Returns `None` if the process already uses 65,535 others.
+    /// With these limits, a copy of a hash, set or sorted set keeps the encoding of the original.
+    pub const MAX: LimitsRef = LimitsRef(u16::MAX);
+
+    /// Returns the number of these limits. Returns `None` if the process already uses 65,534 others.
     pub fn of(limits: Limits) -> Option<LimitsRef> {
         if limits == Limits::DEFAULT {
             return Some(LimitsRef::default());
         }
         let _adding = ADDING.lock();
-        let number = (1..=u16::MAX).find(|&number| *known(number).get_or_init(|| limits) == limits);
+        let number = (1..u16::MAX).find(|&number| *known(number).get_or_init(|| limits) == limits);
         number.map(LimitsRef)
     }
 }
@@ -120,6 +158,7 @@ impl Deref for LimitsRef {
     fn deref(&self) -> &Limits {
         match self.0 {
             0 => &Limits::DEFAULT,
+            u16::MAX => &Limits::MAX,
             number => known(number).get().unwrap_or(&Limits::DEFAULT),
         }
     }

@@ -132,6 +132,14 @@ impl ListValue {
         self.nodes.remove_equal(text, limit, end)
     }
 
+    /// Returns the result of `OBJECT ENCODING` in a keyspace with these limits.
+    pub fn encoding_within(&self, limits: LimitsRef) -> &'static str {
+        let mut packs = self.packs();
+        let one = packs.len() <= 1;
+        let small = packs.all(|pack| pack.as_bytes().len() <= limits.bytes());
+        if one && small { "listpack" } else { "quicklist" }
+    }
+
     /// Panics if an invariant is broken.
     pub fn verify(&self) {
         self.nodes.verify();
@@ -176,10 +184,7 @@ impl Collection for ListValue {
     }
 
     fn encoding(&self) -> &'static str {
-        let mut packs = self.packs();
-        let one = packs.len() <= 1;
-        let small = packs.all(|pack| pack.as_bytes().len() <= self.nodes.limits().bytes());
-        if one && small { "listpack" } else { "quicklist" }
+        self.encoding_within(self.limits())
     }
 }
 

@@ -12,7 +12,7 @@ pub mod zset;
 pub use crate::structure::element::Element;
 pub use frozen::{FREEZE_BYTES_MIN, Frozen};
 pub use hash::HashValue;
-pub use limits::{Limits, LimitsRef};
+pub use limits::{CurrentLimits, Limits, LimitsRef};
 pub use list::ListValue;
 pub use set::SetValue;
 pub use stream::StreamValue;
@@ -74,17 +74,6 @@ impl Value {
         };
         pack.map_or(&[], Listpack::as_bytes)
     }
-
-    /// Returns the limits of the collection.
-    pub fn limits(&self) -> LimitsRef {
-        match self {
-            Value::Hash(hash) => hash.limits(),
-            Value::List(list) => list.limits(),
-            Value::Set(set) => set.limits(),
-            Value::ZSet(zset) => zset.limits(),
-            Value::Stream(stream) => stream.limits(),
-        }
-    }
 }
 
 // Every value has the size of the largest type, a set.
@@ -92,7 +81,7 @@ const _: () = assert!(size_of::<Value>() <= 32);
 
 /// A collection type. [`crate::keyspace::Db`] uses it to read, create and remove values of any type.
 pub trait Collection: Default {
-    /// Sets the limits. The collection must be empty, or have the encoding that they require.
+    /// Sets the limits for the next writes. The encoding does not change.
     fn limited(self, limits: LimitsRef) -> Self;
     /// Returns the limits.
     fn limits(&self) -> LimitsRef;

@@ -226,6 +226,11 @@ const KEYS: Commands = &[
         "{LOAD [REPLACE] <library>|DELETE library|LIST WITHCODE}",
     ),
     ("script", "{LOAD <script>|EXISTS <sha>|FLUSH}"),
+    (
+        "holdfast.config",
+        "{hash-max-listpack-entries|set-max-listpack-entries|set-max-intset-entries|zset-max-listpack-entries} {2|128} \
+         {hash-max-listpack-value|zset-max-listpack-value|list-max-listpack-size|stream-node-max-entries} {2|64}",
+    ),
     ("flushall", "[SYNC|ASYNC]"),
     ("flushdb", "[SYNC|ASYNC]"),
     ("persist", "<key>"),

@@ -302,7 +302,7 @@ fn concurrent_evictions_keep_the_limit_and_the_counters() {
         }
     });
     keyspace.verify();
-    let known = keyspace.budget.as_ref().expect("it is limited").used();
+    let known = keyspace.budget().expect("it is limited").used();
     assert!(used(&keyspace).abs_diff(known) < 2 * MIB / 256 + 1);
     assert!(used(&keyspace) < 2 * MIB + 64 * 1024);
 }

@@ -96,9 +96,11 @@ impl Builder {
             return Err(reason.into());
         }
         let partial = match fidelity {
-            Fidelity::Exact => exact_encoding(rdb_type, limits),
+            Fidelity::Exact => exact_encoding(rdb_type, LimitsRef::MAX),
             Fidelity::Limits => None,
         };
+        // The value may be older than the limits.
+        let limits = if partial.is_some() { LimitsRef::MAX } else { limits };
         let partial = partial.unwrap_or_else(|| match format::type_name(rdb_type) {
             Some("hash") => PartialValue::Hash(HashValue::default()),
             Some("list") => PartialValue::List(ListValue::default()),

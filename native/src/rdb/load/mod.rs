@@ -19,8 +19,8 @@ use super::RdbError;
 use super::event::{Event, KeyHead, Sink};
 use super::format::Magic;
 use super::scripts::SCRIPT_FIELD;
-use super::write::{EXACT_FIELD, VERSION_FIELD};
-use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, StagingPlan, Usage};
+use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
+use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, Scope, StagingPlan, Usage, check_settings};
 use crate::script::{Catalog, Engine, Script};
 use crate::version;
 use batch::Key;
@@ -70,6 +70,8 @@ pub struct Loader {
     aux: Vec<(Vec<u8>, Vec<u8>)>,
     catalog: Catalog,
     engine: Engine,
+    /// Names and values of changed settings, in turn.
+    settings: Vec<Vec<u8>>,
     stats: LoadStats,
     /// File size, if it is known.
     bytes: Option<u64>,
@@ -99,6 +101,7 @@ impl Loader {
             aux: Vec::new(),
             catalog: Catalog::default(),
             engine: Engine::default(),
+            settings: Vec::new(),
             stats: LoadStats::default(),
             bytes: None,
             declared_keys: 0,
@@ -149,6 +152,13 @@ impl Loader {
     /// Replaces the content of `target`. Returns false, and changes nothing, if the file was incomplete.
     pub fn commit(self, target: &Keyspace) -> bool {
         if self.complete {
+            let settings: Vec<&[u8]> = self.settings.iter().map(Vec::as_slice).collect();
+            if !settings.is_empty() {
+                target
+                    .db(Scope::All)
+                    .configure(&settings)
+                    .expect("the settings were checked");
+            }
             let staging_tables = match self.pool {
                 Some(pool) => pool.into_staging_tables(),
                 None => self.target.staging_tables(),
@@ -169,6 +179,11 @@ impl Loader {
         if key == SCRIPT_FIELD && self.fidelity == Fidelity::Exact {
             let script = Script::parse(value).map_err(|status| status.text())?;
             self.catalog.add_script(script.into());
+            return Ok(());
+        }
+        if let (Some(name), Fidelity::Exact) = (key.strip_prefix(SETTING_PREFIX.as_bytes()), self.fidelity) {
+            check_settings(&[name, value]).map_err(|status| status.text())?;
+            self.settings.extend([name.to_vec(), value.to_vec()]);
             return Ok(());
         }
         if key == VERSION_FIELD {

@@ -26,6 +26,8 @@ pub const VERSIONS: std::ops::RangeInclusive<u32> = 9..=12;
 /// The AUX field of an exact snapshot. Loading one restores the exact encoding of each value, and also
 /// expired keys.
 pub const EXACT_FIELD: &[u8] = b"holdfast-exact";
+/// Precedes the name of a changed setting in the metadata of an exact snapshot.
+pub const SETTING_PREFIX: &str = "holdfast-config-";
 /// The AUX field with the cluster version of a shard's snapshot. It determines the encodings of values.
 pub const VERSION_FIELD: &[u8] = b"holdfast-version";
 /// The version of an exact snapshot: the oldest one with a type byte for every encoding.

@@ -20,7 +20,7 @@
 use super::encode::{EncodeOptions, Encoder, YieldCallback};
 use super::throttle::Throttle;
 use super::worker::{DRAFT_BYTES, Draft, KEPT_BYTES_MAX, Worker};
-use super::{EXACT_FIELD, Unwritable, WriteOptions};
+use super::{EXACT_FIELD, SETTING_PREFIX, Unwritable, WriteOptions};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::snapshot::{self, KeyspaceSnapshot, Record, Recorder, RemovedSegment, Selection};
 use crate::keyspace::{Database, Keyspace};
@@ -557,8 +557,13 @@ fn head(
         encoder.text(key);
         encoder.text(value);
     }
-    // All shards have the same libraries.
+    // All shards have the same settings and libraries.
     if let Some(first) = snapshots.first() {
+        for (name, value) in first.settings.iter().filter(|_| options.exact) {
+            encoder.out.push(format::AUX);
+            encoder.text(format!("{SETTING_PREFIX}{name}").as_bytes());
+            encoder.text(value.as_bytes());
+        }
         encode_catalog(&mut encoder, &first.catalog, encode_options);
     }
     if let Some((database, (keys, expires))) = counts(snapshots).pop_first() {
