@@ -46,10 +46,10 @@ fn run(keyspace: &Keyspace, words: &[&[u8]]) -> Reply {
 
 fn content(keyspace: &Keyspace) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
     let mut content = Vec::new();
-    for segment in 0..SEGMENTS {
-        keyspace.walk(0, segment, |key, view, expire_at| {
+    for (database, segment) in (0..SEGMENTS).flat_map(|segment| [(0, segment), (1, segment)]) {
+        keyspace.walk(database, segment, |key, view, expire_at| {
             let EntryView::Str(bytes) = view else { return };
-            content.push((key.to_vec(), bytes.to_vec(), expire_at));
+            content.push(([&[database], key].concat(), bytes.to_vec(), expire_at));
         });
     }
     content.sort();
@@ -78,7 +78,7 @@ fn change(keyspace: &Keyspace, rng: &mut Rng) {
     let offset = rng.below(500).to_string();
     let text = vec![rng.next_u64() as u8; 1 + rng.below(90)];
     let long = vec![rng.next_u64() as u8; 100 + rng.below(400)];
-    let words: &[&[u8]] = match rng.below(26) {
+    let words: &[&[u8]] = match rng.below(31) {
         0..6 => &[b"SETRANGE", &key, offset.as_bytes(), &text],
         6..10 => &[b"SETBIT", &key, offset.as_bytes(), b"1"],
         10..12 => &[
@@ -98,6 +98,9 @@ fn change(keyspace: &Keyspace, rng: &mut Rng) {
         18 => &[b"DEL", &key],
         19 if rng.below(2) == 0 => &[b"FLUSHALL"],
         20 | 24 | 25 => &[b"RENAME", &key, &other],
+        26 | 27 => &[b"MOVE", &key, b"1"],
+        28 | 29 => &[b"SWAPDB", b"0", b"1"],
+        30 => &[b"FLUSHDB"],
         21 => &[b"BITOP", b"NOT", &key, &other],
         22 => &[b"PEXPIREAT", &key, b"1700000900000"],
         _ => &[b"PERSIST", &key],
