@@ -69,6 +69,7 @@ fn restored(keyspace: &Keyspace, now_ms: i64) -> Keyspace {
     reader.finish().expect("a snapshot has an end");
     let fresh = Keyspace::with_log_clock(now_ms);
     assert!(loader.commit(&fresh), "a snapshot is complete");
+    fresh.restore_watches(&keyspace.watches());
     fresh
 }
 

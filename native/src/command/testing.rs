@@ -124,7 +124,8 @@ pub fn flatten(reply: Reply) -> Vec<String> {
         Reply::Simple(text) => vec![text.into()],
         Reply::Null | Reply::NullArray => vec!["(nil)".into()],
         Reply::Int(n) => vec![n.to_string()],
-        Reply::Decimal(text) => vec![text],
+        Reply::Bool(flag) => vec![u8::from(flag).to_string()],
+        Reply::Decimal(text) | Reply::Line(text) => vec![text],
         Reply::Double(value) => vec![crate::number::format_double(value)],
         Reply::Array(items) | Reply::Set(items) => items.into_iter().flat_map(flatten).collect(),
         Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::ByKey(pairs) => pairs
