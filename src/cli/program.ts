@@ -73,6 +73,11 @@ function withLimits(command: Command): Command {
         .argParser(wholeNumber(1, SAMPLES_MAX)),
     )
     .addOption(
+      new Option('--notify-keyspace-events <letters>', 'keyspace notifications, as KEA (default: none)').env(
+        'HOLDFAST_NOTIFY_KEYSPACE_EVENTS',
+      ),
+    )
+    .addOption(
       new Option(
         '--limits <list>',
         'sizes up to which collections are compact, as hash-max-listpack-entries=512,set-max-intset-entries=512,...',

@@ -27,6 +27,7 @@ export interface ServeOptions extends SecretSource {
   maxMemory?: number;
   maxMemoryPolicy?: MaxMemoryPolicy;
   maxMemorySamples?: number;
+  notifyKeyspaceEvents?: string;
   limits?: CollectionLimits;
   backupDir?: string;
   backupEvery?: number;
@@ -116,6 +117,7 @@ async function serve(
     maxMemory,
     maxMemoryPolicy,
     maxMemorySamples,
+    notifyKeyspaceEvents: options.notifyKeyspaceEvents,
     ...respOf(options),
     ...backupOf(options),
   };

@@ -12,6 +12,7 @@ import {
 import * as encode from './encode.js';
 import { pause, unpause } from './pause.js';
 import { onEveryThread } from './threads.js';
+import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';
 
 function setName([, , argument]: readonly Buffer[], client: Client): string {
   const name = clientName(argument ?? Buffer.alloc(0));
@@ -76,6 +77,10 @@ export const CLIENT: CommandTable = {
     run: (_, { name, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),
   },
   SETNAME: { arity: 3, run: setName },
+  TRACKING: { arity: -3, run: setTracking },
+  CACHING: { arity: 3, run: setCaching },
+  GETREDIR: { arity: 2, run: getRedirect },
+  TRACKINGINFO: { arity: 2, run: trackingInfo },
   SETINFO: { arity: 4, run: setInfo },
   INFO: {
     arity: 2,

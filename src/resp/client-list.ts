@@ -37,6 +37,9 @@ function flagsOf(client: Client): string {
     P: client.subscriptions,
     x: client.queued >= 0,
     b: client.unblock ?? client.isPaused,
+    t: client.tracking,
+    R: client.tracking?.isRedirectBroken,
+    B: client.tracking?.options.flags.has('bcast'),
     e: client.noEvict,
     T: client.noTouch,
   };
@@ -60,7 +63,7 @@ export function describeClient(client: Client, nowMs: number): string {
     `multi=${client.queued} qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${client.queuedBytes}`,
     `rbs=0 rbp=0 obl=0 oll=${Math.sign(outputBytes)} omem=${outputBytes}`,
     `tot-mem=${inputBytes + client.queuedBytes + outputBytes} events=${outputBytes > 0 ? 'rw' : 'r'}`,
-    `cmd=${client.lastCommand} user=default redir=-1 resp=${client.protocol}`,
+    `cmd=${client.lastCommand} user=default redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
     `lib-name=${client.library} lib-ver=${client.libraryVersion}\n`,
   ].join(' ');
 }

@@ -5,6 +5,7 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { Subscriptions } from './subscriptions.js';
+import type { Tracking } from './tracking.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';
@@ -69,6 +70,8 @@ export class Client {
   unblock: ((kind: UnblockKind) => void) | undefined;
   /** `undefined` if the client has none. */
   subscriptions: Subscriptions | undefined;
+  /** `undefined` without `CLIENT TRACKING ON`. */
+  tracking: Tracking | undefined;
   /** The server sets it before the first request. */
   connection!: ClientConnection;
 
@@ -83,6 +86,7 @@ export class Client {
   /** Ends all messages that are not replies. */
   stopListening(): void {
     this.subscriptions?.close();
+    this.tracking?.close();
   }
 
   /** Restores the state of a new connection. */

@@ -52,6 +52,7 @@ const ORDERED = new Set([
   'SAVE',
   'BGSAVE',
   'SHUTDOWN',
+  ...SUBSCRIPTION_COMMANDS.keys(),
 ]);
 /** Commands of the server that block the client. */
 const WAITING = ['wait', 'debug|sleep'];
@@ -114,7 +115,8 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
-    return this.#supervisor.run(argv);
+    const { tracking } = this.#client;
+    return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
   }
 
   #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
@@ -123,8 +125,6 @@ export class Dispatcher {
     const restricted =
       subscriptions !== undefined && protocol === 2 ? subscriberReply(name, argv) : undefined;
     if (restricted !== undefined) return restricted;
-    // Earlier requests may publish messages, or count the subscribers.
-    if (this.#logRequests + this.#barrierReads > 0 && SUBSCRIPTION_COMMANDS.has(name)) return undefined;
     const controlArity = CONTROLS.get(name);
     if (controlArity !== undefined) {
       return fitsArity(controlArity, argv.length) ? this.#control(name, argv) : this.#refuseControl(name);
@@ -148,7 +148,8 @@ export class Dispatcher {
       if (name !== 'SAVE' && name !== 'SHUTDOWN') return this.#enqueue(this.#queue, argv, own);
       return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
     }
-    if (!ORDERED.has(name)) return own(this.#client, this.#server);
+    const isOrdered = ORDERED.has(name) || this.#client.lastCommand === 'client|tracking';
+    if (!isOrdered) return own(this.#client, this.#server);
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     if (WAITING.includes(this.#client.lastCommand)) {
       return this.#waitFor(blockedCommand((signal) => own(this.#client, this.#server, signal)));

@@ -155,6 +155,7 @@ function clientCounts({ counters }: ServerContext): readonly Field[] {
     ['connected_clients', counters.get('connectedClients')],
     ['maxclients', limits.respConnectionsMax],
     ['blocked_clients', counters.get('blockedClients')],
+    ['tracking_clients', counters.get('trackingClients')],
   ];
 }
 

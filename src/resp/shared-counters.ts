@@ -7,6 +7,7 @@ const NAMES = [
   'connectionsReceived',
   'connectionsRejected',
   'blockedClients',
+  'trackingClients',
   'monitors',
   'writesPausedUntilMs',
   'allPausedUntilMs',

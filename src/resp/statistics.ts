@@ -1,6 +1,7 @@
 /** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
 import { type NativeStatistics, native } from '../native/addon.js';
 import type { CommandStatistics } from '../native/addon-activity.js';
+import { Topic } from '../native/addon-subscriber.js';
 import type { ServerContext } from './client.js';
 import { OK } from './encode.js';
 
@@ -30,6 +31,7 @@ export function shardTotals({ keyspaces }: ServerContext): (name: Amount) => num
 export function totalFields(server: ServerContext): Field[] {
   const { total, perSecond, errorReplies } = native.activity(activityId(server));
   const shards = shardTotals(server);
+  const names = (topic: Topic) => native.subscribedNames(activityId(server), topic);
   return Object.entries({
     total_connections_received: server.counters.get('connectionsReceived'),
     total_commands_processed: total.commands,
@@ -41,6 +43,11 @@ export function totalFields(server: ServerContext): Field[] {
     rejected_connections: server.counters.get('connectionsRejected'),
     expired_keys: shards('expiredKeys'),
     evicted_keys: shards('evictedKeys'),
+    pubsub_channels: names(Topic.channel),
+    pubsub_patterns: names(Topic.pattern),
+    pubsubshard_channels: names(Topic.shardChannel),
+    tracking_total_keys: names(Topic.key),
+    tracking_total_prefixes: names(Topic.prefix),
     total_error_replies: errorReplies,
   });
 }

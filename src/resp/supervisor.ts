@@ -43,7 +43,8 @@ export class Supervisor {
 
   /** Whether requests need nothing but statistics, so that native code can run them without {@link run}. */
   get isPlain(): boolean {
-    const { replies, noTouch } = this.#client;
+    const { replies, noTouch, subscriptions, tracking } = this.#client;
+    if (subscriptions !== undefined || tracking !== undefined) return false;
     return (
       replies === 'ON' && !noTouch && !this.#pause.isActive && this.#server.counters.get('monitors') === 0
     );

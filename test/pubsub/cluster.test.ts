@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { decodeCounts } from '../../dist/cluster/subscriber-counts.js';
+import { RawClient } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
 import { lightClient, PATIENT, take } from './support.js';
 
@@ -50,6 +51,28 @@ test('a position from before an expiry reports it on every peer', async () => {
     using resumed = store.changes('short', { after });
     expect((await resumed.next()).value?.key).toBe('short');
   }
+});
+
+test('writes of other peers and expiry invalidate a client-side cache', async () => {
+  const [follower] = await cluster.followers();
+  using client = await RawClient.connect(follower?.respAddress);
+  const invalidation = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$6\r\ncached\r\n';
+  client.send('HELLO 3\r\nCLIENT TRACKING ON\r\n');
+  await client.ask(['EXISTS', 'cached'], '+OK\r\n:0\r\n');
+  await (await cluster.leader()).set('cached', 1);
+  expect(await client.bytes(invalidation.length)).toBe(invalidation);
+  client.command('CLIENT', 'TRACKING', 'OFF');
+  await client.ask(['CLIENT', 'TRACKING', 'ON', 'BCAST', 'PREFIX', 'cache'], '+OK\r\n+OK\r\n');
+  await (await cluster.leader()).pexpire('cached', 10);
+  expect(await client.bytes(2 * invalidation.length)).toBe(invalidation.repeat(2));
+});
+
+test('a script publishes on all peers, and its data does not depend on subscribers', async () => {
+  using feed = await cluster.store('a').subscribe('script');
+  const script = "redis.call('set', KEYS[1], redis.call('publish', 'script', 'hello'))";
+  await cluster.store('b').call('EVAL', script, 1, 'count');
+  expect((await feed.next()).value?.message).toBe('hello');
+  for (const store of cluster.stores) expect(await store.get('count')).toBe('0');
 });
 
 test('messages and changes continue when the leader stops', async () => {

@@ -1,4 +1,7 @@
 /** `subscribe` and `changes` without a cluster. */
+import { cpSync } from 'node:fs';
+import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
@@ -147,4 +150,46 @@ test('a restart repeats no message, and continues the changes that the log has',
 
   await using third = await open(options);
   await expect(third.changes('*', { after }).next()).rejects.toMatchObject(LOST);
+});
+
+test('the compaction of the log frees the history', async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path, snapshotLogBytes: 100_000 });
+  const after = store.changes().position;
+  const writeAndResume = async () => {
+    await store.set(Buffer.alloc(50_000), 1);
+    using feed = store.changes('*', { after });
+    return await feed.next().catch((error) => error);
+  };
+  let writes = 0;
+  while (writes < 500 && (await writeAndResume()).code !== LOST.code) writes++;
+  expect(writes).toBeGreaterThan(10);
+  expect(writes).toBeLessThan(500);
+});
+
+test('a position after the end of a log that was set back is refused', async () => {
+  using dir = temporaryDirectory();
+  const [data, copy] = [join(dir.path, 'data'), join(dir.path, 'copy')];
+  await (await open({ dir: data })).close();
+  cpSync(data, copy, { recursive: true });
+  await using first = await open({ dir: data });
+  for (let i = 0; i < 10; i++) await first.incr('lost');
+  const after = first.changes().position;
+  await using second = await open({ dir: copy });
+  await second.set('other', 1);
+  await expect(second.changes('*', { after }).next()).rejects.toMatchObject(LOST);
+});
+
+test('a subscription keeps its thread alive, and ends with it', async () => {
+  using keyspace = new Keyspace();
+  const code = `import('${new URL('../../dist/index.js', import.meta.url)}').then(async ({ Keyspace }) => {
+    const keyspace = Keyspace.attach(${keyspace.id});
+    for await (const { message } of await keyspace.subscribe('ping')) keyspace.publish('pong', message);
+  })`;
+  const worker = new Worker(code, { eval: true });
+  const replies = await keyspace.subscribe('pong');
+  await expect.poll(() => keyspace.publish('ping', 'hello'), PATIENT).toBe(1);
+  expect((await replies.next()).value?.message).toBe('hello');
+  await worker.terminate();
+  expect(keyspace.publish('ping', '')).toBe(0);
 });

@@ -30,6 +30,44 @@ const SUBSCRIPTIONS = [
   ],
 ];
 
+const TRACKING = [
+  ...['a CLIENT GETREDIR; CLIENT TRACKINGINFO; CLIENT CACHING YES; CLIENT TRACKING MAYBE'],
+  ...[
+    'PREFIX',
+    'PREFIX a',
+    'OPTIN OPTOUT',
+    'BCAST OPTIN',
+    'REDIRECT 999',
+    'REDIRECT x',
+    'BCAST PREFIX a PREFIX ab',
+  ].map((options) => `a CLIENT TRACKING ON ${options}`),
+  ...[
+    'a CLIENT TRACKING ON; MGET k l; CLIENT TRACKING ON BCAST; CLIENT CACHING NO',
+    'b SET k 1; SET k 2; DEL l',
+  ],
+  'b FLUSHALL',
+  ...['a GET k; SET k 3; MULTI; GET k; EXEC', 'b SELECT 2; SET k 4; SELECT 0'],
+  ...[
+    'a CLIENT TRACKING ON OPTIN; CLIENT TRACKING ON OPTOUT; GET m; CLIENT CACHING YES; CLIENT TRACKINGINFO; GET n; GET o',
+  ],
+  ...['a CLIENT CACHING YES; MULTI; TTL p; GET q; EXEC', 'b MSET m 1 n 1 o 1 p 1 q 1'],
+  ...[
+    'a CLIENT TRACKING OFF; CLIENT TRACKING ON OPTOUT NOLOOP; CLIENT CACHING NO; GET m; MGET n o; DEL o',
+    'b DEL m n',
+  ],
+  ...[
+    'a CLIENT TRACKING OFF; CLIENT TRACKING ON BCAST PREFIX u: PREFIX t:; CLIENT TRACKING ON BCAST PREFIX u',
+  ],
+  ...['a CLIENT TRACKINGINFO', 'b MSET u:1 1 v:1 1', 'b DEL u:1', 'a CLIENT TRACKING OFF', 'b SET u:1 1'],
+  ...['b SUBSCRIBE __redis__:invalidate', 'a CLIENT TRACKING ON REDIRECT @b; GET k; DEL k', 'a FLUSHDB'],
+  ...['a GET k; RESET; SET k 1; CLIENT GETREDIR'],
+];
+
+/**
+ * Redis 7.0 creates no consumer for a read without a result, but 7.2 does. Redis has no event for a failed
+ * `BITFIELD` that extends the string.
+ */
+const KNOWN_DIFFERENCES = /^XREADGROUP|^X(AUTO)?CLAIM|^BITFIELD .* FAIL/i;
 const REQUESTS = Number(process.env.HOLDFAST_EVENT_REQUESTS ?? 5000);
 
 /** Returns a function that runs a request on Redis and on a keyspace, and the events of both. */
@@ -54,11 +92,16 @@ async function listen(port: number, keyspace: Keyspace) {
 }
 
 describe.skipIf(redisVersion() === undefined)('like redis-server', () => {
-  test.each([2, 3])('subscriptions in RESP%i', async (protocol) => {
+  test.each([
+    ['subscriptions', 2, SUBSCRIPTIONS],
+    ['subscriptions', 3, SUBSCRIPTIONS],
+    ['tracking', 2, TRACKING],
+    ['tracking', 3, TRACKING],
+  ])('%s in RESP%i', async (_, protocol, steps) => {
     await using redis = await startRedis();
     await using store = await open({ resp: { port: 0 } });
-    const expected = await transcript({ host: '127.0.0.1', port: redis.port }, protocol, SUBSCRIPTIONS);
-    expect(await transcript(store.respAddress, protocol, SUBSCRIPTIONS)).toEqual(expected);
+    const expected = await transcript({ host: '127.0.0.1', port: redis.port }, protocol, steps);
+    expect(await transcript(store.respAddress, protocol, steps)).toEqual(expected);
   });
 
   test('the events of random requests', { timeout: 120_000 }, async () => {
@@ -74,13 +117,13 @@ describe.skipIf(redisVersion() === undefined)('like redis-server', () => {
     }
     await run(['PUBLISH', 'request', 'end']);
     await until('request end');
-    // The time of an expiry differs. Redis 7.0 creates no consumer for a read without a result, but 7.2 does.
+    // The time of an expiry differs.
     const [expected = [], actual = []] = [theirs, ours].map((lines) =>
       lines
         .filter((line) => !line.endsWith(' expired'))
         .join(' | ')
         .split('request ')
-        .filter((line) => !/^XREADGROUP|^X(AUTO)?CLAIM/i.test(line)),
+        .filter((line) => !KNOWN_DIFFERENCES.test(line)),
     );
     const differences = actual.flatMap((line, i) =>
       line === expected[i] ? [] : [{ line, redis: expected[i] }],

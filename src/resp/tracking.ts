@@ -1,0 +1,169 @@
+/**
+ * Invalidates the cache of a client after `CLIENT TRACKING ON`. Keys are tracked before they are read, so that no
+ * concurrent change is missed. An invalidation follows the replies of all earlier reads.
+ */
+import { factOf } from '../commands/table.js';
+import { type Encoded, native } from '../native/addon.js';
+import { Topic } from '../native/addon-subscriber.js';
+import { decodeReplies } from '../native/reply.js';
+import type { Client, ServerContext } from './client.js';
+import { nameOf } from './command.js';
+import * as encode from './encode.js';
+import { Inbox } from './inbox.js';
+import type { Dispatched } from './supervisor.js';
+import { onEveryThread } from './threads.js';
+
+/** The options of `CLIENT TRACKING ON`. */
+export interface TrackingOptions {
+  /** The id of the client that receives the invalidations, or 0. */
+  redirect: number;
+  /** The options without a value, in lower case. */
+  readonly flags: Set<string>;
+  readonly prefixes: Buffer[];
+}
+
+/** An encoded array of keys, or `null` for all keys. */
+type Invalidation = string | null;
+
+/** In RESP2, only subscribers can receive invalidations. */
+function encodeFor({ protocol, subscriptions }: Client, invalidations: readonly Invalidation[]): string {
+  if (protocol !== 3 && subscriptions === undefined) return '';
+  const head = (protocol === 3 ? ['invalidate'] : ['message', '__redis__:invalidate']).map(encode.bulk);
+  return invalidations.map((keys) => encode.push([...head, keys ?? encode.nil(protocol)], protocol)).join('');
+}
+
+const sendOnThreads = onEveryThread(
+  'invalidate',
+  ({ clients }, id: number, invalidations: readonly Invalidation[]) => {
+    const client = clients.get(id);
+    client?.connection.push(encodeFor(client, invalidations));
+    return client !== undefined;
+  },
+);
+
+/** Sends invalidations to a client of any thread. Resolves to false if it does not exist. */
+export async function redirect(
+  server: ServerContext,
+  id: number,
+  invalidations: readonly Invalidation[],
+): Promise<boolean> {
+  return (await sendOnThreads(server, id, invalidations)).includes(true);
+}
+
+/** Scripts can read their keys, although they are writes. */
+const isRead = (name: string): boolean => factOf(name)?.write === false || /^(EVAL|FCALL)/.test(name);
+const isCaching = ([name, subcommand]: readonly Buffer[]): boolean =>
+  nameOf(name) === 'CLIENT' && nameOf(subcommand) === 'CACHING';
+
+export class Tracking {
+  options: TrackingOptions = { redirect: 0, flags: new Set(), prefixes: [] };
+  /** Whether `CLIENT CACHING` applies to the next command. */
+  caching = false;
+  isRedirectBroken = false;
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  #inbox: Inbox;
+  /** The requests after `MULTI`. */
+  #queued: (readonly Buffer[])[] = [];
+  /** Collects the invalidations that are sent together with a reply. */
+  #appended: string[] | undefined;
+
+  constructor(client: Client, server: ServerContext) {
+    this.#client = client;
+    this.#server = server;
+    this.#inbox = this.#open();
+    server.counters.add('trackingClients', 1);
+  }
+
+  /** Adds the prefixes, and replaces the other options. Returns false if the prefixes need too much memory. */
+  configure(options: TrackingOptions): boolean {
+    this.options = { ...options, prefixes: [...this.options.prefixes, ...options.prefixes] };
+    this.isRedirectBroken = false;
+    return options.prefixes.every((prefix) => this.#inbox.subscriber.subscribe(Topic.prefix, prefix));
+  }
+
+  /** Tracks the keys of a request, and runs it with `dispatch`. */
+  run(argv: readonly Buffer[], dispatch: () => Dispatched): Dispatched {
+    const name = nameOf(argv[0]);
+    const { queued } = this.#client;
+    this.#inbox.flush();
+    if (queued < 0) this.#track([argv]);
+    else if (name === 'EXEC') this.#track(this.#queued);
+    // A write can serve blocked clients of this thread at once. Their changes must be reported.
+    const isMuted =
+      this.options.flags.has('noloop') && this.#server.keyspaces.every((id) => native.waiterCount(id) === 0);
+    this.#inbox.subscriber.mute(isMuted);
+    const reply = dispatch();
+    this.#inbox.subscriber.mute(false);
+    if (reply === undefined) return undefined;
+    if (this.#client.queued > queued) this.#queued.push(argv);
+    if (this.#client.queued < 0 || name === 'EXEC') {
+      this.#queued = [];
+      this.caching &&= name === 'CLIENT';
+    }
+    return reply instanceof Promise
+      ? reply.finally(() => this.#inbox.flush())
+      : this.#withInvalidations(reply);
+  }
+
+  close(): void {
+    this.#inbox.close();
+    this.#client.tracking = undefined;
+    this.#server.counters.add('trackingClients', -1);
+  }
+
+  #open(): Inbox {
+    const inbox = new Inbox(this.#server.keyspaces, {
+      asPush: () => false,
+      onMessages: (messages) => {
+        const changes = decodeReplies(messages, true) as Buffer[][];
+        this.#send(changes.map((keys) => (keys.length === 0 ? null : encode.array(keys.map(encode.bulk)))));
+      },
+      onLoss: () => this.#client.connection.destroy(),
+    });
+    inbox.subscriber.subscribe(Topic.flush, Buffer.alloc(0));
+    return inbox;
+  }
+
+  #track(requests: readonly (readonly Buffer[])[]): void {
+    const { flags } = this.options;
+    const isWanted = flags.has('optin') ? this.caching || requests.some(isCaching) : !this.caching;
+    if (!isWanted || flags.has('bcast')) return;
+    const reads = requests.filter(([name]) => isRead(nameOf(name)));
+    const track = () => reads.every((argv) => this.#inbox.subscriber.track(argv));
+    // The last flush may have disconnected the client.
+    if (track() || this.#client.tracking !== this) return;
+    // There are too many keys, so the client starts again with an empty cache.
+    this.#inbox.close();
+    this.#inbox = this.#open();
+    this.#send([null]);
+    if (!track()) this.#client.connection.destroy();
+  }
+
+  /** The client must not read its cache between the reply to its write and the invalidation. */
+  #withInvalidations(reply: Encoded): Encoded {
+    this.#appended = [];
+    this.#inbox.flush();
+    const appended = this.#appended.join('');
+    this.#appended = undefined;
+    if (appended === '') return reply;
+    return typeof reply === 'string'
+      ? reply + appended
+      : Buffer.concat([reply, Buffer.from(appended, 'latin1')]);
+  }
+
+  #send(invalidations: readonly Invalidation[]): void {
+    const { connection, protocol } = this.#client;
+    const id = this.options.redirect;
+    if (id === 0) {
+      if (protocol === 3) (this.#appended ?? connection).push(encodeFor(this.#client, invalidations));
+      return;
+    }
+    const sent = (exists: boolean): void => {
+      this.isRedirectBroken = !exists;
+      if (exists || protocol !== 3) return;
+      connection.push(encode.push([encode.bulk('tracking-redir-broken'), encode.integer(id)], protocol));
+    };
+    redirect(this.#server, id, invalidations).then(sent, () => connection.destroy());
+  }
+}

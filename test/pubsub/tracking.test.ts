@@ -1,0 +1,37 @@
+/** The parts of `CLIENT TRACKING` that redis-server does not have: two threads, and a limit for each client. */
+import { once } from 'node:events';
+import { open } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { expect, test } from 'vitest';
+import { RawClient } from '../resp/raw-client.js';
+import { PATIENT } from './support.js';
+
+test('invalidations are redirected to a client of the other thread, until it leaves', async () => {
+  await using store = await open({ resp: { port: 0 } });
+  const receiver = createRedis(store, { protocol: 2 });
+  const id = await receiver.client('ID');
+  await receiver.subscribe('__redis__:invalidate');
+  using client = await RawClient.connect(store.respAddress);
+  client.send(`HELLO 3\r\nCLIENT TRACKING ON REDIRECT ${id}\r\n`);
+  await client.ask(['EXISTS', 'a', 'b'], '+OK\r\n:0\r\n');
+  const [[, key]] = await Promise.all([once(receiver, 'message'), store.set('a', 1)]);
+  expect(key).toBe('a');
+  receiver.disconnect();
+  await expect
+    .poll(() => client.ask(['INFO', 'clients'], '\r\n\r\n'), PATIENT)
+    .toMatch(/connected_clients:1\b.*tracking_clients:1/s);
+  await store.set('b', 1);
+  const broken = `>2\r\n$21\r\ntracking-redir-broken\r\n:${id}\r\n`;
+  expect(await client.bytes(broken.length)).toBe(broken);
+});
+
+test('a client with too many keys starts again with an empty cache', async () => {
+  await using store = await open({ resp: { port: 0 } });
+  using client = await RawClient.connect(store.respAddress);
+  client.command('HELLO', '3');
+  await client.ask(['CLIENT', 'TRACKING', 'ON'], '+OK\r\n');
+  let received = '';
+  for (const letter of 'abcdefgh') received += await client.ask(['EXISTS', letter.repeat(1 << 24)], ':0\r\n');
+  expect(received).toBe(`${':0\r\n'.repeat(7)}>2\r\n$10\r\ninvalidate\r\n_\r\n:0\r\n`);
+  expect(await client.ask(['INFO', 'stats'], '\r\n\r\n')).toContain('tracking_total_keys:1\r');
+});
