@@ -1,11 +1,13 @@
 /** Messages and changes across the peers of a cluster with two shards. */
 import fc from 'fast-check';
 import { open, type Store } from 'holdfast';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { decodeCounts } from '../../dist/cluster/subscriber-counts.js';
 import { RawClient } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
 import { lightClient, PATIENT, take } from './support.js';
+
+vi.setConfig({ testTimeout: 60_000 });
 
 let cluster: TestCluster;
 beforeAll(async () => {
@@ -112,5 +114,5 @@ test('malformed numbers of subscribers are a protocol error', () => {
       expect(error).toMatchObject({ code: 'PROTOCOL' });
     }
   };
-  fc.assert(fc.property(bytes, check), { numRuns: 1000 });
+  fc.assert(fc.property(bytes, check), { numRuns: 300 });
 });

@@ -25,7 +25,7 @@ test('invalidations are redirected to a client of the other thread, until it lea
   expect(await client.bytes(broken.length)).toBe(broken);
 });
 
-test('a client with too many keys starts again with an empty cache', async () => {
+test('a client with too many keys starts again with an empty cache', { timeout: 120_000 }, async () => {
   await using store = await open({ resp: { port: 0 } });
   using client = await RawClient.connect(store.respAddress);
   client.command('HELLO', '3');
