@@ -23,6 +23,7 @@ import {
 } from '../native/addon.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { type Route, routeOf, routeOfAll } from './router.js';
+import { spreadScripts } from './script-spreader.js';
 
 /** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */
 const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
@@ -54,6 +55,7 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
   const { requests, route } = operation;
   const writes = requests.some(({ command }) => command.write);
   if (writes || strategy === 'log') {
+    if (deps.clients.length > 1) spreadScripts(deps.clients, requests, route);
     const replies = clientsOf(deps, route).map((client) => operation.send(client));
     if (writes) deps.blockedClients.follow(requests);
     const [first] = replies;

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { checkRdb, requests } from '../rdb/index.js';
+import { checkRdb, LIBRARY_SLOT, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import type { ShardId } from './protocol.js';
 import { shardOfSlot } from './router.js';
@@ -44,7 +44,7 @@ interface KeyRequest {
 }
 
 /**
- * Loads all keys of a file. The whole file is verified first, so a damaged one changes nothing. Rejects with
+ * Loads all keys and libraries of a file. The whole file is verified first, so a damaged one changes nothing. Rejects with
  * the first error of a request. Keys that were acknowledged before it remain.
  */
 export async function loadKeys(
@@ -63,9 +63,11 @@ export async function loadKeys(
   }
   const { size: bytes } = await stat(path);
   const pending = new PendingRequests();
-  for await (const piece of requests(path, watched)) {
+  for await (const piece of requests(path, { ...watched, withLibraries: true })) {
     for (const { slot, resp } of records(piece)) {
-      pending.add(send(shardOfSlot(slot, shards), resp), resp.length);
+      if (slot === LIBRARY_SLOT)
+        await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
+      else pending.add(send(shardOfSlot(slot, shards), resp), resp.length);
     }
     await pending.belowMax();
     onProgress?.({ keys: pending.done, totalKeys });

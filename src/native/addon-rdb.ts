@@ -23,6 +23,8 @@ export interface NativeRdbRequestOptions {
   namesRefused?: boolean;
   /** Whether the receiver may have the modules for module values in the file. */
   hasModules?: boolean;
+  /** Whether function libraries become records with the slot `LIBRARY_SLOT`. */
+  withLibraries?: boolean;
 }
 
 /** Numbers of processed keys. */

@@ -88,6 +88,8 @@ export interface RequestsOptions {
   namesRefused?: boolean;
   /** Whether the receiver may have the modules for module values in the file. Default: false. */
   hasModules?: boolean;
+  /** Whether function libraries become records with the slot {@link LIBRARY_SLOT}. */
+  withLibraries?: boolean;
   /** Called with the bytes read, the size of the file, and the numbers of keys. */
   onProgress?: (done: number, total: number, stats: RequestStats) => void;
   /** Aborts the conversion, which rejects with the signal's reason. */
@@ -99,6 +101,8 @@ export type RequestStats = Readonly<NativeRdbRequestStats>;
 
 /** Replaces the slot in the records of {@link RequestsOptions.namesRefused}. */
 export const REFUSED_SLOT = 0xffff;
+/** Used instead of a slot if the record contains `FUNCTION LOAD`, which is for all shards. */
+export const LIBRARY_SLOT = 0xfffe;
 
 /**
  * Converts an RDB file to `RESTORE` requests. Each chunk consists of complete records: slot (two bytes),

@@ -75,6 +75,8 @@ pub struct RdbRequestOptions {
     pub names_refused: Option<bool>,
     /// Whether the receiver may have modules.
     pub has_modules: Option<bool>,
+    /// Whether the output contains records for function libraries.
+    pub with_libraries: Option<bool>,
 }
 
 /// The numbers of converted and skipped keys. See `RequestStats`.
@@ -118,6 +120,7 @@ impl RdbRequests {
                 version: options.version,
                 names_refused: options.names_refused.unwrap_or(false),
                 has_modules: options.has_modules.unwrap_or(false),
+                with_libraries: options.with_libraries.unwrap_or(false),
             }),
         }
     }

@@ -371,9 +371,9 @@ impl Keyspace {
         prefetch::to_write(&raw const self.segments[segment_of(self.hash_of(key))]);
     }
 
-    /// Whether the segment of a key is locked.
+    /// Whether the segment of a key is locked, or a running script may lock it.
     pub fn is_locked(&self, key: &[u8]) -> bool {
-        self.segments[segment_of(self.hash_of(key))].0.is_locked()
+        self.gate.is_locked() || self.segments[segment_of(self.hash_of(key))].0.is_locked()
     }
 
     /// Locks a single key. Faster than [`Keyspace::db`].

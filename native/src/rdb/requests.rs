@@ -14,6 +14,8 @@ use crate::keyspace::{DATABASE_PREFIX, Database};
 const SHARED_PAYLOAD_VERSION: u16 = 11;
 /// Used instead of a slot if the record contains a key that cannot be sent, and the reason.
 pub const REFUSED: u16 = u16::MAX;
+/// Used instead of a slot if the record contains `FUNCTION LOAD`, which is for all shards.
+pub const LIBRARY: u16 = u16::MAX - 1;
 
 /// Settings for the receiver.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +33,8 @@ pub struct RequestOptions {
     pub names_refused: bool,
     /// Whether the receiver may support the modules in the file.
     pub has_modules: bool,
+    /// Whether function libraries become [`LIBRARY`] records.
+    pub with_libraries: bool,
 }
 
 /// Number of keys by result.
@@ -46,7 +50,7 @@ pub struct RequestStats {
     pub unwanted: u64,
     /// Keys that cannot be sent.
     pub refused: u64,
-    /// Function libraries, which are not sent.
+    /// Function libraries that are not sent.
     pub functions: u64,
     /// Module data outside of values, which is not sent.
     pub module_data: u64,
@@ -225,6 +229,13 @@ impl Sink for Requests {
             Event::Header { magic, version } => {
                 self.magic = magic;
                 self.version = version as u16;
+            }
+            Event::Function(source) if self.options.with_libraries => {
+                put_record(
+                    &mut self.out,
+                    LIBRARY,
+                    &[b"FUNCTION", b"LOAD", b"REPLACE", source],
+                );
             }
             Event::Function(_) => self.stats.functions += 1,
             Event::ModuleAux { .. } | Event::KeyMetadata => self.stats.module_data += 1,

@@ -21,8 +21,8 @@ const CODE_BYTES_MAX: usize = 8 << 20;
 
 /// Runs the commands of a script.
 pub trait Host {
-    /// Runs a command. Errors are replies.
-    fn call(&mut self, argv: &[&[u8]]) -> Reply;
+    /// Runs a command. Returns its reply or error, and the steps for work that the size of the reply does not show.
+    fn call(&mut self, argv: &[&[u8]]) -> (Reply, usize);
     /// Whether the script has to stop because of `SCRIPT KILL`.
     fn is_killed(&self) -> bool;
 }
@@ -44,9 +44,9 @@ pub struct Call<'a> {
 pub(super) struct Run<'h> {
     host: Option<&'h mut dyn Host>,
     /// The replies of the run in the shared state.
-    recorded: Vec<Reply>,
+    recorded: Vec<(Reply, usize)>,
     /// In the second run, the recorded replies that the script has not received yet.
-    replayed: Option<std::vec::IntoIter<Reply>>,
+    replayed: Option<std::vec::IntoIter<(Reply, usize)>>,
     pub variables: Variables,
 }
 
@@ -84,7 +84,7 @@ impl Run<'_> {
         let Some(host) = self.host.as_mut().filter(|_| self.variables.functions.is_none()) else {
             return lua::fail("commands can only be called inside of a registered function");
         };
-        let reply = self
+        let (reply, steps) = self
             .replayed
             .as_mut()
             .and_then(Iterator::next)
@@ -92,9 +92,9 @@ impl Run<'_> {
         let pushed = convert::push_reply(lua, &reply, self.variables.is_resp3);
         let succeeded = !matches!(reply, Reply::Error(_));
         if self.replayed.is_none() {
-            self.recorded.push(reply);
+            self.recorded.push((reply, steps));
         }
-        pushed.map(|()| succeeded)
+        pushed.and(lua.charge(steps)).map(|()| succeeded)
     }
 }
 

@@ -71,6 +71,7 @@ const HASHES: Commands = &[
     ("hpexpireat", "<key> <at-ms> [NX|XX|GT|LT] FIELDS <fields>"),
     ("hpttl", "<key> FIELDS <fields>"),
     ("hrandfield", "<key> [<index> [WITHVALUES]]"),
+    ("hscan", "<key> {0|<many>} [COUNT <count>]"),
     ("hset", "<key> (<text> <text>)+"),
     ("hsetnx", "<key> <text> <text>"),
 ];
@@ -111,6 +112,7 @@ const SETS: Commands = &[
     ("spop", "<key> [{<count>|<many>}]"),
     ("srandmember", "<key> [<index>]"),
     ("srem", "<key> <text>+"),
+    ("sscan", "<key> {0|<many>} [COUNT <count>]"),
     ("sunion", "<key>+"),
     ("sunionstore", "<key> <key>+"),
 ];
@@ -140,6 +142,7 @@ const SORTED_SETS: Commands = &[
     ("zremrangebylex", "<key> <lex> <lex>"),
     ("zremrangebyrank", "<key> <index> <index>"),
     ("zremrangebyscore", "<key> <bound> <bound>"),
+    ("zscan", "<key> {0|<many>} [COUNT <count>]"),
     ("zscore", "<key> <text>"),
     (
         "zunionstore",
@@ -249,6 +252,7 @@ const KEYS: Commands = &[
         "sort",
         "<key> [BY {nosort|<pattern>}] [LIMIT <count> <count>] [GET #] [ASC|DESC] [ALPHA] [STORE <key>]",
     ),
+    ("scan", "0 [COUNT <count>]"),
     ("touch", "<key>+"),
     ("type", "<key>"),
     ("unlink", "<key>"),

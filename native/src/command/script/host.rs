@@ -17,7 +17,11 @@ pub enum Access {
 }
 
 /// Commands with replies that depend on the peer, or on how a value was loaded.
-const PEER_DEPENDENT: &[&str] = &["debug", "dump", "memory", "object", "pubsub", "randomkey"];
+const PEER_DEPENDENT: &[&str] = &["dump", "memory", "object", "pubsub", "randomkey"];
+
+/// Steps for a command that uses all segments, and for each key that `KEYS` visits.
+const ALL_SEGMENTS_STEPS: usize = 2000;
+const KEY_STEPS: usize = 16;
 
 // The phases of the script of a keyspace.
 const IDLE: u8 = 0;
@@ -97,8 +101,9 @@ struct Commands<'d, 'k> {
 }
 
 impl Host for Commands<'_, '_> {
-    fn call(&mut self, argv: Args<'_>) -> Reply {
-        self.execute(argv).unwrap_or_else(Reply::Error)
+    fn call(&mut self, argv: Args<'_>) -> (Reply, usize) {
+        let mut steps = 0;
+        (self.execute(argv, &mut steps).unwrap_or_else(Reply::Error), steps)
     }
 
     fn is_killed(&self) -> bool {
@@ -107,7 +112,7 @@ impl Host for Commands<'_, '_> {
 }
 
 impl Commands<'_, '_> {
-    fn execute(&mut self, argv: Args<'_>) -> CommandResult {
+    fn execute(&mut self, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         if let [name, database] = argv
             && is_option(name, "SELECT")
         {
@@ -125,6 +130,8 @@ impl Commands<'_, '_> {
         }
         if spec.needs_all(argv) {
             self.db.lock_more(Scope::All);
+            let visited = if spec.name == "keys" { self.db.len() } else { 0 };
+            *steps = ALL_SEGMENTS_STEPS + KEY_STEPS * visited;
         }
         self.db.lock_more(Scope::Keys(&spec.keys_of(argv)));
         let reply = (spec.handler)(self.db, argv)?;

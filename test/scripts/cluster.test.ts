@@ -1,0 +1,102 @@
+/** Scripts with a log: shards, snapshots, failover, files and the memory limit. */
+import { createHash } from 'node:crypto';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { Keyspace, open } from 'holdfast';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+
+const INCR = "return redis.call('incr', KEYS[1])";
+const LIBRARY = `#!lua name=counters\nredis.register_function('incr', function(KEYS) ${INCR} end)`;
+/** Hash tags of shard 0 and shard 1. */
+const TAGS = ['{b}', '{a}'];
+
+describe('three peers with two shards', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.open({ shards: 2, durable: true, snapshotLogBytes: 20_000 });
+  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
+  const expectEqualPeers = async () => expect(new Set(await cluster.settled()).size).toBe(1);
+
+  test('EVAL runs on one shard, and loads its script on all', async () => {
+    const store = cluster.store('a');
+    expect(await store.eval(INCR, { keys: ['{b}once'] })).toBe(1);
+    expect(await store.evalsha(createHash('sha1').update(INCR).digest('hex'), { keys: ['{a}once'] })).toBe(1);
+    expect(await store.dbsize()).toBe(2);
+  });
+
+  test.each([
+    ["redis.call('set', '{b}other', 1)", 'CROSSSLOT'],
+    ["redis.call('flushall')", 'CROSSSLOT'],
+    ["redis.call('object', 'idletime', KEYS[1])", 'differs between peers'],
+    ['#!lua flags=no-cluster\nreturn 1', 'no-cluster'],
+  ])('%j is refused', async (script, message) => {
+    await expect(cluster.store('a').eval(script, { keys: ['{a}'] })).rejects.toThrow(message);
+  });
+
+  test('all peers write the same, although only one has a subscriber', async () => {
+    await using messages = await cluster.store('b').subscribe('news');
+    const popped = cluster.store('c').blpop('{a}jobs', { timeoutMs: 20_000 });
+    const script = `redis.call('set', KEYS[1], cjson.encode{ math.random(), tostring({}), redis.call('time'),
+      redis.call('scan', 0, 'count', 1), redis.call('publish', 'news', 'hello'), redis.call('rpush', '{a}jobs', 'job') })`;
+    await cluster.store('a').eval(script, { keys: ['{a}mixed'] });
+    expect((await messages[Symbol.asyncIterator]().next()).value).toMatchObject({ message: 'hello' });
+    expect(JSON.stringify(await popped)).toContain('"job"');
+    await expectEqualPeers();
+  });
+
+  test('scripts and libraries survive a failover, a snapshot from the leader and a restart', async () => {
+    const { name } = await (await cluster.leader()).status();
+    const other = name === 'a' ? 'b' : 'a';
+    const pending = Array.from({ length: 50 }, () =>
+      cluster.store(other).eval(INCR, { keys: ['{b}during'] }),
+    );
+    await cluster.stop(name);
+    expect((await Promise.all(pending)).at(-1)).toBe(50);
+    const sha = await cluster.store(other).scriptLoad(`${INCR} -- loaded`);
+    await cluster.store(other).functionLoad(LIBRARY);
+    for (let i = 0; i < 40; i++) await cluster.store(other).set(`${TAGS[i % 2]}filler`, 'x'.repeat(10_000));
+    await expect.poll(() => readdirSync(join(cluster.dir(other), 'shard-0')).join()).toContain('.rdb');
+    const count = async (expected: number): Promise<void> => {
+      for (const tag of TAGS) {
+        await cluster.store(name).evalsha(sha, { keys: [tag] });
+        expect(await cluster.store(name).fcall('incr', { keys: [tag] })).toBe(expected);
+      }
+      await expectEqualPeers();
+    };
+    await cluster.start(name);
+    await count(2);
+    await Promise.all(cluster.names.map((each) => cluster.stop(each)));
+    await Promise.all(cluster.names.map((each) => cluster.start(each)));
+    await count(4);
+  });
+
+  test('RDB files contain the libraries', async () => {
+    using directory = temporaryDirectory();
+    using keyspace = new Keyspace();
+    const [store, path] = [cluster.store('a'), join(directory.path, 'dump.rdb')];
+    await store.functionLoad(LIBRARY, { replace: true });
+    await store.save(path);
+    await store.functionFlush();
+    expect((await store.load(path)).keys).toBe(await store.dbsize());
+    await keyspace.load(path);
+    for (const target of [store, keyspace]) {
+      for (const tag of TAGS) expect(await target.fcall('incr', { keys: [`${tag}loaded`] })).toBe(1);
+    }
+  });
+});
+
+test.each([false, true])(
+  'above the memory limit, scripts can still free memory; with a log: %s',
+  async (hasLog) => {
+    using directory = temporaryDirectory();
+    await using store = await open({ maxMemory: 2_000_000, ...(hasLog && { dir: directory.path }) });
+    await store.setrange('large', 4_000_000, 'x');
+    const keys = ['n'];
+    await expect(store.eval(INCR, { keys })).rejects.toMatchObject({ code: 'OOM' });
+    await expect(store.eval('#!lua\nreturn 1')).rejects.toMatchObject({ code: 'OOM' });
+    expect(await store.eval(`#!lua flags=allow-oom\n${INCR}`, { keys })).toBe(1);
+    expect(await store.eval(`redis.call('del', 'large') ${INCR}`, { keys })).toBe(2);
+  },
+);
