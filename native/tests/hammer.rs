@@ -57,7 +57,7 @@ fn total(keyspace: &Keyspace) -> i64 {
 /// Runs any requests except those that would change the accounts.
 fn anything(keyspace: &Keyspace, seed: u64, end: Instant) -> usize {
     let requests = Requests::new();
-    let rows = requests.chosen(|spec| !spec.name.starts_with("flush"));
+    let rows = requests.chosen(|spec| !spec.name.starts_with("flush") && spec.name != "swapdb");
     let (mut rng, mut done) = (Rng::new(seed), 0);
     let dump = |key: &[u8]| match run(keyspace, &[b"DUMP", key]) {
         Reply::Bulk(payload) => payload,

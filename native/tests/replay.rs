@@ -305,7 +305,10 @@ fn changing(steps: Vec<Step>, names: &mut HashSet<String>) {
 #[test]
 fn random_logs_cover_every_write() {
     let requests = Requests::new();
-    let writes = requests.chosen(|spec| spec.write);
+    let changes_no_key = |name: &str| {
+        name.starts_with("holdfast.") || ["function", "publish", "script", "spublish"].contains(&name)
+    };
+    let writes = requests.chosen(|spec| spec.write && !changes_no_key(spec.name));
     let (mut changed, mut idle) = (HashSet::new(), Vec::new());
     for seed in 1..=SEEDS_TO_REACH_ALL {
         changing(log(&requests, seed, STEPS), &mut changed);

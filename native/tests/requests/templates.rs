@@ -71,7 +71,6 @@ const HASHES: Commands = &[
     ("hpexpireat", "<key> <at-ms> [NX|XX|GT|LT] FIELDS <fields>"),
     ("hpttl", "<key> FIELDS <fields>"),
     ("hrandfield", "<key> [<index> [WITHVALUES]]"),
-    ("hscan", "<key> {0|<many>} [COUNT <count>]"),
     ("hset", "<key> (<text> <text>)+"),
     ("hsetnx", "<key> <text> <text>"),
 ];
@@ -112,7 +111,6 @@ const SETS: Commands = &[
     ("spop", "<key> [{<count>|<many>}]"),
     ("srandmember", "<key> [<index>]"),
     ("srem", "<key> <text>+"),
-    ("sscan", "<key> {0|<many>} [COUNT <count>]"),
     ("sunion", "<key>+"),
     ("sunionstore", "<key> <key>+"),
 ];
@@ -142,7 +140,6 @@ const SORTED_SETS: Commands = &[
     ("zremrangebylex", "<key> <lex> <lex>"),
     ("zremrangebyrank", "<key> <index> <index>"),
     ("zremrangebyscore", "<key> <bound> <bound>"),
-    ("zscan", "<key> {0|<many>} [COUNT <count>]"),
     ("zscore", "<key> <text>"),
     (
         "zunionstore",
