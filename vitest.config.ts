@@ -29,6 +29,7 @@ const SLOW = [
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',
+  'test/resp/administration.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
   'test/resp/{config-set,databases}.test.ts',
   'test/cluster/damage.test.ts',

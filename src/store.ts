@@ -340,6 +340,10 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
           error.code === 'ERR' ? this.save(path, { version: 12 }) : Promise.reject(error),
         );
       },
+      compactLogs: async () => {
+        this.#engine.compactLogs?.();
+        return this.#engine.compactLogs !== undefined;
+      },
       requestShutdown: async (client) => {
         queueMicrotask(() => this.#events.emit('shutdown', { client }));
         return this.#events.listenerCount('shutdown') > 0;

@@ -38,6 +38,13 @@ export interface ShardStatus {
   readonly logBytes: number;
   /** Index of the last entry in the last snapshot. */
   readonly snapshotIndex: number;
+  /** Whether this peer is writing a snapshot that shortens its log. Missing in a store without a log. */
+  readonly isCompacting?: boolean;
+  /**
+   * Index of the last entry that each follower has stored, by name. The leader reports it to the other peers twice a
+   * second. Missing in a store without a log.
+   */
+  readonly followers?: Readonly<Record<string, number>>;
   /** Cluster version of the last applied entry. */
   readonly version: number;
 }
@@ -110,6 +117,8 @@ export interface Engine {
   start(): Promise<void>;
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult>;
   status(): Promise<StoreStatus>;
+  /** With a log: starts a snapshot of each shard, which shortens the log. */
+  compactLogs?(): void;
   transfer(shard: number, to: string | undefined): Promise<boolean>;
   /** Requests a change of the members. Returns whether it is complete. */
   changeMembers(request: MemberRequest): Promise<MemberReply>;

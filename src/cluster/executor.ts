@@ -21,6 +21,7 @@ import {
   type ReplyEncoding,
   type ReplyValue,
 } from '../native/addon.js';
+import { withSameTouch } from '../native/no-touch.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { type Route, routeOf, routeOfAll } from './router.js';
 import { spreadScripts } from './script-spreader.js';
@@ -68,8 +69,9 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
 
 async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
   const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
+  const readMemory = withSameTouch(() => read(deps.local, copies));
   await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
-  const reply = read(deps.local, copies);
+  const reply = readMemory();
   if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
   return reply;
 }

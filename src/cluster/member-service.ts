@@ -9,7 +9,7 @@ import { votersOf } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
-import type { HostStatus, PeerInfo, ShardId } from './protocol.js';
+import type { HostStatus, PeerInfo, ShardId, ShardReport } from './protocol.js';
 import { failureOf } from './shard-worker.js';
 import type { Network } from './transport.js';
 
@@ -17,11 +17,6 @@ import type { Network } from './transport.js';
 const REPORT_MS_MAX = 2_000;
 /** How long the leader may take to reply. The caller repeats its request. */
 const REPLY_MS_MAX = 1_000;
-
-/** The voters and the version of a shard, as its leader reports them. */
-export type ShardReport = Pick<HostStatus, 'shard' | 'term' | 'voters' | 'current'> & {
-  readonly version: Pick<HostStatus['version'], 'current'>;
-};
 
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
@@ -169,8 +164,8 @@ const noLeader = waiting('shard 0 has no leader');
 /** What a process reports twice a second: how many others it reaches, and the shards that it leads. */
 export function encodeReport(reach: number, shards: readonly HostStatus[]): Buffer {
   const led = shards.filter(({ role }) => role === 'leader');
-  const reports = led.map(({ shard, term, voters, current, version }): ShardReport => {
-    return { shard, term, voters, current, version: { current: version.current } };
+  const reports = led.map(({ shard, term, voters, current, matches, version }): ShardReport => {
+    return { shard, term, voters, current, matches, version: { current: version.current } };
   });
   return encodeFrame(FrameKind.report, noShard, Buffer.from(JSON.stringify({ reach, shards: reports })));
 }

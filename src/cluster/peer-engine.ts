@@ -140,6 +140,10 @@ export class PeerEngine implements Engine {
     return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
   }
 
+  compactLogs(): void {
+    this.#peer.compactLogs();
+  }
+
   transfer(shard: number, to: string | undefined): Promise<boolean> {
     const peer = this.#peer.peers.find(({ name }) => name === to);
     if (to !== undefined && peer === undefined) throw new TypeError(`there is no peer ${JSON.stringify(to)}`);

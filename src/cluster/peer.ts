@@ -231,6 +231,11 @@ export class Peer {
     return this.#query(this.#transfers, (id) => this.#post({ type: 'transfer', id, shard, to }));
   }
 
+  /** Starts a snapshot of each shard. */
+  compactLogs(): void {
+    for (const shard of this.clients.keys()) this.#post({ type: 'compact', shard });
+  }
+
   /** Transfers leadership, waits for pending requests, and stops all threads. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
     if (this.#ended !== undefined) return;

@@ -28,6 +28,7 @@ export type ToShard =
   /** The callers have cancelled these requests. Those that are not sent yet have no effect. */
   | { readonly type: 'withdraw'; readonly shard: ShardId; readonly ids: readonly number[] }
   | { readonly type: 'barrier'; readonly shard: ShardId }
+  | { readonly type: 'compact'; readonly shard: ShardId }
   | {
       readonly type: 'transfer';
       readonly id: number;
@@ -104,7 +105,15 @@ export interface HostStatus extends RaftStatus {
   readonly voters: readonly MemberId[];
   /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
   readonly current: readonly MemberId[];
+  /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
+  readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
+  readonly isCompacting?: boolean;
 }
+
+/** The voters and the version of a shard, as its leader reports them. */
+export type ShardReport = Pick<HostStatus, 'shard' | 'term' | 'voters' | 'current' | 'matches'> & {
+  readonly version: Pick<HostStatus['version'], 'current'>;
+};
 
 /** A member, or a connected replica. */
 export interface PeerInfo {

@@ -10,7 +10,7 @@ import type { FrameKind } from '../net/frame.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
-import type { HostStatus, ShardId } from './protocol.js';
+import type { HostStatus, ShardId, ShardReport } from './protocol.js';
 import type { ConnectedPeer, Network } from './transport.js';
 
 /** From the thread with the sockets. */
@@ -18,6 +18,7 @@ export type ToRelay =
   | { readonly type: 'up'; readonly peer: ConnectedPeer }
   | { readonly type: 'down'; readonly peer: MemberId }
   | { readonly type: 'members'; readonly members: Configuration }
+  | { readonly type: 'reports'; readonly shards: readonly ShardReport[] }
   | { readonly type: 'transfer'; readonly shard: ShardId; readonly to: MemberId }
   | { readonly type: 'heartbeat'; readonly shard: ShardId; readonly message: Heartbeat | HeartbeatReply }
   | {

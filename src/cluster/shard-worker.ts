@@ -16,9 +16,19 @@ import type { MemberReply, MemberRequest } from './member-changes.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
 import { type Platform, processPlatform } from './platform.js';
-import type { Failure, Founded, FromWorker, HostStatus, ShardId, ToShard, WorkerSetup } from './protocol.js';
+import type {
+  Failure,
+  Founded,
+  FromWorker,
+  HostStatus,
+  ShardId,
+  ShardReport,
+  ToShard,
+  WorkerSetup,
+} from './protocol.js';
 import { LOST_COMMIT } from './repair.js';
 import type { ShardHost } from './shard-host.js';
+import { Snapshots } from './snapshots.js';
 import type { Network } from './transport.js';
 
 /** Time between two ticks. */
@@ -33,6 +43,7 @@ export class ShardWorker {
   readonly #setup: WorkerSetup;
   readonly #network: Network;
   readonly #post: (message: FromWorker) => void;
+  readonly #reports = new Map<ShardId, ShardReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
   /** Messages that arrived before all shards were open. Undefined afterwards. */
@@ -121,6 +132,7 @@ export class ShardWorker {
       if (message.type === 'requests') host.requests(message.count, message.requests);
       else if (message.type === 'withdraw') host.withdraw(message.ids);
       else if (message.type === 'barrier') host.barrier();
+      else if (message.type === 'compact') this.#snapshotsOf(message.shard)?.request();
       else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
     });
   }
@@ -184,10 +196,25 @@ export class ShardWorker {
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, versions }) => ({
-      ...host.status(),
-      version: versions.status(),
-    }));
+    return [...this.#shards.values()].map(({ host, versions }) => {
+      const status = host.status();
+      const report = this.#reports.get(status.shard);
+      const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
+      const matches = report?.term === status.term ? report.matches : own;
+      const isCompacting = this.#snapshotsOf(status.shard)?.isCompacting ?? false;
+      return { ...status, version: versions.status(), matches, isCompacting };
+    });
+  }
+
+  /** Returns `undefined` for a witness, which has no data to save. */
+  #snapshotsOf(shard: ShardId): Snapshots | undefined {
+    const snapshots = this.#shards.get(shard)?.snapshots;
+    return snapshots instanceof Snapshots ? snapshots : undefined;
+  }
+
+  /** Another peer has reported the shards that it leads. */
+  reported(reports: readonly ShardReport[]): void {
+    for (const report of reports) if (this.#shards.has(report.shard)) this.#reports.set(report.shard, report);
   }
 
   /** Transfers the leadership of all shards, and waits for pending requests. The caller sets a time limit. */

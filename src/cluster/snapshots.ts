@@ -170,6 +170,17 @@ export class Snapshots {
     return logBytesMax * (1 - (0.25 * clock.random32()) / 2 ** 32);
   }
 
+  /** Lets the next tick take a snapshot if any entry was applied since the last one. */
+  request(): void {
+    if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#logBytesMax = 0;
+  }
+
+  /** Whether a snapshot is requested or being taken. */
+  get isCompacting(): boolean {
+    const { machine, log } = this.#deps;
+    return this.#taking !== undefined || (this.#logBytesMax === 0 && machine.applied > log.mark.index);
+  }
+
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
     if (this.#closed) return;

@@ -24,6 +24,7 @@ import type {
   HostStatus,
   PeerInfo,
   ShardId,
+  ShardReport,
   SocketsSetup,
   ToData,
   WorkerSetup,
@@ -49,6 +50,8 @@ export interface SocketsOwner {
   change(request: MemberRequest): MemberReply;
   /** Returns the state of this thread's shards. */
   status(): readonly HostStatus[];
+  /** Another peer has reported the shards that it leads. */
+  reported(shards: readonly ShardReport[]): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
   /** An event of a client that restores or backs up. */
@@ -326,6 +329,8 @@ export class Sockets implements Network {
         const { reach, shards } = decodeReport(frame.body);
         this.#placement.reported(from, reach);
         this.service.reported(shards);
+        this.#owner.reported(shards);
+        this.#toRelays({ type: 'reports', shards });
         break;
       }
       case FrameKind.memberRequest:

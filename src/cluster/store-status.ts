@@ -17,9 +17,10 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
   if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
   return {
     name,
-    shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, ...shard }) => ({
+    shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, matches = [], ...shard }) => ({
       ...shard,
       leader: known.nameOf(shard.leader),
+      followers: Object.fromEntries(matches.map(([id, index]) => [known.nameOf(id) ?? id, index])),
       version: shard.version.current,
     })),
     peers: known.peers.map(peerStatusOf),

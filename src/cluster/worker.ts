@@ -173,6 +173,7 @@ function socketsOwner(): SocketsOwner {
     members: storeConfiguration,
     change: (request) => thread.worker.change(request),
     status: () => thread.worker.status(),
+    reported: (shards) => thread.worker.reported(shards),
     transfer: (move) => thread.worker.transfer(move),
     data: postData,
     failed: (error) => thread.worker.fault(failureOf(error)),
@@ -250,6 +251,7 @@ function withRelay(): WorkerThread {
 
 function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToRelay): void {
   if (message.type === 'heartbeat') worker.message(message.shard, message.message);
+  else if (message.type === 'reports') worker.reported(message.shards);
   else if (message.type === 'transfer') worker.transfer(message);
   else if (message.type === 'frame') receiveFrame(worker, network, message);
   else if (message.type === 'members') network.setMembers(message.members);

@@ -55,6 +55,17 @@ export interface SlowThresholds {
   readonly spikeMs: number;
 }
 
+/** The counters of a shard. They include the commands of the application and of the log. */
+export interface KeyspaceCounters {
+  readonly hits: number;
+  readonly misses: number;
+  readonly changes: number;
+  /** The largest sample of the memory. The cron thread takes one at most a second after a write. */
+  readonly peakBytes: number;
+  readonly scripts: number;
+  readonly libraries: number;
+}
+
 /** `id` is the first keyspace of the store. The functions that record do nothing if it no longer exists. */
 export interface NativeActivity {
   /** Counts a call of a known command. `error`: the text of its error. Returns whether it belongs in the slow log. */
@@ -71,6 +82,12 @@ export interface NativeActivity {
   /** Replaces the thresholds if `wanted` is given. Returns those in effect. */
   slowThresholds(id: number, wanted?: SlowThresholds): SlowThresholds;
   resetActivity(id: number, part: 'counts' | 'slowLog' | 'spikes'): void;
+  /** `id` can be any shard. */
+  keyspaceCounters(id: number): KeyspaceCounters;
+  /** Estimates the average milliseconds until an expiry for each database of a shard. */
+  averageTtls(id: number): number[];
+  /** Sets whether the commands of this thread leave the access times of keys unchanged. */
+  setNoTouch(isOn: boolean): void;
   /** Returns the numbers of large values that are freed in the background, for the whole process. */
   lazyFreeCounts(): [pending: number, freed: number];
   /** Whether a text matches a pattern as in `KEYS`. */

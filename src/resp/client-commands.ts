@@ -92,5 +92,6 @@ export const CLIENT: CommandTable = {
   UNPAUSE: { arity: 2, run: unpause },
   REPLY: { arity: 3, run: setReplies },
   'NO-EVICT': { arity: 3, run: (argv, client) => setFlag(argv, client, 'noEvict') },
+  'NO-TOUCH': { arity: 3, run: (argv, client) => setFlag(argv, client, 'noTouch') },
   UNBLOCK: { arity: -3, run: unblock },
 };

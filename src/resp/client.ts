@@ -109,6 +109,8 @@ export class Client {
 export interface StoreServices {
   /** Saves all acknowledged writes as an RDB file. */
   save(path: string): Promise<void>;
+  /** Starts a snapshot of each shard. Returns false if the store has no log. */
+  compactLogs(): Promise<boolean>;
   /** Emits the event `shutdown`. Returns false if it has no listener. */
   requestShutdown(client: string): Promise<boolean>;
   status(): Promise<StoreStatus>;

@@ -12,7 +12,7 @@ import { activityId } from './statistics.js';
 /** Integers that apply to this process. The settings of keyspaces are in `keyspace/settings.rs`. */
 const LOCAL_SETTINGS = new Map<string, { field: keyof SlowThresholds; min: number; max: number }>([
   ['slowlog-log-slower-than', { field: 'slowMicros', min: -1, max: Number.MAX_SAFE_INTEGER }],
-  ['slowlog-max-len', { field: 'entriesMax', min: 0, max: 2 ** 31 - 1 }],
+  ['slowlog-max-len', { field: 'entriesMax', min: 0, max: 100_000 }],
   ['latency-monitor-threshold', { field: 'spikeMs', min: 0, max: 2 ** 31 - 1 }],
 ]);
 
@@ -41,6 +41,7 @@ export function settingsOf({ dir, fsync }: StoreConfig): Settings {
     ['appendonly', dir === undefined ? 'no' : 'yes'],
     ['appendfsync', dir === undefined ? 'no' : fsync],
     ['dir', dir ?? ''],
+    ['dbfilename', 'dump.rdb'],
     ['databases', String(limits.databases)],
     ['maxclients', String(limits.respConnectionsMax)],
     ['proto-max-bulk-len', String(limits.respBulkBytesMax)],

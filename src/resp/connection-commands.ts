@@ -25,6 +25,7 @@ import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
 import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
+import { wait } from './wait.js';
 
 function ping(argv: readonly Buffer[]): string {
   const [, message] = argv;
@@ -66,7 +67,8 @@ const CONFIG: Readonly<Record<string, ConnectionCommand>> = {
   REWRITE: { arity: 2, run: configRewrite },
 };
 
-const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, ConnectionCommand>([
+/** The commands by their names in upper case. */
+export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, ConnectionCommand>([
   ['PING', { arity: -1, run: ping }],
   ['ECHO', { arity: 2, run: ([, message = '']) => encode.bulk(message) }],
   ['HELLO', { arity: -1, run: hello }],
@@ -84,6 +86,7 @@ const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, Connect
   ['MEMORY', family(MEMORY)],
   ['MODULE', family({ LIST: { arity: 2, run: () => encode.array([]) } })],
   ['MONITOR', { arity: 1, run: monitor }],
+  ['WAIT', { arity: 3, run: wait }],
   ['LOLWUT', { arity: -1, run: lolwut }],
   ...Object.entries(PERSISTENCE),
   [

@@ -51,6 +51,7 @@ const ORDERED = new Set([
   'WAIT',
   'SAVE',
   'BGSAVE',
+  'BGREWRITEAOF',
   'SHUTDOWN',
   ...SUBSCRIPTION_COMMANDS.keys(),
 ]);

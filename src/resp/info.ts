@@ -33,7 +33,7 @@ export interface RedisRole {
   readonly leaderPort: string;
   /** The applied index. */
   readonly offset: number;
-  readonly replicas: readonly { host: string; port: string; up: boolean }[];
+  readonly replicas: readonly { host: string; port: string; up: boolean; offset: number }[];
 }
 
 /** Returns the role of the peer with this status. */
@@ -47,7 +47,11 @@ export function roleOf(status: StoreStatus): RedisRole {
     leaderHost: host,
     leaderPort: port,
     offset: shard?.applied ?? 0,
-    replicas: others.map(({ address, up }) => ({ ...placeOf(address), up })),
+    replicas: others.map(({ name, address, up }) => ({
+      ...placeOf(address),
+      up,
+      offset: shard?.followers?.[name] ?? 0,
+    })),
   };
 }
 
@@ -62,7 +66,9 @@ export function roleReply(status: StoreStatus): string {
     ]);
   }
   const connected = replicas.filter(({ up }) => up);
-  const entries = connected.map(({ host, port }) => array([bulk(host), bulk(port), bulk(String(offset))]));
+  const entries = connected.map(({ host, port, offset }) =>
+    array([bulk(host), bulk(port), bulk(String(offset))]),
+  );
   return array([bulk('master'), integer(offset), array(entries)]);
 }
 
@@ -128,7 +134,7 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
   }
   const connected = replicas.filter(({ up }) => up);
   const entries = connected.map(
-    ({ host, port }, i): Field => [
+    ({ host, port, offset }, i): Field => [
       `slave${i}`,
       `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
     ],
@@ -144,9 +150,12 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
 
 function keyspace({ keyspaces }: ServerContext): Field[] {
   const shards = keyspaces.map((id) => native.databaseSizes(id));
+  const ttls = keyspaces.map((id) => native.averageTtls(id));
   return (shards[0] ?? []).flatMap((_, database): Field[] => {
     const [keys, expires] = [0, 1].map((at) => sum(shards.map((sizes) => sizes[database]?.[at] ?? 0)));
-    return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expires},avg_ttl=0`]];
+    const totalMs = sum(shards.map((sizes, at) => (sizes[database]?.[1] ?? 0) * (ttls[at]?.[database] ?? 0)));
+    const averageMs = Math.round(totalMs / (expires || 1));
+    return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expires},avg_ttl=${averageMs}`]];
   });
 }
 

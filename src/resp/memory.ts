@@ -14,9 +14,14 @@ const ALMOST_FULL = 0.9;
 function measure(server: ServerContext) {
   const shards = server.keyspaces.map((id) => native.statistics(id));
   const { maxMemory, maxMemoryPolicy } = shards[0] ?? native.statistics(activityId(server));
+  const counters = server.keyspaces.map((id) => native.keyspaceCounters(id));
+  const used = sum(shards.map(({ memoryBytes }) => memoryBytes));
   return {
     keys: sum(shards.map(({ keys }) => keys)),
-    used: sum(shards.map(({ memoryBytes }) => memoryBytes)),
+    used,
+    peak: Math.max(used, sum(counters.map(({ peakBytes }) => peakBytes))),
+    scripts: Math.max(...counters.map(({ scripts }) => scripts)),
+    libraries: counters[0]?.libraries ?? 0,
     dataset: sum(shards.flatMap(({ memoryByType }) => Object.values(memoryByType))),
     resident: process.memoryUsage.rss(),
     maxMemory,
@@ -32,16 +37,20 @@ function human(bytes: number): string {
 
 /** Returns the section `Memory`. */
 export function memoryFields(server: ServerContext): Field[] {
-  const { used, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
+  const { used, peak, scripts, libraries, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
   const [pending, freed] = native.lazyFreeCounts();
   const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
   return Object.entries({
     ...size('used_memory', used),
     ...size('used_memory_rss', resident),
+    ...size('used_memory_peak', peak),
+    used_memory_peak_perc: `${((100 * used) / peak).toFixed(2)}%`,
     used_memory_overhead: used - dataset,
     used_memory_dataset: dataset,
     used_memory_dataset_perc: `${((100 * dataset) / used).toFixed(2)}%`,
     ...size('total_system_memory', totalmem()),
+    number_of_cached_scripts: scripts,
+    number_of_libraries: libraries,
     ...size('maxmemory', maxMemory),
     maxmemory_policy: maxMemoryPolicy,
     mem_fragmentation_ratio: (resident / used).toFixed(2),
@@ -53,14 +62,16 @@ export function memoryFields(server: ServerContext): Field[] {
 }
 
 function stats(_: readonly Buffer[], { protocol }: Client, server: ServerContext): string {
-  const { keys, used, dataset, resident } = measure(server);
+  const { keys, used, peak, dataset, resident } = measure(server);
   const fields = {
+    'peak.allocated': encode.integer(peak),
     'total.allocated': encode.integer(used),
     'overhead.total': encode.integer(used - dataset),
     'keys.count': encode.integer(keys),
     'keys.bytes-per-key': encode.integer(keys === 0 ? 0 : Math.floor(used / keys)),
     'dataset.bytes': encode.integer(dataset),
     'dataset.percentage': encode.double((100 * dataset) / used, protocol),
+    'peak.percentage': encode.double((100 * used) / peak, protocol),
     fragmentation: encode.double(resident / used, protocol),
     'fragmentation.bytes': encode.integer(resident - used),
   };

@@ -68,12 +68,12 @@ function quoted(argv: readonly Buffer[]): string {
   return line;
 }
 
-/** Sends a request of `client` to all monitors. */
-export function feedMonitors(server: ServerContext, client: Client, argv: readonly Buffer[]): void {
+/** Sends a request to all monitors. `origin`: the database, a space and the address of the client. */
+export function feedMonitors(server: ServerContext, origin: string, argv: readonly Buffer[]): void {
   const monitors = monitorsOf(server);
   if (monitors.lines === '') queueMicrotask(() => flush(server, monitors));
   const time = (native.wallMs() / 1000).toFixed(6);
-  monitors.lines += encode.status(`${time} [${client.database} ${client.address}]${quoted(argv)}`);
+  monitors.lines += encode.status(`${time} [${origin}]${quoted(argv)}`);
   if (monitors.lines.length > limits.respOutputBytesMax) flush(server, monitors);
 }
 

@@ -8,22 +8,20 @@ import { type CommandTable, nameOf, SYNTAX_ERROR } from './command.js';
 import * as encode from './encode.js';
 import { type Field, shardTotals, sum } from './statistics.js';
 
-/** The file that `SAVE` writes in the directory of the store. Clients cannot select another path. */
-export const DUMP_FILE = 'dump.rdb';
 const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];
 
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 
-/** Throws at once if the save cannot start. */
+/** Throws at once if the save cannot start. Clients cannot change the path. */
 function startSave(server: ServerContext): Promise<void> {
-  const dir = server.settings.get('dir');
+  const [dir, file = ''] = ['dir', 'dbfilename'].map((name) => server.settings.get(name));
   if (!dir) {
     throw new HoldfastError(
       'ERR',
-      `there is no directory for ${DUMP_FILE}: set the option dir, or call store.save(path)`,
+      `there is no directory for ${file}: set the option dir, or call store.save(path)`,
     );
   }
-  if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, DUMP_FILE));
+  if (server.counters.add('runningSaves', 1) === 1) return writeDump(server, join(dir, file));
   server.counters.add('runningSaves', -1);
   throw new HoldfastError('ERR', 'Background save already in progress');
 }
@@ -32,7 +30,9 @@ async function writeDump(server: ServerContext, path: string): Promise<void> {
   const { counters, nowMs } = server;
   counters.set('saveStartedAtMs', Math.floor(nowMs()));
   try {
+    const changes = shardTotals(server)('changes');
     await server.store.save(path);
+    counters.set('savedChanges', changes);
     counters.set('lastSaveAtMs', Math.floor(native.wallMs()));
     counters.set('lastSaveFailed', 0);
   } catch (error) {
@@ -50,6 +50,11 @@ function saveInBackground(argv: readonly Buffer[], _: Client, server: ServerCont
   // INFO reports a failure.
   startSave(server).catch(() => {});
   return encode.status('Background saving started');
+}
+
+async function compactLogs(_: readonly Buffer[], __: Client, { store }: ServerContext): Promise<string> {
+  if (await store.compactLogs()) return encode.status('Background append only file rewriting started');
+  return encode.error('ERR there is no log to rewrite: the store has neither dir nor peers');
 }
 
 /** As in Redis, the start counts as the first save. */
@@ -84,6 +89,7 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
 export const PERSISTENCE: CommandTable = {
   SAVE: { arity: 1, run: (_, __, server) => startSave(server).then(() => encode.OK) },
   BGSAVE: { arity: -1, run: saveInBackground },
+  BGREWRITEAOF: { arity: 1, run: compactLogs },
   LASTSAVE: { arity: 1, run: (_, __, server) => encode.integer(lastSaveSeconds(server)) },
   SHUTDOWN: { arity: -1, run: shutdown },
 };
@@ -92,9 +98,11 @@ export const PERSISTENCE: CommandTable = {
 export function persistenceFields(server: ServerContext, { shards }: StoreStatus): Field[] {
   const { counters, nowMs } = server;
   const isSaving = counters.get('runningSaves') > 0;
+  const totals = shardTotals(server);
   return Object.entries({
     loading: Number(shards.some(({ ready }) => !ready)),
-    current_cow_size: shardTotals(server)('snapshotBytes'),
+    current_cow_size: totals('snapshotBytes'),
+    rdb_changes_since_last_save: totals('changes') - counters.get('savedChanges'),
     rdb_bgsave_in_progress: Number(isSaving),
     rdb_last_save_time: lastSaveSeconds(server),
     rdb_last_bgsave_status: counters.get('lastSaveFailed') ? 'err' : 'ok',
@@ -102,6 +110,7 @@ export function persistenceFields(server: ServerContext, { shards }: StoreStatus
     rdb_current_bgsave_time_sec: isSaving ? seconds(nowMs() - counters.get('saveStartedAtMs')) : -1,
     rdb_saves: counters.get('saves'),
     aof_enabled: server.settings.get('dir') ? 1 : 0,
+    aof_rewrite_in_progress: Number(shards.some(({ isCompacting }) => isCompacting)),
     aof_current_size: sum(shards.map(({ logBytes }) => logBytes)),
   });
 }

@@ -13,6 +13,7 @@ const NAMES = [
   'allPausedUntilMs',
   'runningSaves',
   'saves',
+  'savedChanges',
   'saveStartedAtMs',
   'lastSaveAtMs',
   'lastSaveMs',

@@ -1,6 +1,6 @@
 /** The sections of `INFO` with statistics, and `CONFIG RESETSTAT`. */
-import { type NativeStatistics, native } from '../native/addon.js';
-import type { CommandStatistics } from '../native/addon-activity.js';
+import { native } from '../native/addon.js';
+import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.js';
 import { Topic } from '../native/addon-subscriber.js';
 import type { ServerContext } from './client.js';
 import { OK } from './encode.js';
@@ -8,9 +8,7 @@ import { OK } from './encode.js';
 /** A line of `INFO`. */
 export type Field = readonly [string, string | number];
 
-type Amount = {
-  [N in keyof NativeStatistics]: NativeStatistics[N] extends number ? N : never;
-}[keyof NativeStatistics];
+type Amount = keyof KeyspaceCounters | 'expiredKeys' | 'evictedKeys' | 'snapshotBytes';
 
 const PERCENTILES = [50, 99, 99.9];
 
@@ -23,7 +21,7 @@ export function activityId({ keyspaces }: Pick<ServerContext, 'keyspaces'>): num
 
 /** Reads the statistics of all shards. The returned function adds up one of their amounts. */
 export function shardTotals({ keyspaces }: ServerContext): (name: Amount) => number {
-  const shards = keyspaces.map((id) => native.statistics(id));
+  const shards = keyspaces.map((id) => ({ ...native.statistics(id), ...native.keyspaceCounters(id) }));
   return (name) => sum(shards.map((shard) => shard[name]));
 }
 
@@ -48,6 +46,8 @@ export function totalFields(server: ServerContext): Field[] {
     pubsubshard_channels: names(Topic.shardChannel),
     tracking_total_keys: names(Topic.key),
     tracking_total_prefixes: names(Topic.prefix),
+    keyspace_hits: shards('hits'),
+    keyspace_misses: shards('misses'),
     total_error_replies: errorReplies,
   });
 }

@@ -1,9 +1,11 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 import { factOf } from '../commands/table.js';
 import { type Encoded, native } from '../native/addon.js';
+import { withoutTouch } from '../native/no-touch.js';
 import { splitArray } from '../native/reply.js';
 import type { Client, ServerContext } from './client.js';
 import { descriptionOf, fitsArity, nameOf } from './command.js';
+import { databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
 import { feedMonitors } from './monitor.js';
 import { ClientPause } from './pause.js';
@@ -18,6 +20,7 @@ type Dispatch = (name: string, argv: readonly Buffer[]) => Dispatched;
 interface Call {
   readonly command: Description;
   readonly argv: readonly Buffer[];
+  readonly database: number;
 }
 
 const ERROR_BYTES_MAX = 64;
@@ -87,10 +90,12 @@ export class Supervisor {
       const error = reply instanceof Promise ? undefined : errorOf(reply);
       if (error !== undefined) native.recordRejection(activityId(this.#server), command?.name ?? '', error);
     } else if (queued >= 0 && client.queued > queued) {
-      this.#queued.push({ command, argv });
+      const before = this.#queued.at(-1)?.database ?? client.database;
+      const selected = name === 'SELECT' ? databaseOf(argv[1]) : before;
+      this.#queued.push({ command, argv, database: typeof selected === 'number' ? selected : before });
       client.queuedBytes += sum(argv.map(({ length }) => length));
     } else {
-      this.#observe({ command, argv }, reply, startedAtMs);
+      this.#observe({ command, argv, database: client.database }, reply, startedAtMs);
     }
     if (queued >= 0 && (client.queued < 0 || name === 'EXEC')) {
       this.#queued.length = 0;
@@ -101,6 +106,7 @@ export class Supervisor {
 
   #tryDispatch(name: string, argv: readonly Buffer[]): Dispatched {
     try {
+      if (this.#client.noTouch && name !== 'TOUCH') return withoutTouch(() => this.#dispatch(name, argv));
       return this.#dispatch(name, argv);
     } catch (thrown) {
       return encode.failure(thrown);
@@ -115,12 +121,13 @@ export class Supervisor {
     const finish = (value: Encoded): void => {
       if (isBlocked) this.#server.counters.add('blockedClients', -1);
       this.#record(call, (endedAtMs ?? this.#server.nowMs()) - startedAtMs, errorOf(value));
-      if (queued !== undefined) this.#recordTransaction(call, queued, value);
+      if (queued !== undefined) this.#recordTransaction(queued, value);
+      if (!isBlocked) this.#show(call);
     };
     if (isBlocked) this.#server.counters.add('blockedClients', 1);
     if (reply instanceof Promise) void reply.then(finish);
     else finish(reply);
-    if (queued === undefined) this.#show(call);
+    if (isBlocked) this.#show(call);
   }
 
   #record(call: Call, ms: number, error: string | undefined): void {
@@ -130,20 +137,18 @@ export class Supervisor {
   }
 
   /** A transaction runs in one step, so `EXEC` has its whole time. */
-  #recordTransaction(exec: Call, queued: readonly Call[], reply: Encoded): void {
-    if (/^\*\d/.test(startOf(reply))) {
-      const replies = reply.includes('\n-') ? itemsOf(reply) : [];
-      queued.forEach((call, at) => {
-        this.#record(call, 0, errorOf(replies[at] ?? ''));
-        this.#show(call);
-      });
-    }
-    this.#show(exec);
+  #recordTransaction(queued: readonly Call[], reply: Encoded): void {
+    if (!/^\*\d/.test(startOf(reply))) return;
+    const replies = reply.includes('\n-') ? itemsOf(reply) : [];
+    queued.forEach((call, at) => {
+      this.#record(call, 0, errorOf(replies[at] ?? ''));
+      this.#show(call);
+    });
   }
 
   #show(call: Call): void {
     if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
-    feedMonitors(this.#server, this.#client, withoutPasswords(call));
+    feedMonitors(this.#server, `${call.database} ${this.#client.address}`, withoutPasswords(call));
   }
 }
 

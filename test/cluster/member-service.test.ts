@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { MemberService, type ShardReport } from '../../src/cluster/member-service.js';
-import type { PeerInfo } from '../../src/cluster/protocol.js';
+import { MemberService } from '../../src/cluster/member-service.js';
+import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
 
 const REPORT: ShardReport = {
   shard: 0,

@@ -2,6 +2,7 @@
 
 use super::guard::Refused;
 use crate::activity::{CommandCounts, Counts, Thresholds, Traffic};
+use crate::keyspace::NO_TOUCH;
 use crate::keyspace::registry::{self, Registered};
 use crate::{glob, lazy_free};
 use napi::bindgen_prelude::BufferSlice;
@@ -79,6 +80,17 @@ pub struct SlowThresholds {
     pub slow_micros: i64,
     pub entries_max: u32,
     pub spike_ms: i64,
+}
+
+/// The counters of a keyspace.
+#[napi(object)]
+pub struct KeyspaceCounters {
+    pub hits: f64,
+    pub misses: f64,
+    pub changes: f64,
+    pub peak_bytes: f64,
+    pub scripts: u32,
+    pub libraries: u32,
 }
 
 fn find(id: u32) -> Result<Arc<Registered>, Refused> {
@@ -200,9 +212,40 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
             recorded.slow.spikes.clear();
             recorded.slow.worst_ms = 0;
         }
-        _ => recorded.counts = Counts::default(),
+        _ => {
+            recorded.counts = Counts::default();
+            drop(recorded);
+            found.keyspace.reset_counters();
+        }
     }
     Ok(())
+}
+
+/// Returns the counters of a keyspace.
+#[napi(catch_unwind)]
+pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
+    let keyspace = &find(id)?.keyspace;
+    let (counters, catalog) = (keyspace.counters(), keyspace.scripts().catalog());
+    Ok(KeyspaceCounters {
+        hits: counters.hits.get() as f64,
+        misses: counters.misses.get() as f64,
+        changes: counters.changes.get() as f64,
+        peak_bytes: keyspace.sample_peak() as f64,
+        scripts: catalog.scripts().len() as u32,
+        libraries: catalog.libraries.iter().len() as u32,
+    })
+}
+
+/// Estimates the average milliseconds until an expiry for each database.
+#[napi(catch_unwind)]
+pub fn average_ttls(id: u32) -> Result<Vec<f64>, Refused> {
+    Ok(find(id)?.keyspace.average_ttls().into())
+}
+
+/// Sets whether the commands of this thread leave access times unchanged.
+#[napi(catch_unwind)]
+pub fn set_no_touch(is_on: bool) {
+    NO_TOUCH.set(is_on);
 }
 
 /// Returns the numbers of values that the background thread has to free, and has freed.

@@ -44,6 +44,7 @@ pub(super) fn read<const N: usize, R>(
     let mut db = shard.keyspace.db_for(key);
     check_not_faulted(&shard.keyspace)?;
     db.announce_misses(&[key]);
+    db.expect_reads(1);
     Ok(Some(op(&mut db)?))
 }
 

@@ -252,6 +252,7 @@ fn run(
     }
     if !spec.write {
         db.announce_misses(&keys);
+        db.expect_reads(keys.len());
     }
     (spec.handler)(&mut db, argv)
 }

@@ -139,6 +139,7 @@ impl Keyspace {
         // Before the clock is read, so that the sweep covers the time of this entry.
         let applied = self.listeners.history.applied();
         let (now, started) = (self.now_ms(), Instant::now());
+        self.sample_peak();
         let first = self.cron_segment.load(Ordering::Relaxed);
         let (mut drained, mut expires, mut changed_keys) = (0, false, None);
         // Before the first segment is locked, so that a concurrent write sets it again.

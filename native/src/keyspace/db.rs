@@ -48,6 +48,8 @@ pub struct Db<'k> {
     locked_key: Option<(&'k [u8], u64)>,
     /// Time of the command. The clock is read on first use.
     now_ms: Cell<Option<i64>>,
+    /// See [`Db::expect_reads`].
+    pub(super) expected_reads: Cell<usize>,
     rng: Option<Rng>,
     pub(super) seed: Option<u64>,
     /// Changed keys that have blocked clients.
@@ -101,6 +103,7 @@ impl<'k> Db<'k> {
             database: 0,
             locked_key: None,
             now_ms: Cell::new(now_ms),
+            expected_reads: Cell::new(0),
             rng: None,
             seed,
             changed_keys: None,
@@ -292,33 +295,26 @@ impl<'k> Db<'k> {
     }
 
     #[inline]
-    pub(super) fn entry(&self, key: &[u8]) -> Option<&Entry> {
+    fn look_up(&self, key: &[u8]) -> Option<(&Segment, &Entry)> {
         let hash = self.hash_of(key);
-        let segment = self.segment(hash)?;
-        let entry = segment.find(hash, key).filter(|entry| self.is_alive(entry))?;
+        let stripe = self.stripe(hash);
+        let segment = stripe.get(self.database);
+        let entry = segment.and_then(|segment| segment.find(hash, key));
+        let entry = entry.filter(|entry| self.is_alive(entry));
+        self.count_lookup(&stripe.counters, entry.is_some());
+        segment.zip(entry)
+    }
+
+    #[inline]
+    pub(super) fn entry(&self, key: &[u8]) -> Option<&Entry> {
+        let (segment, entry) = self.look_up(key)?;
         self.touch_entry(segment, entry);
         Some(entry)
     }
 
     /// Returns the entry of a key without an update of its access time.
     pub(super) fn peek(&self, key: &[u8]) -> Option<&Entry> {
-        let hash = self.hash_of(key);
-        self.segment(hash)?
-            .find(hash, key)
-            .filter(|entry| self.is_alive(entry))
-    }
-
-    /// Updates the access time or frequency. Does not write the same value again, so that the cache line
-    /// stays clean.
-    #[inline]
-    fn touch_entry(&self, segment: &Segment, entry: &Entry) {
-        let keyspace = self.keyspace;
-        let used = keyspace
-            .tracking()
-            .used(entry.access(), keyspace.access_s(), || segment.random_bits());
-        if used != entry.access() {
-            entry.set_access(used);
-        }
+        self.look_up(key).map(|(_, entry)| entry)
     }
 
     /// Inserts an entry. The key must not exist.

@@ -21,6 +21,7 @@ mod access;
 pub mod blocking;
 pub mod broker;
 mod budget;
+mod counters;
 mod cron;
 mod db;
 mod digest;
@@ -64,7 +65,7 @@ pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
 pub use stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
-pub use usage::Usage;
+pub use usage::{NO_TOUCH, Usage};
 pub use watch::Watch;
 
 use crate::clock;
@@ -188,6 +189,8 @@ pub struct Keyspace {
     has_watched: AtomicBool,
     pool: Mutex<Pool>,
     evicted: AtomicU64,
+    /// See [`Keyspace::sample_peak`].
+    peak_bytes: AtomicUsize,
     /// The segment with which the cron thread continues.
     cron_segment: AtomicUsize,
     /// Number of ticks for which the cron thread does not look for expired keys, because no key has an
@@ -239,6 +242,7 @@ impl Keyspace {
             has_watched: AtomicBool::new(false),
             pool: Mutex::default(),
             evicted: AtomicU64::new(0),
+            peak_bytes: AtomicUsize::new(0),
             cron_segment: AtomicUsize::new(0),
             cron_skips: AtomicU32::new(0),
             is_written: AtomicBool::new(false),

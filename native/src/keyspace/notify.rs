@@ -223,6 +223,7 @@ impl<'k> Db<'k> {
     #[inline]
     pub fn notify(&mut self, class: Class, event: &str, key: &[u8]) {
         self.end_watches(key);
+        self.count_change();
         self.notifier().changed(Cause::Write, key, true);
         self.announce(class, event, key);
     }

@@ -88,7 +88,7 @@ pub struct Segment {
     /// Heap size of the pages' tables.
     page_bytes: usize,
     /// Number of keys that were removed because they had expired.
-    expired: u64,
+    pub(super) expired: u64,
     /// The state of [`Segment::random_bits`].
     random_bits: Cell<u32>,
 }

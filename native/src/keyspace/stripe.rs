@@ -3,6 +3,7 @@
 //! A key has the same hash and the same lock in every database. So a command can change its database without
 //! other locks, and routing ignores databases. Only database 0 needs memory before its first write.
 
+use super::counters::Counters;
 use super::snapshot::KeyspaceSnapshot;
 use super::watch::Watches;
 use super::{Db, Segment};
@@ -27,6 +28,7 @@ pub type DatabaseKey = (Database, Box<[u8]>);
 pub struct Stripe {
     /// Databases 1 to 15. The pointer shares a cache line with the lock.
     others: Option<Box<[Option<Box<Segment>>; DATABASES as usize - 1]>>,
+    pub(super) counters: Counters,
     first: Segment,
     /// The value of [`Stripe::used`] that the budget of the keyspace knows.
     pub reported: usize,
@@ -151,6 +153,7 @@ impl Db<'_> {
         self.all()
             .iter_mut()
             .for_each(|stripe| stripe.watches.flush(only));
+        self.count_change();
         let segments = self.all().iter_mut().flat_map(|stripe| stripe.iter_mut());
         let selected = segments.filter(|(database, _)| only.is_none_or(|only| only == *database));
         let emptied: Vec<Segment> = selected.filter_map(|(_, segment)| segment.clear()).collect();
@@ -163,6 +166,7 @@ impl Db<'_> {
     pub fn swap(&mut self, a: Database, b: Database) {
         if a != b {
             self.end_watches_in([a, b]);
+            self.count_change();
             self.all().iter_mut().for_each(|stripe| stripe.swap(a, b));
             self.keyspace.notifier(a.min(b)).flushed();
         }

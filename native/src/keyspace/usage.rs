@@ -1,7 +1,8 @@
 //! Access time, access frequency and memory of a key.
 
 use super::access::{self, Tracking};
-use super::{Db, Entry, expiry_index};
+use super::{Db, Entry, Segment, expiry_index};
+use std::cell::Cell;
 
 /// Access time or frequency of a key, depending on the eviction policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +24,25 @@ pub(super) fn access_bits(tracking: Tracking, usage: Usage, now_s: u32) -> Optio
     }
 }
 
+thread_local! {
+    /// Whether the commands of this thread leave access times unchanged, for `CLIENT NO-TOUCH`.
+    pub static NO_TOUCH: Cell<bool> = const { Cell::new(false) };
+}
+
 impl Db<'_> {
+    /// Updates the access time or frequency. Does not write the same value again, so that the cache line
+    /// stays clean.
+    #[inline]
+    pub(super) fn touch_entry(&self, segment: &Segment, entry: &Entry) {
+        let keyspace = self.keyspace;
+        let used = keyspace
+            .tracking()
+            .used(entry.access(), keyspace.access_s(), || segment.random_bits());
+        if used != entry.access() && !NO_TOUCH.get() {
+            entry.set_access(used);
+        }
+    }
+
     /// Whether the key exists. Updates its access time.
     pub fn touch(&self, key: &[u8]) -> bool {
         self.entry(key).is_some()

@@ -121,7 +121,7 @@ function describeParent(parent: CatalogEntry, children: readonly CatalogEntry[])
   const help = {
     name: `${parent.name}|help`,
     summary: 'Lists the subcommands.',
-    traits: ['loading', 'stale'],
+    traits: ['loading', 'stale', ...parent.traits.filter((trait) => trait.startsWith('@'))],
   };
   const inheriting = children.map((child) => ({ ...child, traits: [...child.traits, ...parent.traits] }));
   const subcommands = [...inheriting, { ...parent, ...help }].map(describeCommand);

@@ -59,7 +59,7 @@ WAIT replicas milliseconds
 DISCARD
   - Ends a transaction without running it. (noscript loading stale fast allow_busy)
 EXEC
-  - Runs the queued commands in one step. (noscript loading stale skip_slowlog)
+  - Runs the queued commands in one step. (noscript loading stale)
 MULTI
   - Queues the following commands until EXEC. (noscript loading stale fast allow_busy)
 UNWATCH
@@ -165,7 +165,7 @@ CONFIG|GET pattern...
 CONFIG|RESETSTAT
   - Resets the statistics of INFO.
 CONFIG|REWRITE
-  - Returns an error, because there is no configuration file.
+  - Returns OK if the directory keeps the changed settings.
 CONFIG|SET <name value>...
   - Changes settings. (all_nodes/all_succeeded)
 DBSIZE

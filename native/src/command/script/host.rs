@@ -134,6 +134,8 @@ impl Commands<'_, '_> {
             *steps = ALL_SEGMENTS_STEPS + KEY_STEPS * visited;
         }
         self.db.lock_more(Scope::Keys(&spec.keys_of(argv)));
+        self.db
+            .expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
         let reply = (spec.handler)(self.db, argv)?;
         // The number of subscribers is no replicated state.
         let is_uncertain = matches!(spec.name, "publish" | "spublish") && self.db.is_replicated();

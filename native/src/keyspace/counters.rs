@@ -1,0 +1,97 @@
+//! The counters of a keyspace for `INFO`. They differ between peers.
+
+use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS};
+use std::cell::Cell;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The counters of a stripe. Its lock guards them, so commands need no atomic operations.
+#[derive(Debug, Default)]
+pub struct Counters {
+    /// Keys that a read has found.
+    pub hits: Cell<u64>,
+    /// Keys that a read has not found.
+    pub misses: Cell<u64>,
+    /// Changes of keys. Never reset, because saves compare it.
+    pub changes: Cell<u64>,
+}
+
+impl Db<'_> {
+    /// Must be called before each command with the number of keys that it reads, or 0 for a write. A command
+    /// can look a key up several times, so only its first `keys` lookups count as hits or misses.
+    #[inline]
+    pub fn expect_reads(&self, keys: usize) {
+        self.expected_reads.set(keys);
+    }
+
+    #[inline]
+    pub(super) fn count_lookup(&self, counters: &Counters, is_hit: bool) {
+        if let Some(remaining) = self.expected_reads.get().checked_sub(1) {
+            self.expected_reads.set(remaining);
+            let counter = if is_hit { &counters.hits } else { &counters.misses };
+            counter.update(|count| count + 1);
+        }
+    }
+
+    /// Only the sum is of interest, so any locked stripe can count the changes.
+    #[inline]
+    pub(super) fn count_change(&self) {
+        let stripe = match &self.locked {
+            LockedSegments::One(_, guard) => Some(guard),
+            LockedSegments::Many(guards) => guards.first().map(|(_, guard)| guard),
+            LockedSegments::All(guards) => guards.first(),
+            LockedSegments::None => None,
+        };
+        if let Some(stripe) = stripe {
+            stripe.counters.changes.update(|count| count + 1);
+        }
+    }
+}
+
+impl Keyspace {
+    /// Returns the sums of all stripes.
+    pub fn counters(&self) -> Counters {
+        let sum = Counters::default();
+        for segment in 0..SEGMENTS {
+            let counters = &self.lock(segment).counters;
+            sum.hits.update(|count| count + counters.hits.get());
+            sum.misses.update(|count| count + counters.misses.get());
+            sum.changes.update(|count| count + counters.changes.get());
+        }
+        sum
+    }
+
+    /// Resets the numbers of hits, misses, expired keys and evicted keys.
+    pub fn reset_counters(&self) {
+        self.evicted.store(0, Relaxed);
+        for segment in 0..SEGMENTS {
+            let mut stripe = self.lock(segment);
+            stripe.counters.hits.set(0);
+            stripe.counters.misses.set(0);
+            stripe.iter_mut().for_each(|(_, segment)| segment.expired = 0);
+        }
+    }
+
+    /// Measures the memory, without locked segments. Returns the largest result of all calls.
+    pub fn sample_peak(&self) -> usize {
+        let free = self.segments.iter().filter_map(|segment| segment.0.try_lock());
+        let bytes = self.fixed_bytes() + free.map(|stripe| stripe.used()).sum::<usize>();
+        self.peak_bytes.fetch_max(bytes, Relaxed).max(bytes)
+    }
+
+    /// Estimates the average milliseconds until an expiry for each database, from one key of each segment.
+    pub fn average_ttls(&self) -> [f64; DATABASES as usize] {
+        let now = self.now_ms();
+        let mut sums = [(0.0, 0); DATABASES as usize];
+        for number in 0..SEGMENTS {
+            for (database, segment) in self.lock(number).iter() {
+                let sample = segment.sample_due(Some(self.draw_seed()));
+                if let Some(at) = sample.and_then(|entry| entry.expire_at()) {
+                    let (ms, keys) = &mut sums[usize::from(database)];
+                    *ms += at.saturating_sub(now).max(0) as f64 * segment.expires() as f64;
+                    *keys += segment.expires();
+                }
+            }
+        }
+        sums.map(|(ms, keys)| ms / keys.max(1) as f64)
+    }
+}

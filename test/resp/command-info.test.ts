@@ -1,0 +1,177 @@
+/** `COMMAND` agrees with the commands that exist, with the native table, and with redis-server. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { open, type Store } from 'holdfast';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { native } from '../../src/native/addon.js';
+import { COMMANDS } from '../../src/resp/connection-commands.js';
+import { CATALOG } from '../../src/resp/reference/catalog.js';
+import { keyRange } from '../../src/resp/reference/key-specs.js';
+import { fewestArguments } from '../../src/resp/reference/syntax.js';
+import { type Redis as RedisServer, redisVersion, startRedis } from '../support/redis.js';
+import { ask } from './ask.js';
+
+let store: Store;
+let ours: Redis;
+beforeAll(async () => {
+  store = await open({ resp: { port: 0 } });
+  ours = new Redis({ ...store.respAddress });
+});
+afterAll(() => {
+  ours.disconnect();
+  return store.close();
+});
+
+const isPublic = (name: string) => !/^holdfast\./i.test(name);
+
+test('the syntax of each native command has the arity and the keys of its row', () => {
+  for (const { name, arity, keys } of native.commandTable().filter(({ name }) => isPublic(name))) {
+    const command = CATALOG.get(name.toUpperCase());
+    expect.soft(command, name).toBeDefined();
+    if (command === undefined || command.subcommands.length > 0) continue;
+    expect.soft(1 + fewestArguments(command.parameters), name).toBe(Math.abs(arity));
+    // A channel selects a shard, but is no key.
+    if (typeof keys === 'string' || name === 'publish') continue;
+    if ('counted' in keys)
+      expect.soft(command.keySpecs, name).toMatchObject([{ counted: true, index: keys.counted }]);
+    else expect.soft(keyRange(command.keySpecs), name).toEqual([keys.first, keys.last, keys.step]);
+  }
+});
+
+test('each command of the connection is described with its arity', () => {
+  for (const [name, { arity, subcommands = [] }] of [...COMMANDS].filter(([name]) => isPublic(name))) {
+    expect.soft(CATALOG.get(name)?.arity, name).toBe(arity);
+    for (const [child, row] of subcommands)
+      expect.soft(CATALOG.get(`${name}|${child}`)?.arity, child).toBe(row.arity);
+  }
+});
+
+test('each described command exists', async () => {
+  const requests = [...CATALOG.values()].filter(({ name }) => !/subscribe|quit|shutdown|monitor/.test(name));
+  const checks = requests.map(async ({ name, arity, subcommands }) => {
+    // Too many or too few arguments where possible, so that the command has no effect.
+    const line = name.replace('|', ' ') + ' x'.repeat(subcommands.length > 0 ? 0 : Math.max(arity, 0));
+    expect.soft(JSON.stringify(await ask(ours, line)), name).not.toMatch(/^"ERR unknown (sub)?command '/);
+  });
+  await Promise.all(checks);
+});
+
+describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', () => {
+  let server: RedisServer;
+  let theirs: Redis;
+  beforeAll(async () => {
+    server = await startRedis();
+    theirs = new Redis(server.port);
+  });
+  afterAll(() => {
+    theirs.disconnect();
+    return server[Symbol.asyncDispose]();
+  });
+
+  const cli = async (port: number | undefined, ...args: string[]) =>
+    (await promisify(execFile)('redis-cli', ['-p', String(port), ...args])).stdout;
+
+  type Row = [string, number, string[], number, number, number, string[], string[], object[], Row[]];
+
+  /** Returns each fact of each command as a text. */
+  async function facts(port: number | undefined): Promise<Map<string, string>> {
+    const json = await cli(port, '--json', 'COMMAND');
+    const rows: Row[] = JSON.parse(json, (name, value) => (name === 'notes' ? undefined : value));
+    const all = rows.flatMap((row) => [row, ...row[9]]);
+    return new Map(
+      all.flatMap(([name, arity, flags, first, last, step, categories, tips, specs]) => {
+        const row = {
+          arity,
+          flags: flags.sort(),
+          range: [first, last, step],
+          categories,
+          tips: tips.sort(),
+          specs,
+        };
+        return Object.entries(row).map(
+          ([fact, value]) => [`${name} ${fact}`, JSON.stringify(value)] as const,
+        );
+      }),
+    );
+  }
+
+  test('flags, categories, tips and key specifications differ only on purpose', async () => {
+    const [own, other] = await Promise.all([facts(store.respAddress?.port), facts(server.port)]);
+    const shared = [...own.keys()].filter((fact) => other.has(fact));
+    expect(shared.length).toBeGreaterThan(1_700);
+    const intended = [
+      // As in Redis 7.2.
+      ...['zrank', 'zrevrank', 'command|getkeys', 'command|getkeysandflags'].map((name) => `${name} arity`),
+      ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'bzpopmin', 'bzpopmax'].map((name) => `${name} flags`),
+      // The subcommands of DEBUG have its flags, and the slow log contains EXEC.
+      ...['debug flags', 'debug categories', 'exec flags'],
+      // Each key of LCS has a specification, and HELP has the category of its group.
+      ...['lcs specs', 'pubsub|help categories'],
+      // PFCOUNT only reads, SINTERSTORE overwrites, and the key after STORE has a specification.
+      ...['pfcount specs', 'sinterstore specs', 'sort specs', 'sort_ro specs', 'sort_ro flags'],
+    ];
+    expect(shared.filter((fact) => own.get(fact) !== other.get(fact)).sort()).toEqual(intended.sort());
+  });
+
+  test('keys, filters and errors are the same', async () => {
+    const requests = [
+      ...['get k', 'mset a 1 b 2', 'blpop a b 0', 'eval s 2 a b c', 'eval s 0', 'eval s 3 a', 'lcs a b'],
+      ...[
+        'zunionstore d 2 a b weights 1 2',
+        'zunion 3 a',
+        'zunion 0 a',
+        'xread count 1 streams a b 0 0',
+        'watch a b',
+      ],
+      ...[
+        'sort a store x store y',
+        'georadius a 1 2 3 m store d',
+        'memory usage k',
+        'nope k',
+        'get a b',
+        'echo a',
+      ],
+    ];
+    const lines = [
+      ...requests.map((request) => `COMMAND GETKEYS ${request}`),
+      ...[
+        'COMMAND GETKEYSANDFLAGS lmove a b left left',
+        'COMMAND INFO get nope config|get',
+        'COMMAND DOCS nope',
+      ],
+      ...[
+        'CLIENT KILL 1.2.3.4:5',
+        'CLIENT KILL ID 0',
+        'CLIENT KILL TYPE x',
+        'CLIENT KILL USER x',
+        'CLIENT KILL a b',
+      ],
+      ...[
+        'CLIENT KILL ID 99999',
+        'CLIENT KILL ID 1 SKIPME',
+        'CLIENT REPLY x',
+        'CLIENT NO-EVICT x',
+        'CLIENT NOPE',
+      ],
+      ...['CLIENT PAUSE x', 'CLIENT PAUSE -1', 'CLIENT PAUSE 1 x', 'CLIENT PAUSE 1 ALL x', 'CLIENT UNPAUSE'],
+      ...['SLOWLOG GET -2', 'SLOWLOG GET x', 'SLOWLOG GET 1 2', 'SLOWLOG', 'LATENCY LATEST', 'LATENCY RESET'],
+      ...['LATENCY GRAPH x', 'LATENCY HISTORY x', 'LATENCY HISTOGRAM nope', 'MEMORY PURGE', 'MEMORY NOPE'],
+      ...['WAIT 0 0', 'WAIT 1 1', 'WAIT x 0', 'WAIT 0 -1', 'BGSAVE x', 'MODULE LIST'],
+      ...['SHUTDOWN ABORT', 'SHUTDOWN SAVE NOSAVE', 'MULTI', 'WAIT 1 0', 'EXEC', 'MULTI', 'SAVE', 'EXEC'],
+    ];
+    for (const line of lines) expect.soft(await ask(ours, line), line).toEqual(await ask(theirs, line));
+    for (const filter of ['ACLCAT list', 'ACLCAT x', 'PATTERN CONFIG*', 'MODULE x', 'NOPE x', 'PATTERN']) {
+      const names = async (redis: Redis) =>
+        [await ask(redis, `COMMAND LIST FILTERBY ${filter}`)].flat().sort();
+      expect.soft(await names(ours), filter).toEqual(await names(theirs));
+    }
+  });
+
+  test('redis-cli builds its hints from COMMAND DOCS', async () => {
+    const help = await cli(store.respAddress?.port, 'help', '@sorted-set');
+    expect(help).toContain('key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]');
+    expect(help).toContain('numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX]');
+    expect(help).toContain('Stores the result of ZUNION.');
+  });
+});
