@@ -5,7 +5,7 @@
 //! - [`structure`]: data structures; [`value`]: the data types.
 //! - [`keyspace`]: the hash table of keys, and the interface for commands, [`keyspace::Db`].
 //! - [`command`]: the commands; [`replica`]: applies the entries of a replicated log.
-//! - [`script`]: Lua.
+//! - [`script`]: runs scripts in Lua.
 //! - [`rdb`], [`resp`]: formats of files and messages.
 //! - `heap`: the global allocator; `binding`: the functions for Node.js.
 //!
