@@ -46,6 +46,17 @@ describe('three peers with two shards', () => {
     await expectEqualPeers();
   });
 
+  test.each([
+    ['hscan', "'hset', KEYS[1], 'm' .. i, 1", ['1']],
+    ['zscan', "'zadd', KEYS[1], 1, 'm' .. i", ['1']],
+    ['sscan', "'sadd', KEYS[1], 'm' .. i", []],
+  ])('%s does not show the hash function of the process', async (scan, add, value) => {
+    const script = `for i = 1, 600 do redis.call(${add}) end
+      return redis.call('${scan}', KEYS[1], 0, 'MATCH', 'm?', 'COUNT', 2)`;
+    const sorted = [...'123456789'].flatMap((digit) => [`m${digit}`, ...value]);
+    expect(await cluster.store('a').eval(script, { keys: [scan] })).toEqual(['0', sorted]);
+  });
+
   test('scripts and libraries survive a failover, a snapshot from the leader and a restart', async () => {
     const { name } = await (await cluster.leader()).status();
     const other = name === 'a' ? 'b' : 'a';

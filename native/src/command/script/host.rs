@@ -2,7 +2,7 @@
 
 use crate::command::args::is_option;
 use crate::command::route::{Route, route};
-use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve};
+use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::{Db, Scope};
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY};
@@ -133,20 +133,49 @@ impl Commands<'_, '_> {
             let visited = if spec.name == "keys" { self.db.len() } else { 0 };
             *steps = ALL_SEGMENTS_STEPS + KEY_STEPS * visited;
         }
-        self.db.lock_more(Scope::Keys(&spec.keys_of(argv)));
-        self.db
-            .expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
-        let reply = (spec.handler)(self.db, argv)?;
-        // The number of subscribers is no replicated state.
-        let is_uncertain = matches!(spec.name, "publish" | "spublish") && self.db.is_replicated();
-        Ok(if is_uncertain { Reply::Int(0) } else { reply })
+        let keys = spec.keys_of(argv);
+        self.db.lock_more(Scope::Keys(&keys));
+        self.db.expect_reads(if spec.write { 0 } else { keys.len() });
+        match spec.name {
+            "hscan" | "sscan" | "zscan" if self.must_agree() => self.scan_at_once(spec, argv),
+            // The number of subscribers is no replicated state.
+            "publish" | "spublish" if self.must_agree() => {
+                (spec.handler)(self.db, argv).and(Ok(Reply::Int(0)))
+            }
+            _ => (spec.handler)(self.db, argv),
+        }
+    }
+
+    /// Whether all peers have to receive the same replies.
+    fn must_agree(&self) -> bool {
+        self.may_write && self.db.is_replicated()
+    }
+
+    /// Returns a whole collection as one sorted page. Its order and its cursors depend on a secret of the process.
+    fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>) -> CommandResult {
+        scan::cursor(argv[2])?;
+        let mut whole = argv.to_vec();
+        whole[2] = b"0";
+        whole.extend(["COUNT", "4294967295"].map(str::as_bytes));
+        let Reply::Array(mut page) = (spec.handler)(self.db, &whole)? else {
+            unreachable!("a scan returns an array")
+        };
+        if let Some(Reply::Array(items)) = page.last_mut() {
+            let mut elements: Vec<_> = items.chunks(if spec.name == "sscan" { 1 } else { 2 }).collect();
+            elements.sort_unstable_by_key(|&element| match &element[0] {
+                Reply::Bulk(name) => Some(name),
+                _ => None,
+            });
+            *items = elements.concat();
+        }
+        Ok(Reply::Array(page))
     }
 
     fn check(&self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
         if spec.locks != Locks::Keys || spec.name.starts_with("holdfast.") {
             return Err(NOT_ALLOWED);
         }
-        if self.may_write && self.db.is_replicated() && PEER_DEPENDENT.contains(&spec.name) {
+        if self.must_agree() && PEER_DEPENDENT.contains(&spec.name) {
             return Err(Status::Owned(format!(
                 "ERR the reply of '{}' differs between peers, so only read-only scripts may call it",
                 spec.name
