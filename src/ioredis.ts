@@ -27,12 +27,30 @@ export interface StoreConnectionOptions {
  * @throws TypeError if `store` is not a store.
  */
 export function createRedis(store: Store, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
-  return new Redis({ ...redisOptions(store), ...options });
+  return yieldAfterEnd(new Redis({ ...redisOptions(store), ...options }), store);
+}
+
+/**
+ * Delays the errors of a client and its duplicates after the store has closed. ioredis would reject in the same turn.
+ * A library that retries without a pause would then block the event loop forever.
+ */
+function yieldAfterEnd(client: Redis, store: Store): Redis {
+  // The methods are looked up for each call, because tracing libraries replace them.
+  const { prototype } = Redis;
+  client.sendCommand = (command, stream) => {
+    const send = () => prototype.sendCommand.call(client, command, stream);
+    if (client.status !== 'end' || !store.isClosed) return send();
+    setTimeout(send, RETRY_STEP_MS);
+    return command.promise;
+  };
+  client.duplicate = ((options) =>
+    yieldAfterEnd(prototype.duplicate.call(client, options) as Redis, store)) as Redis['duplicate'];
+  return client;
 }
 
 /**
  * Returns connection options for libraries that create their own ioredis clients, such as
- * `new Queue('mail', { connection: redisOptions(store) })`. The clients behave as those of {@link createRedis}.
+ * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
  *
  * @throws TypeError if `store` is not a store.
  */

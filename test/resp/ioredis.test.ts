@@ -78,6 +78,19 @@ test('the client is an instance of ioredis with the given options', async () => 
   expect(() => createRedis(Promise.resolve() as never)).toThrow(/await open/);
 });
 
+test('a loop of retries does not starve the event loop after the store is closed', async () => {
+  const store = await open();
+  const redis = createRedis(store).duplicate();
+  await redis.ping();
+  await Promise.all([once(redis, 'end'), store.close()]);
+  let turned = false;
+  setImmediate(() => {
+    turned = true;
+  });
+  for (let i = 0; i < 2; i++) await expect(redis.ping()).rejects.toThrow('Connection is closed');
+  expect(turned).toBe(true);
+});
+
 test('a loop of commands does not starve the event loop', async () => {
   const redis = forThisTest(createRedis(stores.memory));
   await redis.ping();
