@@ -1,0 +1,23 @@
+/** The start and the end of a process, which all examples share. */
+import { once } from 'node:events';
+import { open } from 'holdfast';
+
+const { PORT = '3000', NAME, PEERS, DATA_DIR } = process.env;
+
+/** Opens the store. With `NAME` and `PEERS`, this process is a peer of a cluster. */
+export function openStore(options = {}) {
+  const peers = PEERS && Object.fromEntries(PEERS.split(',').map((peer) => peer.split('=')));
+  return open({ name: NAME, peers, dir: DATA_DIR, ...options });
+}
+
+/** Returns the handler of `GET /status`. */
+export function status(store) {
+  return async (_, response) => response.json(await store.status());
+}
+
+/** Listens on `PORT`. Resolves when the process receives SIGINT or SIGTERM. */
+export async function listenUntilSignal(server) {
+  await once(server.listen(Number(PORT), '127.0.0.1'), 'listening');
+  console.log(`http://127.0.0.1:${server.address().port}`);
+  await Promise.race([once(process, 'SIGINT'), once(process, 'SIGTERM')]);
+}
