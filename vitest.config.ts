@@ -35,6 +35,9 @@ const SLOW = [
   'test/cluster/damage.test.ts',
 ];
 
+/** These tests have their own packages and configuration: see `npm run test:libraries`. */
+const LIBRARIES = 'test/libraries/**';
+
 export default defineConfig({
   resolve: {
     // The tests use the built package, as worker threads have to.
@@ -51,7 +54,10 @@ export default defineConfig({
     hookTimeout: 30_000,
     server: { deps: { external: [/\/dist\//] } },
     projects: [
-      { extends: true, test: { name: 'fast', include: ['test/**/*.test.ts'], exclude: SLOW } },
+      {
+        extends: true,
+        test: { name: 'fast', include: ['test/**/*.test.ts'], exclude: [...SLOW, LIBRARIES] },
+      },
       { extends: true, test: { name: 'slow', include: SLOW } },
     ],
   },

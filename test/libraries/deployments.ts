@@ -1,0 +1,106 @@
+/** The servers that the libraries run on. redis-server shows that the tests expect the behaviour of Redis. */
+import { join } from 'node:path';
+import { type OpenOptions, open, type Store } from 'holdfast';
+import { createRedis, redisOptions } from 'holdfast/ioredis';
+import { Redis } from 'ioredis';
+import { Redis as Redis5 } from 'ioredis-5';
+import { expect, onTestFinished, vi } from 'vitest';
+import { freePeers } from '../support/cluster.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+import type { ClientOptions, Instance } from './library.js';
+
+interface Server {
+  readonly path: string;
+  /** Missing for redis-server. */
+  readonly store?: Store;
+}
+
+/** The servers of two instances of an application. */
+export interface Running {
+  readonly a: Server;
+  readonly b: Server;
+  close(): PromiseLike<unknown>;
+}
+
+interface Deployment {
+  readonly name: string;
+  /** Whether `npm run test:libraries:short` uses it. */
+  readonly isShort?: true;
+  readonly isMissing?: boolean;
+  start(dir: string): Promise<Running>;
+}
+
+export const DEPLOYMENTS: readonly Deployment[] = [
+  { name: 'redis-server', isMissing: redisVersion() === undefined, start: redisServer },
+  { name: 'a store in memory', start: (dir) => single(dir, {}) },
+  {
+    name: 'a store with a directory and 4 shards',
+    start: (dir) => single(dir, { dir: join(dir, 'data'), shards: 4 }),
+  },
+  { name: 'a light client', start: lightClient },
+  { name: 'the leader and a follower of a cluster', isShort: true, start: cluster },
+];
+
+/** Returns an instance with clients of the major version `ioredis`. */
+export function instanceOf({ path, store }: Server, ioredis: number): Instance {
+  const options = store === undefined ? { path } : redisOptions(store);
+  const create = (more?: ClientOptions): Redis => {
+    if (ioredis === 5) return new (Redis5 as unknown as typeof Redis)({ ...options, ...more });
+    return store === undefined ? new Redis({ path, ...more }) : createRedis(store, more);
+  };
+  return {
+    path,
+    options,
+    ioredis(more) {
+      const client = create(more);
+      onTestFinished(async () => {
+        if (client.status !== 'end') await client.quit().catch(() => client.disconnect());
+      });
+      return client;
+    },
+  };
+}
+
+async function openServer(dir: string, options: OpenOptions): Promise<Required<Server>> {
+  const path = join(dir, `${options.name ?? 'main'}.sock`);
+  return { path, store: await open({ ...options, resp: { path } }) };
+}
+
+async function redisServer(dir: string): Promise<Running> {
+  const path = join(dir, 'redis.sock');
+  const redis = await startRedis(['--unixsocket', path]);
+  return { a: { path }, b: { path }, close: () => redis[Symbol.asyncDispose]() };
+}
+
+async function single(dir: string, options: OpenOptions): Promise<Running> {
+  const server = await openServer(dir, options);
+  return { a: server, b: server, close: () => server.store.close() };
+}
+
+async function lightClient(dir: string): Promise<Running> {
+  const { a, close } = await single(dir, {});
+  const store = await open({ connect: a.path });
+  return { a, b: { path: a.path, store }, close: () => store.close().then(close) };
+}
+
+async function cluster(dir: string): Promise<Running> {
+  const peers = await freePeers(['a', 'b', 'c']);
+  const start = (name: string) => openServer(dir, { name, peers });
+  const servers = await Promise.all([start('a'), start('b'), start('c')]);
+  const leader = (await servers[0].store.status()).shards[0]?.leader;
+  const a = servers[Object.keys(peers).indexOf(leader ?? '')] ?? servers[0];
+  const b = a === servers[0] ? servers[1] : servers[0];
+  const digests = async () => new Set(await Promise.all(servers.map(({ store }) => store.digest())));
+  return {
+    a,
+    b,
+    async close() {
+      try {
+        // Each peer has run the scripts of all libraries by itself.
+        await vi.waitFor(async () => expect((await digests()).size).toBe(1), 10_000);
+      } finally {
+        await Promise.all(servers.map(({ store }) => store.close()));
+      }
+    },
+  };
+}
