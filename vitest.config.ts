@@ -24,6 +24,7 @@ const SLOW = [
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',
   'test/package.test.ts',
+  'test/redis-engine/*.test.ts',
   'test/pubsub/*.test.ts',
   'test/versions/releases.test.ts',
   'test/remote/{redis,restore}.test.ts',

@@ -18,6 +18,8 @@ export type ErrorCode =
   | 'NOT_READY'
   /** The store was opened with `connect` or as a witness, so this process has no copy of the data. */
   | 'NOT_PEER'
+  /** The store was opened with `redis`, and Redis has nothing that corresponds to this method. */
+  | 'NOT_SUPPORTED'
   /** No majority of the peers was reached in time. See {@link HoldfastError.mayTakeEffect}. */
   | 'NO_QUORUM'
   /** The call took too long, although a majority is available. */

@@ -28,6 +28,12 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   connect?: string | readonly string[] | undefined;
   /**
+   * Keeps the data in Redis, Valkey or a Redis Cluster: `redis[s]://[user:password@]host[:port][/database]`. A list
+   * names several servers of one cluster. Needs the package `ioredis`, and can be combined with the same options as
+   * `connect`. A failover of Redis can lose acknowledged writes. Default: none.
+   */
+  redis?: string | readonly string[] | undefined;
+  /**
    * Name of this peer, a key of `peers`. A process that starts with the name of a lost member takes its place.
    * Default: `'main'`, and for a replica a random name.
    */
@@ -168,6 +174,7 @@ export interface CheckedOptions {
 
 const NAMES = [
   'connect',
+  'redis',
   'name',
   'peers',
   'role',

@@ -384,13 +384,16 @@ async function peerEngine(
   return new PeerEngine(options, events, lost);
 }
 
-/** Opens a store without a copy of the data, for the option `connect`. */
-async function openLightClient(options: OpenOptions): Promise<Store> {
+/** Opens a store without a copy of the data, for the options `connect` and `redis`. */
+async function openRemote(options: OpenOptions): Promise<Store> {
   const { checkConnectOptions, LightEngine } = await import('./light-client/engine.js');
   const checked = checkConnectOptions(options);
   checked.signal?.throwIfAborted();
   const events = emitterOf(checked.on);
-  const engine = new LightEngine(checked, events);
+  const engine =
+    options.redis === undefined
+      ? new LightEngine(checked, events)
+      : new (await import('./redis-engine/engine.js')).RedisEngine(checked);
   const store = new Store(checked.name, engine, events, checked.timeoutMs);
   try {
     await engine.start();
@@ -420,7 +423,7 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * the event `repair`.
  *
  * With `connect`, this process is a light client: it uses the data of a peer through a connection. The promise resolves when
- * the connection is open.
+ * the connection is open. With `redis`, the same methods run on Redis, Valkey or a Redis Cluster.
  *
  * @throws TypeError or RangeError for an unknown option or an invalid value.
  * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`; `IO` if the address or directory cannot be used;
@@ -428,7 +431,7 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * other peers.
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
-  if (options?.connect !== undefined) return openLightClient(options);
+  if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
   const checked = checkOpenOptions(options, TIMERS);
   return openChecked(checked);
 }

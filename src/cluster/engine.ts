@@ -104,7 +104,7 @@ export interface Engine {
   executor(bytes: boolean): Executor;
   encodedExecutor(): EncodedExecutor;
   /** If the data is in another process: opens a socket to it for a Redis client. */
-  dial?(): Duplex;
+  dial?(): Duplex | Promise<Duplex>;
   /** With a log and the option `resp`: a port to each shard worker, for the worker of the Redis clients. */
   readonly shardPorts?: readonly MessagePort[];
   /** Returns the sources of messages and changed keys. */

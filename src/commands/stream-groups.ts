@@ -307,7 +307,8 @@ function consumerInfo(reply: ReplyValue): ConsumerInfo {
     name: shape.bulk(fact('name')),
     pending: shape.integer(fact('pending')),
     idleMs: shape.integer(fact('idle')),
-    inactiveMs: shape.integer(fact('inactive')),
+    // Redis 7.0 has a single time for both.
+    inactiveMs: shape.integer(fact('inactive') ?? fact('idle')),
   };
 }
 

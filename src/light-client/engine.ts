@@ -22,8 +22,30 @@ import { Waits } from './waits.js';
 export { checkConnectOptions } from './options.js';
 
 /** A handle without a keyspace: its functions return `undefined`, because this process cannot read any key. */
-function noHandle<B extends Bulk>(): NativeHandle<B> {
+export function noHandle<B extends Bulk>(): NativeHandle<B> {
   return new Proxy({} as NativeHandle<B>, { get: () => () => undefined });
+}
+
+/** Waits for `opening`, until `openTimeoutMs` has passed or the signal is aborted. */
+export async function openWithin(
+  options: ConnectOptions,
+  opening: Promise<void>,
+  late: (ms: number) => Error,
+): Promise<void> {
+  const { openTimeoutMs, signal } = options;
+  let timer: NodeJS.Timeout | undefined;
+  let onAbort = (): void => {};
+  try {
+    await new Promise<void>((resolve, reject) => {
+      timer = setTimeout(() => reject(late(openTimeoutMs)), openTimeoutMs);
+      onAbort = () => reject(signal?.reason);
+      signal?.addEventListener('abort', onAbort);
+      opening.then(resolve, reject);
+    });
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', onAbort);
+  }
 }
 
 function notPeer(): HoldfastError {
@@ -80,21 +102,8 @@ export class LightEngine implements Engine {
     return lightSources(this.#options, this.#client);
   }
 
-  async start(): Promise<void> {
-    const { openTimeoutMs, signal } = this.#options;
-    let timer: NodeJS.Timeout | undefined;
-    let onAbort = (): void => {};
-    try {
-      await new Promise<void>((resolve, reject) => {
-        timer = setTimeout(() => reject(this.#client.unreachable(openTimeoutMs)), openTimeoutMs);
-        onAbort = () => reject(signal?.reason);
-        signal?.addEventListener('abort', onAbort);
-        this.#client.start().then(resolve);
-      });
-    } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', onAbort);
-    }
+  start(): Promise<void> {
+    return openWithin(this.#options, this.#client.start(), (ms) => this.#client.unreachable(ms));
   }
 
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {

@@ -1,4 +1,4 @@
-/** Checks the options of a light client. */
+/** Checks the options of a light client, and of a store on Redis. */
 import { checkSignal } from '../commands/options.js';
 import { parseAddress } from '../net/address.js';
 import {
@@ -23,7 +23,6 @@ export interface ConnectOptions {
 }
 
 const NAMES: readonly string[] = [
-  'connect',
   'name',
   'timeoutMs',
   'openTimeoutMs',
@@ -33,25 +32,25 @@ const NAMES: readonly string[] = [
 
 /** Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option. */
 export function checkConnectOptions(options: OpenOptions): ConnectOptions {
+  const kind = options.redis === undefined ? 'connect' : 'redis';
   const others = Object.entries(options).filter(
-    ([name, value]) => value !== undefined && !NAMES.includes(name),
+    ([name, value]) => value !== undefined && name !== kind && !NAMES.includes(name),
   );
   if (others.length > 0) {
     const names = others.map(([name]) => name).join(', ');
-    throw new TypeError(`with connect, this process is no peer and has no option ${names}`);
+    throw new TypeError(`with ${kind}, this process is no peer and has no option ${names}`);
   }
   const name = text(options.name ?? 'client', 'name');
   if (!/^[\w.:-]+$/.test(name)) {
     throw new TypeError(
-      `with connect, name must consist of letters, digits and ._:- , not ${JSON.stringify(name)}`,
+      `with ${kind}, name must consist of letters, digits and ._:- , not ${JSON.stringify(name)}`,
     );
   }
-  const { connect } = options;
-  const addresses: readonly unknown[] = Array.isArray(connect) ? connect : [connect];
-  if (addresses.length === 0) throw new TypeError('connect must not be empty');
+  const addresses: readonly unknown[] = [options[kind]].flat();
+  if (addresses.length === 0) throw new TypeError(`${kind} must not be empty`);
   return {
     name,
-    addresses: addresses.map(addressOf),
+    addresses: addresses.map((address) => (kind === 'redis' ? text(address, kind) : addressOf(address))),
     timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
     signal: checkSignal(options.signal),

@@ -1,11 +1,11 @@
 /** The messages and changes of a light client. Each feed has its own connection, and reconnects until it is closed. */
 
 import { HoldfastError } from '../errors.js';
+import { Inbox } from '../feeds/inbox.js';
 import {
   endOfPage,
   type MessageSource,
   messageOfPush,
-  overflow,
   type PageSource,
   type Sources,
   type Subscribing,
@@ -20,8 +20,6 @@ import { encodeCommand } from './request.js';
 
 /** How often a feed checks that its peer reaches a leader. If not, it connects to the next address. */
 const PROBE_EVERY_MS = 2_000;
-/** The approximate memory of an unread message in addition to its bytes. */
-const MESSAGE_BYTES = 32;
 
 /** Returns the sources of a light client. `client` runs its other calls. */
 export function lightSources(options: ConnectOptions, client: LightClient): Sources {
@@ -57,10 +55,7 @@ class FeedClient {
 }
 
 function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing): MessageSource {
-  let unread: ReplyValue[] = [];
-  let unreadBytes = 0;
-  let hasOverflowed = false;
-  let resume = (): void => {};
+  const inbox = new Inbox();
   const argv = [topic === 'channel' ? 'SUBSCRIBE' : 'PSUBSCRIBE', ...names];
   const start = () => client.call(argv, { replies: names.length });
   const client: FeedClient = new FeedClient(options, {
@@ -68,27 +63,15 @@ function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing)
       if (up) start().catch(() => {});
     },
     onPush: (push) => {
-      hasOverflowed ||= unreadBytes > limits.respPushBytesMax;
-      unreadBytes += push.length + MESSAGE_BYTES;
-      if (hasOverflowed) unread = [];
-      else unread.push(decodeReply(push, bytes));
-      resume();
+      const message = messageOfPush(decodeReply(push, bytes));
+      inbox.add(push.length, () => message);
     },
   });
   return {
     start,
-    read: async () => {
-      if (unreadBytes === 0) {
-        await new Promise<void>((resolve) => {
-          resume = resolve;
-        });
-      }
-      if (hasOverflowed) throw overflow();
-      unreadBytes = 0;
-      return unread.splice(0).map(messageOfPush);
-    },
+    read: () => inbox.read(),
     close: () => {
-      resume();
+      inbox.wake();
       return client.close();
     },
   };

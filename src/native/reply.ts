@@ -48,7 +48,7 @@ function smallInteger(resp: Buffer, start: number): number | undefined {
 }
 
 /** The command has run, and may have removed the value, so the error contains it. */
-function tooLong(bytes: Buffer): HoldfastError {
+export function tooLong(bytes: Buffer): HoldfastError {
   const text = `a value of ${bytes.length} bytes is too long for a string: use the commands of \`bytes\`; this value is the error's cause`;
   return new HoldfastError('TOO_LARGE', text, { mayTakeEffect: true, cause: Buffer.from(bytes) });
 }
@@ -164,7 +164,8 @@ class ReplyReader {
   }
 }
 
-function integer(line: string): number | bigint {
+/** Parses an integer. Above 2^53 it is a bigint. */
+export function integer(line: string): number | bigint {
   const value = Number(line);
   return Number.isSafeInteger(value) ? value : BigInt(line);
 }

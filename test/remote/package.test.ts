@@ -32,7 +32,7 @@ const rdb = (...args: string[]) =>
 it('is asked for the package by its name, and only where it is needed', () => {
   expect(peerDependenciesMeta).toEqual({ ioredis: { optional: true } });
   const { status, stderr } = rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1');
-  const text = 'restoring to Redis needs the package ioredis, which is not installed: npm install ioredis';
+  const text = 'connecting to Redis needs the package ioredis, which is not installed: npm install ioredis';
   expect({ status, stderr }).toEqual({ status: 1, stderr: `holdfast: NEEDS_PACKAGE: ${text}\n` });
   expect(rdb('backup', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
     /ECONNREFUSED/,

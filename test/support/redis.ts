@@ -10,8 +10,8 @@ export const REDIS_MISSING = 'redis-server is not installed (Debian: apt-get ins
 const START_TIMEOUT_MS = 10_000;
 
 /** The version of the redis-server on this machine, or `undefined`. */
-export function redisVersion(): string | undefined {
-  const { stdout, status } = spawnSync('redis-server', ['--version'], { encoding: 'utf8' });
+export function redisVersion(program = 'redis-server'): string | undefined {
+  const { stdout, status } = spawnSync(program, ['--version'], { encoding: 'utf8' });
   return status === 0 ? /v=([0-9.]+)/.exec(stdout)?.[1] : undefined;
 }
 
@@ -24,10 +24,14 @@ export interface Redis extends AsyncDisposable {
 }
 
 /** Starts a redis-server. `flags` are further settings, such as `--dir`; `at` is a port that is free. */
-export async function startRedis(flags: readonly string[] = [], at?: number): Promise<Redis> {
+export async function startRedis(
+  flags: readonly string[] = [],
+  at?: number,
+  program = 'redis-server',
+): Promise<Redis> {
   const port = at ?? (await freePort());
   const fixed = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'];
-  const server = spawn('redis-server', [...fixed, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] });
+  const server = spawn(program, [...fixed, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] });
   const log = await ready(server);
   return {
     port,

@@ -16,6 +16,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['cluster'],
   ['resp'],
   ['light-client'],
+  ['redis-engine'],
   ['store'],
   ['index', 'ioredis', 'cli'],
 ];

@@ -15,6 +15,8 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/backups/schedule.ts': 'knows when a backup is due',
   'src/commands/backoff.ts': 'spreads the attempts of competing callers',
   'src/commands/lock.ts': 'limits the wait, and starts counters at the present time',
+  'src/redis-engine/servers.ts': 'limits the repetitions of a request',
+  'src/redis-engine/waits.ts': 'passes the remaining time to the server',
   'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
   'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
 };

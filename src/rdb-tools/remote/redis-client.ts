@@ -1,6 +1,6 @@
 /** Connects to Redis with the package `ioredis`, which is loaded on demand. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Redis } from 'ioredis';
+import type { Redis, RedisOptions } from 'ioredis';
 import { HoldfastError } from '../../errors.js';
 import { isError, messageOf } from '../../kinds.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
@@ -30,11 +30,16 @@ export interface ConnectLimits {
  *
  * @throws HoldfastError `NEEDS_PACKAGE` with the command that installs it; `IO`; the code of a server error.
  */
-export async function connectRedis(address: RedisAddress, limits: ConnectLimits): Promise<RedisConnection> {
+export async function openRedis(
+  address: RedisAddress,
+  limits: ConnectLimits,
+  options: Pick<RedisOptions, 'protocol' | 'stringNumbers' | 'keepAlive'> = {},
+): Promise<Redis> {
   const Redis = await loadClient();
   const { host, port, user, password, db = 0, tls } = address;
   let trouble: Error | undefined;
   const redis = new Redis({
+    ...options,
     host,
     port,
     lazyConnect: true,
@@ -43,7 +48,7 @@ export async function connectRedis(address: RedisAddress, limits: ConnectLimits)
     ...(user !== undefined && { username: user }),
     ...(password !== undefined && { password }),
     ...(tls && { tls }),
-    // The restore decides whether to repeat a request, because it counts the results.
+    // The caller decides whether to repeat a request, because it may have taken effect.
     autoResendUnfulfilledCommands: false,
     maxRetriesPerRequest: 0,
     enableOfflineQueue: false,
@@ -51,12 +56,8 @@ export async function connectRedis(address: RedisAddress, limits: ConnectLimits)
     // A stopped server never closes its side of the connection.
     disconnectTimeout: 0,
   });
-  let closed = false;
   redis.on('error', (error: Error) => {
     trouble ??= error;
-  });
-  redis.on('end', () => {
-    closed = true;
   });
   try {
     await within(limits, greet(redis, db));
@@ -64,6 +65,12 @@ export async function connectRedis(address: RedisAddress, limits: ConnectLimits)
     redis.disconnect();
     throw failureOf(trouble ?? error, address);
   }
+  return redis;
+}
+
+/** Like {@link openRedis}, with the methods that a restore needs. */
+export async function connectRedis(address: RedisAddress, limits: ConnectLimits): Promise<RedisConnection> {
+  const redis = await openRedis(address, limits);
   return {
     pipeline: async (requests) => {
       const commands = requests.map(([name = '', ...argv]) => ['call', String(name), ...argv]);
@@ -71,7 +78,7 @@ export async function connectRedis(address: RedisAddress, limits: ConnectLimits)
     },
     call: (name = '', ...argv) => within(limits, redis.call(name, ...argv)),
     get closed() {
-      return closed;
+      return redis.status === 'end';
     },
     close: () => redis.disconnect(),
   };
@@ -82,7 +89,7 @@ async function loadClient(): Promise<typeof Redis> {
   const { Redis } = await import('ioredis').catch((cause: unknown) => {
     const isMissing = isError(cause) && 'code' in cause && cause.code === 'ERR_MODULE_NOT_FOUND';
     const reason = isMissing ? 'is not installed' : `cannot be loaded (${messageOf(cause)})`;
-    const text = `restoring to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
+    const text = `connecting to Redis needs the package ioredis, which ${reason}: npm install ioredis`;
     throw new HoldfastError('NEEDS_PACKAGE', text, { cause });
   });
   return Redis;

@@ -170,7 +170,7 @@ export function describeHashes(open: Open): void {
           await on.bytes.hset('h', every.subarray(i, i + 1), every.subarray(0, i % 60));
         const fields = await on.bytes.hgetall('h');
         expect(fields.size).toBe(257);
-        for (const [field, value] of [...fields].slice(1)) {
+        for (const [field, value] of [...fields].filter(([name]) => name.length === 1)) {
           expect(value).toEqual(every.subarray(0, (field[0] ?? 0) % 60));
         }
       }

@@ -1,0 +1,115 @@
+/** A store that keeps its data in Redis, Valkey or a Redis Cluster. */
+import type { Duplex } from 'node:stream';
+import { type Engine, StoreReads } from '../cluster/engine.js';
+import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
+import { backOff } from '../commands/backoff.js';
+import type { Executor } from '../commands/executor.js';
+import { HoldfastError } from '../errors.js';
+import type { Sources } from '../feeds/sources.js';
+import { noHandle, openWithin } from '../light-client/engine.js';
+import type { ConnectOptions } from '../light-client/options.js';
+import { parseRedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
+import { RedisExecutor } from './executor.js';
+import { isRepeatable, isTimeout, RedisServers } from './servers.js';
+import { RedisSubscription } from './subscription.js';
+import { RedisWaits } from './waits.js';
+
+function notSupported(lack: string): HoldfastError {
+  return new HoldfastError('NOT_SUPPORTED', `a store opened with \`redis\` ${lack}`);
+}
+
+/** Returns a function that throws `NOT_SUPPORTED`. */
+const refusing = (lack: string) => (): never => {
+  throw notSupported(lack);
+};
+
+const noPeers = refusing('has no peers or members; manage the servers with the tools of Redis');
+const noCopy = refusing(
+  'has no copy of the data and no shards; `holdfast rdb backup` saves the data of Redis',
+);
+
+export class RedisEngine implements Engine {
+  readonly local = new StoreReads(
+    noHandle<string>(),
+    noHandle<Buffer>(),
+    () => notSupported('has no synchronous reads; use its methods with promises'),
+    () => Number.POSITIVE_INFINITY,
+  );
+  readonly leased = this.local;
+  readonly encodedExecutor = noCopy;
+  readonly status = noPeers;
+  readonly transfer = noPeers;
+  readonly load = refusing('cannot load files; use restoreRdb()');
+  readonly #options: ConnectOptions;
+  readonly #servers: RedisServers;
+  readonly #waits: RedisWaits;
+  /** Why the store is not open yet. */
+  #reason: string;
+
+  constructor(options: ConnectOptions) {
+    const [first = '', ...others] = options.addresses;
+    const seed = parseRedisAddress(first);
+    this.#options = options;
+    this.#servers = new RedisServers(
+      [seed, ...others.map((other) => parseRedisAddress(other))],
+      options.timeoutMs,
+    );
+    this.#waits = new RedisWaits(this.#servers);
+    this.#reason = `${redisLabel(seed)}: no reply`;
+  }
+
+  get keyspaces(): readonly number[] {
+    return noCopy();
+  }
+
+  executor(bytes: boolean): Executor {
+    return new RedisExecutor(this.#servers, this.#waits, bytes);
+  }
+
+  sources(): Sources {
+    return {
+      messages: (subscribing) => new RedisSubscription(this.#servers, subscribing),
+      changes: refusing('has no history of changes; subscribe to keyspace notifications'),
+    };
+  }
+
+  /** Returns a socket that is authenticated and has selected the database. */
+  dial(): Promise<Duplex> {
+    if (this.#servers.isCluster)
+      throw notSupported('has no single connection to a cluster; use Cluster of ioredis');
+    return this.#servers.run(0, async ({ server }) => {
+      const link = await server.borrow();
+      link.client.once('end', () => server.giveBack(link));
+      return link.client.stream.removeAllListeners('data');
+    });
+  }
+
+  start(): Promise<void> {
+    const late = (ms: number) =>
+      new HoldfastError('IO', `Redis was not reached within ${ms} ms: ${this.#reason}`);
+    return openWithin(this.#options, this.#discover(), late);
+  }
+
+  /** No data depends on this process, so it can always stop. */
+  async changeMembers({ action }: MemberRequest): Promise<MemberReply> {
+    return action === 'stop' ? { done: true } : noPeers();
+  }
+
+  async close(others: Promise<unknown>): Promise<void> {
+    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    this.#waits.refuse(closed);
+    await Promise.all([this.#servers.close(closed), others]);
+  }
+
+  async #discover(): Promise<void> {
+    for (let failures = 1; ; failures++) {
+      try {
+        return await this.#servers.discover();
+      } catch (error) {
+        if (!isTimeout(error) && !isRepeatable(error)) throw error;
+        this.#reason = error.message;
+        await backOff(failures);
+      }
+    }
+  }
+}

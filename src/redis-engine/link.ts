@@ -1,0 +1,107 @@
+/** A connection to a Redis server. It never reconnects and never repeats a request. */
+import type { Redis } from 'ioredis';
+import { HoldfastError } from '../errors.js';
+import { isError, messageOf } from '../kinds.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
+import { errorOfLine, integer, tooLong } from '../native/reply.js';
+import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
+import { type ConnectLimits, openRedis } from '../rdb-tools/remote/redis-client.js';
+
+/** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
+const KEEP_ALIVE_MS = 10_000;
+
+/** A command's name and its arguments. */
+export type Argv = readonly Argument[];
+
+/** Commands that are sent together. The reply to the last one is the result. */
+export interface Exchange {
+  readonly commands: readonly Argv[];
+  /** Whether the commands can change data. */
+  readonly writes?: boolean;
+  /** Whether bulk strings in the result are Buffers. */
+  readonly bytes?: boolean;
+  /** Whether the reply can take any time. */
+  readonly blocks?: boolean;
+}
+
+export class RedisLink {
+  readonly client: Redis;
+  readonly #label: string;
+  readonly #timeoutMs: number;
+  #isClosed = false;
+
+  private constructor(client: Redis, label: string, timeoutMs: number) {
+    this.client = client;
+    this.#label = label;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  static async open(address: RedisAddress, limits: ConnectLimits): Promise<RedisLink> {
+    // Versions 5 and 6 of ioredis have only RESP2 in common. Integers as text keep all 64 bits.
+    const client = await openRedis(address, limits, {
+      protocol: 2,
+      stringNumbers: true,
+      keepAlive: KEEP_ALIVE_MS,
+    });
+    return new RedisLink(client, redisLabel(address), limits.timeoutMs);
+  }
+
+  get isOpen(): boolean {
+    return !this.#isClosed && this.client.status === 'ready' && this.client.stream.writable;
+  }
+
+  /** Sends the commands. Rejects with the first error reply, or with `IO` or `TIMEOUT`. */
+  async send({ commands, writes = false, bytes = false, blocks = false }: Exchange): Promise<ReplyValue> {
+    if (!this.isOpen) throw new HoldfastError('IO', `${this.#label}: the connection is closed`);
+    let isLate = false;
+    const expire = (): void => {
+      isLate = true;
+      this.close();
+    };
+    const timer = blocks ? undefined : setTimeout(expire, this.#timeoutMs);
+    const replies = await Promise.all(commands.map((argv) => this.#call(argv).catch((error) => error)));
+    clearTimeout(timer);
+    const cause = replies.find(isError);
+    if (cause === undefined) return decode(replies.at(-1), bytes);
+    if (cause.name === 'ReplyError') throw errorOfLine(cause.message);
+    const reason = isLate ? `no reply within ${this.#timeoutMs} ms` : messageOf(cause);
+    throw new HoldfastError(isLate ? 'TIMEOUT' : 'IO', `${this.#label}: ${reason}`, {
+      mayTakeEffect: writes,
+      cause,
+    });
+  }
+
+  /** Sends a command that changes no data. */
+  ask(...argv: Argv): Promise<ReplyValue> {
+    return this.send({ commands: [argv] });
+  }
+
+  /** Closes the connection at once. Pending requests fail. */
+  close(): void {
+    this.#isClosed = true;
+    this.client.disconnect();
+  }
+
+  #call([name, ...args]: Argv): Promise<unknown> {
+    const { stream } = this.client;
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      process.nextTick(() => stream.uncork());
+    }
+    const encoded = args.map((argument) => (Buffer.isBuffer(argument) ? argument : String(argument)));
+    return this.client.callBuffer(String(name), encoded);
+  }
+}
+
+/** Converts a reply of ioredis. Its strings are Buffers, and its integers are strings. */
+export function decode(reply: unknown, bytes: boolean): ReplyValue {
+  if (Array.isArray(reply)) return reply.map((item) => decode(item, bytes));
+  if (isError(reply)) return errorOfLine(reply.message);
+  if (reply === null) return null;
+  if (!Buffer.isBuffer(reply)) return integer(String(reply));
+  try {
+    return bytes ? reply : reply.toString();
+  } catch {
+    throw tooLong(reply);
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Finds the server of a request, and repeats requests that are known to have had no effect. The cluster client of
+ * ioredis does not fit: it repeats writes after a lost connection, and has no exclusive connections.
+ */
+import { backOff } from '../commands/backoff.js';
+import { copyError, HoldfastError } from '../errors.js';
+import { type Argument, native, type ReplyValue } from '../native/addon.js';
+import { type RedisAddress, redisLabel, serverAt, serverOf } from '../rdb-tools/remote/redis-address.js';
+import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../rdb-tools/remote/redis-slots.js';
+import type { Exchange, RedisLink } from './link.js';
+import { RedisServer } from './server.js';
+
+/** With this number of pending calls, further ones are rejected with `BUSY`. */
+const PENDING_CALLS_MAX = 200_000;
+/** How long `close()` waits for pending calls. */
+const DRAIN_MS = 3_000;
+const REDIRECTION = /^(MOVED|ASK) \d+ (\S+)$/;
+/** Refusals of a server that is starting, has lost its role, or is moving a slot. */
+const TEMPORARY = /^(CLUSTERDOWN|MASTERDOWN|TRYAGAIN Multiple|READONLY You|UNBLOCKED force) /;
+
+/** Whether a request has had no effect, and can succeed later or on another server. */
+export function isRepeatable(error: unknown): error is HoldfastError {
+  if (!(error instanceof HoldfastError) || error.mayTakeEffect) return false;
+  return (
+    ['IO', 'LOADING'].includes(error.code) || TEMPORARY.test(error.message) || REDIRECTION.test(error.message)
+  );
+}
+
+export function isTimeout(error: unknown): error is HoldfastError {
+  return error instanceof HoldfastError && error.code === 'TIMEOUT';
+}
+
+/** The server for an attempt. */
+export interface Destination {
+  readonly server: RedisServer;
+  /** Sends commands on a connection to the server, after `ASKING` if it is importing the slot. */
+  send(link: RedisLink, exchange: Exchange): Promise<ReplyValue>;
+}
+
+/** A single server, or the masters of a Redis Cluster. */
+export class RedisServers {
+  readonly #seeds: readonly [RedisAddress, ...RedisAddress[]];
+  readonly #timeoutMs: number;
+  readonly #byLabel = new Map<string, RedisServer>();
+  readonly #closed = new AbortController();
+  /** Empty for a single server. */
+  #ranges: readonly SlotRange[] = [];
+  #discovery: Promise<void> | undefined;
+  #refusal: HoldfastError | undefined;
+  #pendingCalls = 0;
+  #onIdle: () => void = () => {};
+
+  constructor(seeds: readonly [RedisAddress, ...RedisAddress[]], timeoutMs: number) {
+    this.#seeds = seeds;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  get isCluster(): boolean {
+    return this.#ranges.length > 0;
+  }
+
+  /** One slot of each master. */
+  get masterSlots(): number[] {
+    const slotsOf = (label: string) => this.#ranges.filter(({ master }) => master === label);
+    return mastersOf(this.#ranges).map((label) => slotsOf(label)[0]?.first ?? 0);
+  }
+
+  /** Returns the slot of the keys, or 0 without keys or without a cluster. Throws `CROSSSLOT` for several. */
+  slotOf(keys: readonly Argument[]): number {
+    if (!this.isCluster) return 0;
+    const [slot = 0, ...others] = new Set(
+      keys.map((key) => native.slotOf(typeof key === 'object' ? key : String(key))),
+    );
+    if (others.length === 0) return slot;
+    const text = "CROSSSLOT Keys in request don't hash to the same slot";
+    throw new HoldfastError('CROSSSLOT', `${text}: in a Redis Cluster they need a common {hash tag}`);
+  }
+
+  /** Asks all known servers for the masters of the slots, and accepts the first reply. */
+  discover(): Promise<void> {
+    this.#discovery ??= this.#askForSlots().finally(() => {
+      this.#discovery = undefined;
+    });
+    return this.#discovery;
+  }
+
+  /** Sends commands on the shared connection to the master of a slot. */
+  send(slot: number, exchange: Exchange): Promise<ReplyValue> {
+    return this.run(slot, async ({ server, send }) => {
+      const link = await server.shared();
+      return send(link, exchange).catch((error) => {
+        // After a failover, the host name can lead to the new master.
+        if (error.code === 'READONLY') link.close();
+        throw error;
+      });
+    });
+  }
+
+  /** Calls `attempt` with the master of a slot, and again while its error allows it. */
+  async run<T>(slot: number, attempt: (destination: Destination) => Promise<T>): Promise<T> {
+    if (this.#pendingCalls >= PENDING_CALLS_MAX) {
+      throw new HoldfastError(
+        'BUSY',
+        `${PENDING_CALLS_MAX} calls are already pending; this one was not sent`,
+      );
+    }
+    this.#pendingCalls++;
+    try {
+      return await this.#repeat(slot, attempt);
+    } finally {
+      if (--this.#pendingCalls === 0) this.#onIdle();
+    }
+  }
+
+  /** Rejects further calls, and waits for the pending ones. Then it closes all connections. */
+  async close(error: HoldfastError): Promise<void> {
+    this.#refusal = error;
+    const timer = setTimeout(() => this.#onIdle(), DRAIN_MS);
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+      if (this.#pendingCalls === 0) resolve();
+    });
+    clearTimeout(timer);
+    this.#closed.abort();
+    await Promise.all([...this.#byLabel.values()].map((server) => server.close()));
+  }
+
+  /** Throws `CLOSED` after {@link close}. */
+  #checkOpen(): void {
+    if (this.#refusal !== undefined) throw copyError(this.#refusal);
+  }
+
+  async #repeat<T>(slot: number, attempt: (destination: Destination) => Promise<T>): Promise<T> {
+    let deadlineMs: number | undefined;
+    let redirected: Destination | undefined;
+    for (let failures = 0; ; failures++) {
+      this.#checkOpen();
+      const destination = redirected ?? this.#destination(masterOfSlots(this.#ranges, slot));
+      try {
+        return await attempt(destination);
+      } catch (error) {
+        if (this.isCluster && (isRepeatable(error) || isTimeout(error))) this.discover().catch(() => {});
+        // From the first failure on, because a blocked call may have waited for any time.
+        deadlineMs ??= performance.now() + this.#timeoutMs;
+        if (!isRepeatable(error) || performance.now() >= deadlineMs) throw error;
+        const [, kind, to] = REDIRECTION.exec(error.message) ?? [];
+        const from = redisLabel(destination.server.address);
+        redirected = to === undefined ? undefined : this.#destination(serverOf(to, from), kind === 'ASK');
+        if (redirected === undefined || failures > 1) await backOff(failures + 1);
+      }
+    }
+  }
+
+  #destination(label = redisLabel(this.#seeds[0]), isImporting = false): Destination {
+    return {
+      server: this.#server(label),
+      send: (link, exchange) =>
+        link.send(isImporting ? { ...exchange, commands: [['ASKING'], ...exchange.commands] } : exchange),
+    };
+  }
+
+  #server(label: string): RedisServer {
+    let server = this.#byLabel.get(label);
+    if (server === undefined) {
+      const limits = { timeoutMs: this.#timeoutMs, signal: this.#closed.signal };
+      server = new RedisServer(serverAt(this.#seeds[0], label), limits);
+      this.#byLabel.set(label, server);
+    }
+    return server;
+  }
+
+  async #askForSlots(): Promise<void> {
+    this.#checkOpen();
+    const labels = new Set([...this.#seeds.map(redisLabel), ...mastersOf(this.#ranges)]);
+    const replies = [...labels].map(async (label) => {
+      const server = this.#server(label);
+      const link = await server.shared();
+      const ranges = await slotRanges((...argv) => link.ask(...argv), server.address);
+      if (ranges.length > 0 || labels.size === 1) return ranges;
+      throw new HoldfastError(
+        'ERR',
+        `${label} is not part of a Redis Cluster, so it must be the only address`,
+      );
+    });
+    this.#ranges = await Promise.any(replies).catch(({ errors }: AggregateError) =>
+      Promise.reject(errors[0]),
+    );
+  }
+}

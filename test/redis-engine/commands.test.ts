@@ -1,0 +1,45 @@
+/** The command suites on redis-server, on a Redis Cluster, and on valkey-server if it is installed. */
+import { open } from 'holdfast';
+import { beforeEach, describe } from 'vitest';
+import { describeBlocking } from '../api/suite/blocking.js';
+import { describeCommands } from '../api/suite/index.js';
+import { sharedSubject } from '../api/suite/subject.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+import { startRedisCluster } from '../support/redis-cluster.js';
+import { IN_A_CLUSTER, ON_EVERY_SERVER, ON_REDIS_7_0, ON_VALKEY } from './skipped.js';
+
+const SERVERS = [
+  { name: 'Redis', program: 'redis-server', start: () => startRedis(), skipped: ON_REDIS_7_0 },
+  {
+    name: 'Redis Cluster',
+    program: 'redis-server',
+    start: () => startRedisCluster(),
+    skipped: { ...ON_REDIS_7_0, ...IN_A_CLUSTER },
+  },
+  {
+    name: 'Valkey',
+    program: 'valkey-server',
+    start: () => startRedis([], undefined, 'valkey-server'),
+    skipped: ON_VALKEY,
+  },
+];
+
+for (const { name, program, start, skipped } of SERVERS) {
+  describe.skipIf(redisVersion(program) === undefined)(name, () => {
+    beforeEach(({ task, skip }) => {
+      for (const [reason, names] of Object.entries({ ...ON_EVERY_SERVER, ...skipped })) {
+        skip(names.includes(`${task.suite?.name}: ${task.name}`), reason);
+      }
+    });
+    const subject = sharedSubject(async () => {
+      const server = await start();
+      const store = await open({
+        redis: `redis://127.0.0.1:${'ports' in server ? server.ports[1] : server.port}`,
+      });
+      const close = () => store.close().then(() => server[Symbol.asyncDispose]());
+      return { strings: store, buffers: store.bytes, close };
+    });
+    describeCommands(subject);
+    describeBlocking(subject);
+  });
+}
