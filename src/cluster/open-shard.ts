@@ -16,7 +16,7 @@ import { SnapshotStore } from './snapshot-store.js';
 import { Snapshots } from './snapshots.js';
 import { type Network, ShardTransport } from './transport.js';
 import { VersionChanges } from './version-changes.js';
-import { offerMark, type WitnessDeps, WitnessReplica, WitnessSnapshots } from './witness.js';
+import { offerMark, type WitnessDeps, WitnessSnapshots } from './witness.js';
 
 /** Dependencies of {@link openShard}. */
 export interface ShardDeps {
@@ -70,7 +70,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { log, hardState, mark, entries } = await recover(deps, dir);
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, platform.io);
   const isWitness = setup.role === 'witness';
-  const machine = isWitness ? new WitnessReplica(deps.replica) : platform.machine(deps.replica);
+  const machine = isWitness ? platform.witness(deps.replica) : platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
   if (state !== undefined) machine.restore(mark, state);

@@ -7,6 +7,7 @@ import type { Limits } from '../raft/types.js';
 import { loadFile, saveSnapshot } from '../rdb/index.js';
 import { type Clock, processClock } from './clock.js';
 import { Replica } from './state-machine.js';
+import { WitnessReplica } from './witness.js';
 
 /** An open snapshot file. */
 export interface OpenFile {
@@ -46,6 +47,8 @@ export interface Platform {
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
   /** Returns the state machine of a native replica. */
   machine(replica: number): Replica;
+  /** The same on a witness. */
+  witness(replica: number): Replica;
 }
 
 /** The file system of this machine. */
@@ -72,4 +75,5 @@ export const processPlatform: Platform = {
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
   machine: (replica) => new Replica(replica),
+  witness: (replica) => new WitnessReplica(replica),
 };

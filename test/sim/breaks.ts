@@ -369,13 +369,13 @@ const defects = {
   },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
-    seed: 1,
+    seed: 3,
     install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
     flavour: 'deployments',
   },
   'no-rollback-window': {
     text: 'V4: the cluster version rises as soon as all members support it',
-    seed: 2,
+    seed: 1,
     install: () =>
       replace(VersionChanges.prototype, 'tick', () => {
         return function (this: VersionChanges) {

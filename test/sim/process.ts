@@ -12,7 +12,7 @@ import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { DiskThread } from './disk-thread.js';
 import type { Peer } from './peer.js';
-import { VirtualReplica } from './replica.js';
+import { VirtualReplica, VirtualWitness } from './replica.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
 import type { World } from './world.js';
 
@@ -64,6 +64,7 @@ export class Process {
         io: this.#files,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
+        witness: (id) => new VirtualWitness(id),
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualReplica,
       },
     );

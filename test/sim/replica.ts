@@ -1,5 +1,6 @@
 import type { SessionId } from '../../src/cluster/entry-payload.js';
 import { type MachineState, type Outcomes, Replica } from '../../src/cluster/state-machine.js';
+import { WitnessReplica } from '../../src/cluster/witness.js';
 import { entryVersion } from '../../src/log/entry-version.js';
 import { native } from '../../src/native/addon.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';
@@ -26,6 +27,13 @@ function withNativeVersion(entry: Entry): Entry {
   const data = Buffer.from(entry.data);
   data.writeUInt16LE(newest);
   return { ...entry, data };
+}
+
+/** The state machine of a witness, for all simulated releases. */
+export class VirtualWitness extends WitnessReplica {
+  override apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
+    return super.apply(withNativeVersion(entry), own);
+  }
 }
 
 /** The native replica, in virtual time. */

@@ -257,6 +257,7 @@ const MEMBER_FLAVOURS = {
     peers: random.pick([3, 3, 5]),
     ...{ clients: 1, thinkMs: random.pick([50, 500]), faultsMs: 4_000, faultEveryMs: 120, buggify: 0.1 },
     rollbackWindowMs: random.pick([0, 200, 800]),
+    hasWitness: random.chance(0.3),
     weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
   }),
   /** The members change while connections fail, which the processes notice late. */

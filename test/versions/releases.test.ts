@@ -35,6 +35,9 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     const [a, peer] = [cluster.store('a'), ['--peer', cluster.address('a')]];
     expect(readFileSync(join(cluster.dir('c'), 'identity.json'), 'utf8')).toContain('nextField');
     await expect(a.call('NEXTSET', 'new', '1')).rejects.toMatchObject({ code: 'VERSION' });
+    const script = ['EVAL', "return redis.call('NEXTSET', KEYS[1], '1')", 1, 'new'] as const;
+    await expect(a.call(...script)).rejects.toThrow();
+    expect(await a.get('new')).toBeNull();
     const [status, early] = await Promise.all([
       run(['status', ...peer]),
       run(['upgrade', ...peer, '--timeout-ms', '1000']),
@@ -54,6 +57,7 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     await soon(() => versionOf(a)).toMatchObject({ blockedBy: [{ name: 'c', reason: 'is not connected' }] });
     await expect(a.upgrade({ without: ['d'] })).rejects.toMatchObject({ code: 'ERR' });
     expect((await run(['upgrade', ...peer, '--without', 'c'])).stdout).toBe('cluster version 2\n');
+    await a.call(...script);
     for (const key of ['a', 'b']) await a.call('NEXTSET', key, 'new');
     await expect(cluster.start('c')).rejects.toMatchObject(OUTDATED);
     expect(await (await cluster.start('c', {}, next)).get('a')).toBe('new');
