@@ -120,6 +120,11 @@ function withLog(command: Command): Command {
         .argParser(wholeNumber(1024, 2 ** 40)),
     )
     .addOption(
+      new Option('--rollback-window-ms <n>', 'how long a new release can be rolled back (default: 24 hours)')
+        .env('HOLDFAST_ROLLBACK_WINDOW_MS')
+        .argParser(wholeNumber(0, 2 ** 40)),
+    )
+    .addOption(
       new Option('--fsync <mode>', 'when writes are on disk')
         .env('HOLDFAST_FSYNC')
         .choices(['always', 'everysec']),

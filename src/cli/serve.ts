@@ -17,6 +17,7 @@ export interface ServeOptions extends SecretSource {
   peers?: Record<string, string>;
   role?: OpenOptions['role'];
   snapshotLogBytes?: number;
+  rollbackWindowMs?: number;
   dir?: string;
   listen?: string;
   shards: number;
@@ -113,6 +114,7 @@ async function serve(
     ...(secret && { secret }),
     ...(limits && { limits }),
     ...(snapshotLogBytes && { snapshotLogBytes }),
+    rollbackWindowMs: options.rollbackWindowMs,
     role,
     maxMemory,
     maxMemoryPolicy,
