@@ -56,7 +56,7 @@ const answers = {
   diskEvents: () => diskEvents,
   close: () => store.close(),
   // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.
-  startHammer({ key, list, width, tag }) {
+  startHammer({ key, list, width, tag, pauseMs }) {
     hammer = {
       stopped: false,
       acknowledged: [],
@@ -77,6 +77,7 @@ const answers = {
         } catch (error) {
           (error.mayTakeEffect ? hammer.unknown : hammer.refused).push(`${id} ${error.code}`);
         }
+        if (pauseMs !== undefined) await pause(pauseMs);
       }
     };
     hammer.lanes = Array.from({ length: width }, (_, n) => lane(n));

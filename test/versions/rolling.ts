@@ -14,6 +14,8 @@ import type { Builds } from './builds.js';
 const ENDS = ['close', 'kill', 'lose'] as const;
 /** Errors with which Redis also replies to invalid random requests. */
 const REPLIES = /^(ERR|WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|CROSSSLOT)$/;
+/** Between two transactions of a caller. The test release is not optimized, and must be able to catch up. */
+const PAUSE_MS = 20;
 /** Random requests after each replacement. */
 const REQUESTS = 100;
 
@@ -44,7 +46,7 @@ class Deployment {
   readonly #random: SeededRandom;
   readonly #requests: Generator;
   readonly #releases = new Map<string, keyof Builds>();
-  readonly #acknowledged: string[][] = [];
+  #acknowledged = 0;
   #replaced = 0;
 
   constructor(cluster: ProcessCluster, builds: Builds, options: RollingOptions) {
@@ -76,7 +78,9 @@ class Deployment {
 
   async #replace(name: string, release: keyof Builds): Promise<void> {
     const end = ENDS[this.#replaced++ % ENDS.length];
-    this.#options.log?.(`${this.#replaced}: ${end} ${name}, start the ${release} release`);
+    this.#options.log?.(
+      `${this.#replaced}: ${end} ${name}, start the ${release} release (${this.#acknowledged} checked)`,
+    );
     const peer = this.#cluster.peer(name);
     while (!(await peer.ask('safeToStop'))) await sleep(20);
     await this.#stopLoad(name);
@@ -105,17 +109,22 @@ class Deployment {
   }
 
   #startLoad(name: string): Promise<void> {
-    const tag = `${name}${this.#acknowledged.length}`;
+    const tag = `${name}${this.#acknowledged}`;
     return this.#cluster
       .peer(name)
-      .ask('startHammer', { key: `{${name}}n`, list: `{${name}}ids`, width: 2, tag });
+      .ask('startHammer', { key: `{${name}}n`, list: `{${name}}ids`, width: 4, pauseMs: PAUSE_MS, tag });
   }
 
   async #stopLoad(name: string): Promise<void> {
     const { acknowledged, unknown, refused } = await this.#cluster.peer(name).ask<HammerResult>('stopHammer');
     const [failed] = [...unknown, ...refused];
     assert.equal(failed, undefined, `a call has failed: ${failed}`);
-    this.#acknowledged.push(acknowledged);
+    const peer = this.#cluster.peer(name);
+    const stored = await peer.ask<string[]>('call', 'LRANGE', `{${name}}ids`, 0, -1);
+    assert.deepEqual(stored.sort(), acknowledged.sort(), 'a write is lost or repeated');
+    // Only the counter remains, so that digests and snapshots take the same time in each round.
+    await peer.ask('call', 'DEL', `{${name}}ids`);
+    this.#acknowledged += acknowledged.length;
   }
 
   /** Ends the load. Returns the number of acknowledged transactions. */
@@ -126,9 +135,9 @@ class Deployment {
     const peer = this.#cluster.peer('c');
     assert.equal((await peer.ask<StoreStatus>('status')).version.current, version);
     assert.equal(await peer.ask('call', 'GET', 'new'), version === 1 ? null : 'b');
-    const lists = await Promise.all(names.map((name) => peer.ask('call', 'LRANGE', `{${name}}ids`, 0, -1)));
-    const acknowledged = this.#acknowledged.flat().sort();
-    assert.deepEqual(lists.flat().sort(), acknowledged, 'a write is lost or repeated');
-    return acknowledged.length;
+    let counted = 0;
+    for (const name of names) counted += Number(await peer.ask('call', 'GET', `{${name}}n`));
+    assert.equal(counted, this.#acknowledged, 'a write is lost or repeated');
+    return counted;
   }
 }
