@@ -9,6 +9,7 @@ import { COMMANDS } from '../../src/resp/connection-commands.js';
 import { CATALOG } from '../../src/resp/reference/catalog.js';
 import { keyRange } from '../../src/resp/reference/key-specs.js';
 import { fewestArguments } from '../../src/resp/reference/syntax.js';
+import { SeededRandom } from '../support/random.js';
 import { type Redis as RedisServer, redisVersion, startRedis } from '../support/redis.js';
 import { ask } from './ask.js';
 
@@ -55,6 +56,39 @@ test('each described command exists', async () => {
     expect.soft(JSON.stringify(await ask(ours, line)), name).not.toMatch(/^"ERR unknown (sub)?command '/);
   });
   await Promise.all(checks);
+});
+
+test('random arguments of server commands cause no exception', async () => {
+  const random = new SeededRandom(1);
+  const names = [...CATALOG.keys()].filter((name) =>
+    /^(COMMAND\|(GET|LIST)|CLIENT\|(KILL|LIST|UNBLOCK)|(SLOWLOG|LATENCY|MEMORY)\|)/.test(name),
+  );
+  const words = [
+    ...['', '0', '2', '-1', '1e9', '9223372036854775807', '[', '\r\n', 'é', '__proto__', 'x'.repeat(300)],
+    ...[
+      'ID',
+      'TYPE',
+      'ADDR',
+      'MAXAGE',
+      'FILTERBY',
+      'PATTERN',
+      'STORE',
+      'STREAMS',
+      'command',
+      'eval',
+      'sort',
+      'xread',
+    ],
+  ];
+  const lines = random.some(1_000, 1_000, () =>
+    [random.pick(names).replace('|', ' '), ...random.some(0, 5, () => random.pick(words))].join(' '),
+  );
+  const replies = await Promise.all(lines.map((line) => ask(ours, line)));
+  expect(
+    lines.filter((_, at) =>
+      /undefined|NaN|Cannot |not a function|convert|Protocol/.test(String(replies[at])),
+    ),
+  ).toEqual([]);
 });
 
 describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', () => {
