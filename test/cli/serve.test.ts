@@ -112,8 +112,8 @@ describe('serve and status', () => {
       expect(await other.get('greeting')).toBe('ahoy');
       const settings = await other.config('GET', 'maxmemory*', 'ZSET-MAX-LISTPACK-*', 'appendonly');
       expect(settings).toEqual([
-        ...['maxmemory', String(64 * 1024 ** 2), 'maxmemory-policy', 'volatile-ttl'],
-        ...['maxmemory-samples', '7', 'appendonly', 'yes'],
+        ...['appendonly', 'yes', 'maxmemory', String(64 * 1024 ** 2), 'maxmemory-policy', 'volatile-ttl'],
+        ...['maxmemory-samples', '7'],
         ...['zset-max-listpack-entries', '128', 'zset-max-listpack-value', '3'],
       ]);
       await one.hset('cart', { a: 1, b: 2, c: 3 });
