@@ -23,8 +23,8 @@ const SERVE = `
 
 const options = new Command('bench:resp')
   .description('Compares the port for Redis clients with redis-server, without persistence (Linux).')
-  .option('--tests <names>', 'tests of redis-benchmark', 'get,set,hset')
-  .option('--requests <count>', 'requests of a run without pipelining', Number, 40_000)
+  .option('--tests <names>', 'tests of redis-benchmark', 'get,set')
+  .option('--requests <count>', 'requests of a run without pipelining', Number, 60_000)
   .option('--runs <count>', 'runs of each server; the median counts', Number, 3)
   .parse()
   .opts<{ tests: string; requests: number; runs: number }>();
@@ -56,8 +56,14 @@ function benchmark({ port, pid }: Server, test: string, pipeline: number) {
 }
 
 function compare(servers: readonly Server[], test: string, pipeline: number): string[] {
-  const runs = Array.from({ length: options.runs }, () => servers.map((server) => benchmark(server, test, pipeline)));
-  const median = (at: number, name: 'perSecond' | 'us') => quantile(runs.map((run) => run[at]?.[name] ?? 0), 0.5);
+  const runs = Array.from({ length: options.runs }, () =>
+    servers.map((server) => benchmark(server, test, pipeline)),
+  );
+  const median = (at: number, name: 'perSecond' | 'us') =>
+    quantile(
+      runs.map((run) => run[at]?.[name] ?? 0),
+      0.5,
+    );
   return servers.map((_, at) => {
     const perSecond = median(at, 'perSecond');
     const ratio = (perSecond / median(0, 'perSecond')).toFixed(2);
@@ -85,7 +91,13 @@ async function wakeUpByApplication(storeOptions: object): Promise<string> {
   return await wakeUp(store.respAddress?.port ?? 0, () => store.rpush('queue', 'x'));
 }
 
-const print = (...cells: string[]) => console.log(cells.map((cell) => cell.padEnd(26)).join('').trimEnd());
+const print = (...cells: string[]) =>
+  console.log(
+    cells
+      .map((cell) => cell.padEnd(26))
+      .join('')
+      .trimEnd(),
+  );
 const onePeer = async () => ({ name: 'a', peers: { a: `127.0.0.1:${await freePort()}` } });
 
 await using redis = await startRedis();
@@ -93,11 +105,17 @@ using memory = await startHoldfast({});
 using peer = await startHoldfast(await onePeer());
 const servers = [redis, memory, peer];
 // Creates the keys, and warms up the compiler.
-for (const server of servers) benchmark(server, 'set,get', 16);
+for (const server of servers) for (const pipeline of [16, 1]) benchmark(server, 'set', pipeline);
 console.log('Commands per second, their ratio to Redis, and processor time per command. 50 connections.');
 print('', 'redis-server', 'holdfast in memory', 'holdfast, one peer');
 for (const pipeline of [1, 16]) {
-  for (const test of options.tests.split(',')) print(`${test} -P ${pipeline}`, ...compare(servers, test, pipeline));
+  for (const test of options.tests.split(','))
+    print(`${test} -P ${pipeline}`, ...compare(servers, test, pipeline));
 }
 print('wake-up by a client', await wakeUp(redis.port), await wakeUp(memory.port), await wakeUp(peer.port));
-print('wake-up by store.rpush', '', await wakeUpByApplication({}), await wakeUpByApplication(await onePeer()));
+print(
+  'wake-up by store.rpush',
+  '',
+  await wakeUpByApplication({}),
+  await wakeUpByApplication(await onePeer()),
+);

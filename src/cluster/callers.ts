@@ -105,7 +105,7 @@ export class Callers {
       range.caller({ type: 'outcomes', shard: this.#shard, base: base - range.offset, outcomes: part });
       start = position;
     };
-    for (const { kind, seq, replyEnd } of decodeOutcomes(outcomes)) {
+    for (const { kind, seq, replyEnd } of this.#ranges.length > 1 ? decodeOutcomes(outcomes) : []) {
       const next = this.#ranges[1];
       if (next === undefined) break;
       if ((kind === 'reply' || kind === 'gone') && seq + base >= next.firstId) {

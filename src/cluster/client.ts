@@ -2,12 +2,14 @@
  * One shard, as seen by the application's thread. Collects the requests of one turn of the event loop, sends
  * them to the worker of the shard, and settles their promises.
  */
-import type { Attempt } from '../commands/executor.js';
+import type { Attempt, RequestBatch } from '../commands/executor.js';
 import { copyError, HoldfastError } from '../errors.js';
-import type { Argument, ReplyValue } from '../native/addon.js';
+import type { Argument, Encoded, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
 import type { ShardReply } from './callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from './entry-payload.js';
+import { PendingBatch } from './pending-batch.js';
+import { PendingQueue } from './pending-queue.js';
 import type { ShardId, ToShard } from './protocol.js';
 import type { Abandoned } from './session.js';
 
@@ -27,7 +29,8 @@ const PART = 'HOLDFAST.PART';
 /** Decodes the reply between `start` and `end`. */
 export type Decode<T> = (replies: Buffer, start: number, end: number) => T;
 
-interface Pending {
+/** Receives the outcome of a request. */
+export interface Pending {
   settle(replies: Buffer, start: number, end: number): void;
   reject(error: unknown): void;
   readonly sizeBytes: number;
@@ -80,8 +83,8 @@ export class ShardClient {
   readonly #post: Post;
   readonly #defer: (flush: () => void) => void;
   readonly #writer = new RequestWriter();
-  /** By request id. Ids ascend, so the Map is ordered by them. */
-  readonly #pending = new Map<number, Pending>();
+  /** By request id. */
+  readonly #pending = new PendingQueue<Pending>();
   #pendingBytes = 0;
   #lastId = 0;
   #flushing = false;
@@ -118,6 +121,21 @@ export class ShardClient {
   /** Runs a request that is already encoded as RESP. */
   encoded(resp: Uint8Array): Promise<ReplyValue> {
     return this.#enqueue(decodeText, () => this.#writer.writeEncoded(resp));
+  }
+
+  /** Runs requests that are already encoded. Returns `undefined` if single requests may be rejected now. */
+  batch(batch: RequestBatch, decode: Decode<Encoded>): Promise<Encoded[]> | undefined {
+    const { requests, count } = batch;
+    const isFull =
+      this.#pending.size + count > PENDING_REQUESTS_MAX || this.#pendingBytes >= PENDING_BYTES_MAX;
+    if (isFull || this.#refusal !== undefined) return undefined;
+    this.#writer.writeChunk(requests, count);
+    return new Promise((resolve) => {
+      const pending = new PendingBatch(batch, decode, resolve);
+      for (let i = 0; i < count; i++) this.#pending.add(++this.#lastId, pending);
+      this.#pendingBytes += count * pending.sizeBytes;
+      this.#written();
+    });
   }
 
   /**
@@ -177,8 +195,7 @@ export class ShardClient {
   /** Rejects all pending and further requests. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
-    const pendingRequests = [...this.#pending.values()];
-    this.#pending.clear();
+    const pendingRequests = this.#pending.takeAll();
     this.#pendingBytes = 0;
     for (const pending of pendingRequests) {
       pending.reject(copyError(error, { mayTakeEffect: true }));
@@ -210,11 +227,15 @@ export class ShardClient {
     if (attempt !== undefined) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
     const promise = new Promise<T>((resolve, reject) => {
-      this.#pending.set(id, new PendingRequest(sizeBytes, decode, resolve, reject));
+      this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject));
     });
+    this.#written();
+    return promise;
+  }
+
+  #written(): void {
     if (this.#writer.bytes >= TURN_BYTES_MAX) this.#flush();
     else this.#flushSoon();
-    return promise;
   }
 
   #flushSoon(): void {
@@ -224,7 +245,7 @@ export class ShardClient {
   }
 
   #cancel(id: number): void {
-    if (!this.#pending.has(id)) return;
+    if (this.#pending.get(id) === undefined) return;
     this.#cancelled.push(id);
     this.#flushSoon();
   }
@@ -240,9 +261,8 @@ export class ShardClient {
   }
 
   #remove(id: number): Pending | undefined {
-    const pending = this.#pending.get(id);
+    const pending = this.#pending.take(id);
     if (pending === undefined) return undefined;
-    this.#pending.delete(id);
     this.#pendingBytes -= pending.sizeBytes;
     return pending;
   }
@@ -281,7 +301,9 @@ export class ShardClient {
   #postRequests(writer: RequestWriter, continues = false): void {
     const { count } = writer;
     const requests = writer.take();
-    this.#post({ type: 'requests', shard: this.shard, count, requests, continues }, [requests.buffer]);
+    this.#post({ type: 'requests', shard: this.shard, count, requests, ...(continues && { continues }) }, [
+      requests.buffer,
+    ]);
   }
 }
 

@@ -4,7 +4,7 @@
  * The process that sends the requests encodes a session run once. The leader adds a header to several runs
  * and does not read them.
  */
-import type { Argument } from '../native/addon.js';
+import type { Argument, Encoded } from '../native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../net/frame.js';
 import type { Entry } from '../raft/types.js';
 import type { GroupTime } from './group-clock.js';
@@ -89,6 +89,15 @@ export class RequestWriter {
     this.#buffer.set(resp, this.#at);
     this.#at += resp.byteLength;
     this.#end(start);
+  }
+
+  /** Adds the `count` requests of another request chunk. */
+  writeChunk(requests: Encoded, count: number): void {
+    this.#reserve(requests.length);
+    if (typeof requests === 'string') this.#buffer.write(requests, this.#at, 'latin1');
+    else this.#buffer.set(requests, this.#at);
+    this.#at += requests.length;
+    this.#count += count;
   }
 
   /**
@@ -360,7 +369,8 @@ const OUTCOME_KINDS = ['reply', 'gone', 'gap', 'expired'] as const;
 const OUTCOME_HEADER_BYTES = 13;
 
 /** Decodes a sequence of outcomes. */
-export function* decodeOutcomes(bytes: Uint8Array): Generator<RequestOutcome> {
+export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
+  const outcomes: RequestOutcome[] = [];
   const buffer = asBuffer(bytes);
   let at = 0;
   while (at < buffer.length) {
@@ -368,6 +378,7 @@ export function* decodeOutcomes(bytes: Uint8Array): Generator<RequestOutcome> {
     const seq = readU64(buffer, at + 1);
     const start = at + OUTCOME_HEADER_BYTES;
     at = start + buffer.readUInt32LE(start - LENGTH_BYTES);
-    yield { kind, seq, replyAt: start, replyEnd: at };
+    outcomes.push({ kind, seq, replyAt: start, replyEnd: at });
   }
+  return outcomes;
 }

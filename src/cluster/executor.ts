@@ -10,6 +10,7 @@ import {
   type Executor,
   type ReadStrategy,
   type Request,
+  type RequestBatch,
 } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { copyError, HoldfastError } from '../errors.js';
@@ -32,6 +33,8 @@ const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
 const ALWAYS_SHORT_LENGTH = ARGUMENTS_BYTES_MAX / 3 / 1024;
 /** Longer encoded replies are returned as Buffers, shorter ones as strings. */
 const TEXT_BYTES_MAX = 4096;
+/** Most writes return `OK` or a small integer. Their conversion needs no native call. */
+const SHORT_REPLY_BYTES = 5;
 
 /** What an executor needs of its store. */
 export interface ExecutorDeps {
@@ -169,7 +172,11 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 
   get handle(): NativeHandle {
-    return this.#deps.local;
+    return this.#deps.leased;
+  }
+
+  batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {
+    return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
   }
 
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {
@@ -198,14 +205,20 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 }
 
+function textOf(bytes: Buffer, start: number, end: number): string {
+  if (end - start > SHORT_REPLY_BYTES) return bytes.toString('latin1', start, end);
+  const at = (offset: number): number => bytes[Math.min(start + offset, end - 1)] ?? 0;
+  return String.fromCharCode(at(0), at(1), at(2), at(3), at(4)).slice(0, end - start);
+}
+
 /** Returns a decoder that converts replies of the log to RESP. */
 function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
   return (replies, start, end) => {
-    const reply = replies.subarray(start, end);
-    const [kind] = reply;
+    const kind = replies[start];
     // The log has the encoding 0. Status replies, errors, integers and strings are the same for all clients.
     const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || kind === 0x24;
-    if (!isEqual) return native.transcodeReply(reply, encoding);
-    return reply.length <= TEXT_BYTES_MAX ? reply.toString('latin1') : Buffer.from(reply);
+    if (!isEqual) return native.transcodeReply(replies.subarray(start, end), encoding);
+    if (end - start > TEXT_BYTES_MAX) return Buffer.from(replies.subarray(start, end));
+    return textOf(replies, start, end);
   };
 }

@@ -297,6 +297,11 @@ export class BlockedClients {
   #pushes: Push[] = [];
   #refusal: HoldfastError | undefined;
 
+  /** Whether {@link follow} has to see the pushes. */
+  get awaitPushes(): boolean {
+    return this.#byKey.size > 0;
+  }
+
   /**
    * Runs a request, and waits if its command blocks. `end` replaces the timeout in the request.
    *

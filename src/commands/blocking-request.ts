@@ -185,6 +185,11 @@ const PARSERS: ReadonlyMap<string, (request: Request) => BlockingRequest | undef
   ['blmove', move(5, (argv) => isOneOf(argv[3], SIDES) && isOneOf(argv[4], SIDES))],
 ]);
 
+/** Whether the command can block. */
+export function mayBlock({ name }: Request['command']): boolean {
+  return PARSERS.has(name);
+}
+
 /**
  * Parses a blocking request. Returns `undefined` if the command does not block, or if its arguments are
  * invalid: running it returns the error.

@@ -94,14 +94,25 @@ export interface Executor extends RequestRunner {
  */
 export type ReadStrategy = 'quickest' | 'barrier' | 'log';
 
+/** Requests for the log of one shard. They are not atomic. */
+export interface RequestBatch {
+  /** A request chunk. */
+  readonly requests: Encoded;
+  readonly count: number;
+  /** Returns the reply for a request that has failed outside of its command. */
+  failure(error: unknown): Encoded;
+}
+
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
-  /** A handle of any keyspace of the store. */
+  /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
+  /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
+  batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(
     requests: readonly Request[],

@@ -46,6 +46,11 @@ const RULES: ReadonlyMap<string, Rule> = new Map([
   ['copy', [2, any]],
 ]);
 
+/** Whether the command can add elements. */
+export function mayPush({ name }: Request['command']): boolean {
+  return RULES.has(name);
+}
+
 /** Returns what the request can add, or `undefined` for other commands. */
 export function pushOf({ argv, command, database }: Request): Push | undefined {
   const rule = RULES.get(command.name);

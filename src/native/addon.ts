@@ -24,6 +24,7 @@ import type {
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
+import type { PipelineFunctions } from './pipeline.js';
 import { type Makers, makers } from './reply-makers.js';
 
 export type * from './addon-rdb.js';
@@ -80,7 +81,7 @@ export type WaiterKind = 'list' | 'zset' | 'stream' | 'group';
  * Functions for a keyspace, or for the shards of a store. The single commands read their arguments without
  * allocations.
  */
-export interface NativeHandle<B extends string | Buffer = string | Buffer> {
+export interface NativeHandle<B extends string | Buffer = string | Buffer> extends PipelineFunctions {
   get(key: Bytes): B | null | undefined;
   set(key: Bytes, value: Argument): void;
   del(key: Bytes): number;

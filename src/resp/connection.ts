@@ -11,10 +11,12 @@ import type { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
 import { ProtocolError } from './protocol-error.js';
 import { RequestParser } from './request-parser.js';
+import { descriptorOf, writeText } from './socket-io.js';
 
-/** A reply that cannot be sent yet. `undefined` until its request has run. */
+/** The replies to a request or a pipeline that cannot be sent yet. `undefined` until they have run. */
 interface PendingReply {
-  reply: Encoded | undefined;
+  replies: readonly Encoded[] | undefined;
+  readonly count: number;
 }
 
 /** The events of a {@link Connection}. */
@@ -36,6 +38,8 @@ export class Connection implements ClientConnection {
   /** The replies that are not sent yet, from index `#first` on. */
   #replies: PendingReply[] = [];
   #first = 0;
+  /** Number of the requests of these replies. */
+  #pendingCount = 0;
   /** Bytes of the requests without a reply. */
   #requestBytes = 0;
   /** Bytes of the replies that wait for an earlier one. */
@@ -87,7 +91,7 @@ export class Connection implements ClientConnection {
   }
 
   get descriptor(): number {
-    return (this.#socket as Duplex & { _handle?: { fd: number } | null })._handle?.fd ?? -1;
+    return descriptorOf(this.#socket);
   }
 
   push(message: Encoded): void {
@@ -127,10 +131,6 @@ export class Connection implements ClientConnection {
     this.#socket.destroy();
   }
 
-  get #pendingCount(): number {
-    return this.#replies.length - this.#first;
-  }
-
   get #hasWaits(): boolean {
     return this.#dispatcher.waits.size > 0;
   }
@@ -156,13 +156,27 @@ export class Connection implements ClientConnection {
   #advance(): void {
     this.#advancing = false;
     if (this.#socket.destroyed) return;
-    this.#socket.cork();
+    try {
+      this.#exchange();
+    } catch (thrown) {
+      // For example, the replies do not fit into memory. The client could not match later ones to its requests.
+      if (this.#ended) this.destroy();
+      else this.#addReply(encode.failure(thrown), []);
+      this.end();
+    }
+  }
+
+  #exchange(): void {
     // Sending replies can allow more requests, and some of them have replies at once.
     this.#sendAll();
     this.#acceptAll();
+    const wasFull = this.outputBytes >= limits.respOutputBytesMax;
     this.#sendAll();
-    this.#socket.uncork();
-    if (this.#mayRead) this.#socket.resume();
+    if (this.#socket.writableCorked > 0) this.#socket.uncork();
+    // If the socket has taken all output at once, there is no 'drain'.
+    const hasMore = wasFull && this.#mayAccept;
+    if (hasMore) setImmediate(() => this.#advance());
+    if (this.#mayRead && !hasMore) this.#socket.resume();
     else this.#socket.pause();
   }
 
@@ -186,6 +200,7 @@ export class Connection implements ClientConnection {
 
   #acceptAll(): void {
     while (this.#mayAccept) {
+      if (this.#deferred === undefined && this.#acceptPipeline()) continue;
       const argv = this.#deferred ?? this.#nextRequest();
       if (argv === undefined) break;
       const reply = this.#dispatcher.dispatch(argv);
@@ -198,6 +213,16 @@ export class Connection implements ClientConnection {
     }
     // If more requests could run, the remaining bytes are an incomplete request.
     if (this.#inputEnd && this.#deferred === undefined && this.#mayAccept) this.#ended = true;
+  }
+
+  /** Returns whether any requests were started. */
+  #acceptPipeline(): boolean {
+    const pipeline = this.#parser.offer(this.#dispatcher.startPipeline);
+    if (pipeline === undefined) return false;
+    const { replies, count, bytes } = pipeline;
+    if (replies instanceof Promise) this.#addPromise(replies, count, bytes);
+    else this.#addReply(replies, []);
+    return true;
   }
 
   #nextRequest(): readonly Buffer[] | undefined {
@@ -214,22 +239,25 @@ export class Connection implements ClientConnection {
 
   /** Sends a reply, or adds it to `#replies` if earlier ones are missing. */
   #addReply(reply: Encoded | Promise<Encoded>, argv: readonly Buffer[]): void {
-    if (!(reply instanceof Promise)) {
-      if (this.#pendingCount === 0) {
-        this.#send(reply);
-        return;
-      }
-      this.#replies.push({ reply });
+    if (reply instanceof Promise) {
+      const requestBytes = argv.reduce((sum, argument) => sum + argument.length, 0);
+      this.#addPromise(reply, 1, requestBytes);
+    } else if (this.#pendingCount === 0) this.#send(reply);
+    else {
+      this.#replies.push({ replies: [reply], count: 1 });
+      this.#pendingCount++;
       this.#waitingBytes += reply.length;
-      return;
     }
-    const requestBytes = argv.reduce((sum, argument) => sum + argument.length, 0);
-    const place: PendingReply = { reply: undefined };
-    this.#replies.push(place);
+  }
+
+  #addPromise(promise: Promise<Encoded | Encoded[]>, count: number, requestBytes: number): void {
+    const pending: PendingReply = { replies: undefined, count };
+    this.#replies.push(pending);
+    this.#pendingCount += count;
     this.#requestBytes += requestBytes;
-    reply.then((value) => {
-      place.reply = value;
-      this.#waitingBytes += value.length;
+    promise.then((value) => {
+      pending.replies = Array.isArray(value) ? value : [value];
+      for (const reply of pending.replies) this.#waitingBytes += reply.length;
       this.#requestBytes -= requestBytes;
       this.#advanceSoon();
     });
@@ -239,18 +267,24 @@ export class Connection implements ClientConnection {
   #advanceSoon(): void {
     if (this.#advancing) return;
     this.#advancing = true;
-    queueMicrotask(() => this.#advance());
+    // `queueMicrotask` would create an AsyncResource for each reply.
+    void Promise.resolve().then(() => this.#advance());
   }
 
   #sendAll(): void {
     for (;;) {
-      const reply = this.#replies[this.#first]?.reply;
-      if (reply === undefined) break;
-      this.#waitingBytes -= reply.length;
-      this.#send(reply);
+      const pending = this.#replies[this.#first];
+      if (pending?.replies === undefined) break;
+      for (const reply of pending.replies) {
+        this.#waitingBytes -= reply.length;
+        this.#send(reply);
+      }
+      // The entry stays in `#replies` for a while, and must not keep the memory.
+      pending.replies = [];
+      this.#pendingCount -= pending.count;
       this.#first++;
     }
-    if (this.#pendingCount === 0 || this.#first > limits.respPendingMax) {
+    if (this.#first > (this.#pendingCount === 0 ? 0 : limits.respPendingMax)) {
       this.#replies.splice(0, this.#first);
       this.#first = 0;
     }
@@ -284,6 +318,8 @@ export class Connection implements ClientConnection {
       this.#output += reply;
       return;
     }
+    // `#exchange` writes all Buffers with one system call.
+    if (this.#socket.writableCorked === 0) this.#socket.cork();
     this.#sendText();
     this.#events.onOutput(reply.length);
     this.#socket.write(reply);
@@ -292,7 +328,7 @@ export class Connection implements ClientConnection {
   #sendText(): void {
     if (this.#output === '') return;
     this.#events.onOutput(this.#output.length);
-    this.#socket.write(this.#output, 'latin1');
+    writeText(this.#socket, this.#output);
     this.#output = '';
   }
 

@@ -14,6 +14,7 @@ import type { Client, ServerContext } from './client.js';
 import { fitsArity, nameOf, wrongArity } from './command.js';
 import { type BoundCommand, connectionCommand, databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
+import { type Pipeline, Pipelines } from './pipeline.js';
 import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
@@ -63,6 +64,7 @@ export class Dispatcher {
   /** Blocking commands that do not block the connection. */
   readonly waits = new Waits();
   readonly #supervisor: Supervisor;
+  readonly #pipelines: Pipelines;
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
   readonly #server: ServerContext;
@@ -81,6 +83,7 @@ export class Dispatcher {
     this.#watched = new WatchedKeys(executor);
     this.#client = client;
     this.#server = server;
+    this.#pipelines = new Pipelines(executor, client);
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -112,6 +115,18 @@ export class Dispatcher {
     this.#blocked?.stop(error);
     this.waits.stop(error);
   }
+
+  /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
+  readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
+    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#barrierReads > 0;
+    if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
+    const pipeline = this.#pipelines.start(input, start, this.#logRequests);
+    if (pipeline?.replies instanceof Promise) {
+      this.#logRequests++;
+      void pipeline.replies.then(() => this.#logRequests--);
+    }
+    return pipeline;
+  };
 
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {

@@ -35,7 +35,7 @@ export async function listenOnPath(path: string): Promise<Server> {
 }
 
 async function listen(options: ListenOptions, label: string): Promise<Server> {
-  const server = createServer({ allowHalfOpen: true, noDelay: true });
+  const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true });
   // Otherwise the workers of `node:cluster` would share the address, although each has its own store.
   server.listen({ ...options, exclusive: true });
   try {

@@ -48,6 +48,22 @@ export class RequestParser {
   }
 
   /**
+   * If the input continues with an array, calls `take` with it. Returns the result, and skips its `bytes`, which must be
+   * complete requests.
+   */
+  offer<T extends { readonly bytes: number }>(
+    take: (input: Buffer, start: number) => T | undefined,
+  ): T | undefined {
+    if (this.#argvLength > 0 || !this.#hasMinBytes() || this.#buffer[this.#position] !== STAR)
+      return undefined;
+    const taken = take(this.#buffer, this.#position);
+    if (taken === undefined) return undefined;
+    this.#position += taken.bytes;
+    this.#minBytes = 1;
+    return taken;
+  }
+
+  /**
    * Returns the next request, or `undefined` if it is not complete.
    *
    * @throws ProtocolError if it is invalid. The parser cannot be used any more.

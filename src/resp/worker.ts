@@ -8,6 +8,7 @@ import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunction
 import { listenOnPath, listenOnPort } from './listen.js';
 import { RespServer } from './server.js';
 import { SharedCounters } from './shared-counters.js';
+import { withSharedReadBuffer } from './socket-io.js';
 import { ThreadLink } from './thread-link.js';
 
 const KEEP_ALIVE_MS = 300_000;
@@ -52,7 +53,8 @@ async function listen({ tcp, path }: CheckedRespOptions): Promise<RespAddress | 
 /** `path`: the address in `CLIENT LIST`, if the sockets have no port. */
 function serve(listener: Server, path?: string): void {
   listeners.push(listener);
-  listener.on('connection', (socket) => {
+  listener.on('connection', (accepted) => {
+    const socket = withSharedReadBuffer(accepted);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
     server.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`);

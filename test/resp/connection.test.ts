@@ -22,7 +22,7 @@ function setUp(...replies: readonly Dispatched[]) {
   });
   let taken = 0;
   const dispatch = () => replies[Math.min(taken++, replies.length - 1)];
-  const dispatcher = { dispatch, leave() {}, waits: new Waits() };
+  const dispatcher = { dispatch, startPipeline() {}, leave() {}, waits: new Waits() };
   const events = { onInput() {}, onOutput() {}, onClosed() {} };
   const connection = new Connection(socket, dispatcher as unknown as Dispatcher, events);
   return {

@@ -94,6 +94,7 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
     generic::add_all(env, functions, &handle)?;
     blocked_clients::add_all(env, functions, &handle)?;
     resp_reply::add_all(env, functions, &handle)?;
+    super::pipeline::add_all(env, functions, &handle)?;
     Ok(functions)
 }
 

@@ -83,6 +83,11 @@ impl Handle {
         }
     }
 
+    /// Whether the keyspace has no log.
+    pub fn may_write(&self) -> bool {
+        self.mode == Mode::Plain
+    }
+
     /// Returns an error for writes on a replica. Only its log changes it.
     #[inline]
     pub fn check_write(&self) -> Result<(), Failure> {

@@ -22,6 +22,7 @@ mod load;
 mod memory_limit;
 mod new_file;
 mod peer_socket;
+mod pipeline;
 mod rdb;
 mod rdb_tools;
 mod replica;

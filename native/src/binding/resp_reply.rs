@@ -15,7 +15,12 @@ use std::rc::Rc;
 const TEXT_BYTES_MAX: usize = 4096;
 
 fn protocol(env: napi_env, value: napi_value) -> Result<Protocol, Failure> {
-    match number(env, value, "protocol")? {
+    protocol_of(number(env, value, "protocol")?)
+}
+
+/// The protocol with this number.
+pub fn protocol_of(number: f64) -> Result<Protocol, Failure> {
+    match number {
         0.0 => Ok(Protocol::Lossless),
         2.0 => Ok(Protocol::Resp2),
         3.0 => Ok(Protocol::Resp3),
@@ -24,7 +29,7 @@ fn protocol(env: napi_env, value: napi_value) -> Result<Protocol, Failure> {
 }
 
 /// A string with a character for each byte, or a Buffer if there are many.
-fn bytes(env: napi_env, bytes: &[u8]) -> Outcome {
+pub fn bytes(env: napi_env, bytes: &[u8]) -> Outcome {
     if bytes.len() > TEXT_BYTES_MAX {
         return js::bulk(env, bytes, false, true);
     }

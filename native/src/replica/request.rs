@@ -81,15 +81,11 @@ impl<'a> Request<'a> {
             let Ok(Progress::Done(argv, consumed)) = resp::parse_request(rest) else {
                 return None;
             };
+            if consumed == bytes.len() {
+                return Some(Part::from_argv(&argv).map_or(Request::Command(argv), Request::Part));
+            }
             arrays.push(argv);
             rest = &rest[consumed..];
-        }
-        if arrays.len() == 1 {
-            let argv = arrays.pop()?;
-            return Some(match Part::from_argv(&argv) {
-                Some(part) => Request::Part(part),
-                None => Request::Command(argv),
-            });
         }
         let transaction = arrays.len() > 1
             && arrays

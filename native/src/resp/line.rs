@@ -60,7 +60,24 @@ impl<'a> Cursor<'a> {
     }
 
     /// Parses a line with an integer from `min` to `max`.
+    #[inline]
     pub fn length(&mut self, min: i64, max: i64, reason: &str) -> Step<i64> {
+        // Most lengths have one or two digits.
+        let (length, size) = match self.bytes[self.at..] {
+            [ones @ b'0'..=b'9', b'\r', b'\n', ..] => (ones - b'0', 3),
+            [tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] => {
+                ((tens - b'0') * 10 + (ones - b'0'), 4)
+            }
+            _ => return self.any_length(min, max, reason),
+        };
+        if !(min..=max).contains(&length.into()) {
+            return Err(Malformed::new(reason));
+        }
+        self.at += size;
+        Ok(Some(length.into()))
+    }
+
+    fn any_length(&mut self, min: i64, max: i64, reason: &str) -> Step<i64> {
         let Some(line) = self.number_line()? else {
             return Ok(None);
         };

@@ -1,0 +1,289 @@
+//! Pipelines: consecutive requests of a Redis client, handled in a single call.
+//!
+//! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
+//! that request, so all errors of the protocol come from one parser.
+
+use super::argument::{Accept, append, each_element, number};
+use super::env::{Failure, Outcome};
+use super::guard::{Unwound, caught};
+use super::handle::{Call, Handle, add_function};
+use super::js::{self, check_system};
+use super::resp_reply::{bytes, protocol_of};
+use crate::clock::boottime_ns;
+use crate::command::route::{Route, route};
+use crate::command::{Keys, Spec, execute_resolved, resolve, table};
+use crate::keyspace::registry::Registered;
+use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
+use crate::reply::Reply;
+use crate::resp::{Argv, Progress, Protocol, encode_reply, encode_request, parse_request};
+use crate::status::Status;
+use crate::version::LOCAL;
+use napi_sys::{self as sys, TypedarrayType, napi_env, napi_value};
+use std::cell::Cell;
+use std::ptr;
+use std::rc::Rc;
+use std::sync::LazyLock;
+
+/// Size of the requests of a pipeline. It also ends after replies of this size.
+const BYTES_MAX: usize = 64 * 1024;
+/// Number of requests of a pipeline.
+const REQUESTS_MAX: usize = 256;
+/// Initial capacity for the output of a pipeline.
+const OUTPUT_BYTES: usize = 1024;
+
+/// The indexes in the Int32Array that `PipelineState` of `src/native/pipeline.ts` describes.
+const START: usize = 0;
+const DATABASE: usize = 1;
+const PROTOCOL: usize = 2;
+const END: usize = 3;
+const COUNT: usize = 4;
+const LAST_ROW: usize = 5;
+const SHARD: usize = 6;
+/// For each row of the command table, whether it is allowed.
+const ALLOWED: usize = 7;
+
+/// The addresses of the commands, ascending, with their rows in the table.
+static ROWS: LazyLock<Vec<(usize, usize)>> = LazyLock::new(|| {
+    let mut rows: Vec<_> = table(LOCAL).map(address_of).zip(0..).collect();
+    rows.sort_unstable();
+    rows
+});
+
+fn address_of(spec: &Spec) -> usize {
+    ptr::from_ref(spec).addr()
+}
+
+/// Borrows the elements of a typed array.
+///
+/// # Safety
+/// `T` must have the layout of `kind`. No JavaScript may change the array while the slice is in use.
+unsafe fn elements<'a, T>(env: napi_env, array: napi_value, kind: i32) -> Result<&'a [T], Failure> {
+    let (mut found, mut len, mut data) = (0, 0, ptr::null_mut());
+    let (buffer, offset) = (ptr::null_mut(), ptr::null_mut());
+    // SAFETY: `array` is an argument of the running call, and unwanted results are null.
+    let status =
+        unsafe { sys::napi_get_typedarray_info(env, array, &mut found, &mut len, &mut data, buffer, offset) };
+    if status != sys::Status::napi_ok || found != kind || len == 0 {
+        return Err(Failure::Type(
+            "a pipeline needs a Buffer and an Int32Array".into(),
+        ));
+    }
+    // SAFETY: the array has `len` aligned elements.
+    Ok(unsafe { std::slice::from_raw_parts(data.cast(), len) })
+}
+
+/// A valid request for one shard.
+struct Request<'a> {
+    bytes: &'a [u8],
+    argv: Argv<'a>,
+    spec: &'static Spec,
+    row: usize,
+    shard: usize,
+}
+
+/// Reads the requests of a pipeline, and reports the progress in `state`.
+struct Reader<'a> {
+    rest: &'a [u8],
+    state: &'a [Cell<i32>],
+    database: Database,
+    shards: usize,
+}
+
+impl<'a> Reader<'a> {
+    /// Takes the input and the state from the first two arguments.
+    fn new<const N: usize>(call: &'a Call<'_, N>) -> Result<Reader<'a>, Failure> {
+        // SAFETY: the types match. Both arrays are private to this thread, and the call runs no JavaScript.
+        let (input, state) = unsafe {
+            (
+                elements::<u8>(call.env, call.args[0], TypedarrayType::uint8_array)?,
+                elements::<Cell<i32>>(call.env, call.args[1], TypedarrayType::int32_array)?,
+            )
+        };
+        if state.len() != ALLOWED + ROWS.len() || !(0..i32::from(DATABASES)).contains(&state[DATABASE].get())
+        {
+            return Err(Failure::Range("the state of the pipeline is invalid".into()));
+        }
+        let rest = input.get(state[START].get() as usize..).unwrap_or_default();
+        state[END].set(state[START].get());
+        state[COUNT].set(0);
+        Ok(Reader {
+            rest: &rest[..rest.len().min(BYTES_MAX)],
+            state,
+            database: state[DATABASE].get() as Database,
+            shards: call.handle.shards()?.len(),
+        })
+    }
+
+    fn count(&self) -> usize {
+        self.state[COUNT].get() as usize
+    }
+
+    /// Returns the next request, or `None` at the end of the pipeline.
+    fn peek(&self) -> Option<Request<'a>> {
+        let Ok(Progress::Done(argv, length)) = parse_request(self.rest) else {
+            return None;
+        };
+        let spec = resolve(&argv, LOCAL).ok()?;
+        let (_, row) = ROWS[ROWS.binary_search_by_key(&address_of(spec), |row| row.0).ok()?];
+        let Route::One(shard) = route(spec, &argv, self.shards).ok()? else {
+            return None;
+        };
+        let is_allowed = self.state[ALLOWED + row].get() != 0 && self.count() < REQUESTS_MAX;
+        is_allowed.then(|| Request {
+            bytes: &self.rest[..length],
+            argv,
+            spec,
+            row,
+            shard,
+        })
+    }
+
+    fn consume(&mut self, request: &Request<'_>) {
+        self.rest = &self.rest[request.bytes.len()..];
+        self.state[END].update(|end| end + request.bytes.len() as i32);
+        self.state[COUNT].update(|count| count + 1);
+        self.state[LAST_ROW].set(request.row as i32);
+        self.state[SHARD].set(request.shard as i32);
+    }
+}
+
+/// Updates the statistics and the slow log. The third argument of the call describes the client.
+fn record<const N: usize>(
+    call: &Call<'_, N>,
+    request: &Request<'_>,
+    nanos: u64,
+    error: Option<&[u8]>,
+) -> Result<(), Failure> {
+    let activity = &call.handle.shards()?[0].activity;
+    if activity.record(request.spec.name, nanos, error) {
+        let mut client = Vec::new();
+        append(call.env, call.args[2], &mut client, Accept::Bytes, "client")?;
+        activity.log_slow(&request.argv, nanos, &client);
+    }
+    Ok(())
+}
+
+/// Appends the reply to a request. A panic becomes an error reply, so that the earlier replies are not lost.
+fn execute(
+    shard: &Registered,
+    database: Database,
+    request: &Request<'_>,
+    protocol: Protocol,
+    out: &mut Vec<u8>,
+) {
+    let start = out.len();
+    let result = caught(|| {
+        let reply = execute_resolved(request.spec, &shard.keyspace, database, &request.argv)?;
+        if !request.spec.write {
+            check_system(reply.engine_bytes()).map_err(|_| NO_MEMORY)?;
+        }
+        encode_reply(&reply, protocol, out);
+        Ok(())
+    });
+    let status = match result {
+        Ok(Ok(())) => return,
+        Ok(Err(status)) => status,
+        Err(Unwound::OutOfMemory) if !shard.keyspace.is_faulted() => NO_MEMORY,
+        Err(_) => {
+            shard.keyspace.set_faulted();
+            Status::Text("FAULTED an invariant of the keyspace is broken")
+        }
+    };
+    out.truncate(start);
+    encode_reply(&Reply::Error(status), protocol, out);
+}
+
+/// Runs the requests that the handle allows now, and returns their replies.
+fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
+    let mut reader = Reader::new(call)?;
+    let protocol = protocol_of(reader.state[PROTOCOL].get().into())?;
+    let (handle, shards) = (call.handle, call.handle.shards()?);
+    let mut out = Vec::with_capacity(OUTPUT_BYTES);
+    let mut started_ns = boottime_ns();
+    while out.len() < BYTES_MAX
+        && let Some(request) = reader.peek()
+    {
+        let shard = &shards[request.shard];
+        if (request.spec.write && !handle.may_write())
+            || shard.keyspace.is_faulted()
+            || !handle.may_read(shard)
+        {
+            break;
+        }
+        let start = out.len();
+        reader.consume(&request);
+        execute(shard, reader.database, &request, protocol, &mut out);
+        let ended_ns = boottime_ns();
+        record(
+            call,
+            &request,
+            ended_ns - started_ns,
+            out[start..].strip_prefix(b"-"),
+        )?;
+        started_ns = ended_ns;
+    }
+    bytes(call.env, &out)
+}
+
+/// Encodes requests with keys for the log of one shard, each after its length. The third argument is the number
+/// of the client's requests in the log. If there are none, the pipeline must begin with a write.
+fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
+    let mut reader = Reader::new(call)?;
+    let follows_write = number(call.env, call.args[2], "pending")? > 0.0;
+    let mut out = Vec::with_capacity(OUTPUT_BYTES);
+    let mut digits = itoa::Buffer::new();
+    let database = digits.format(reader.database).as_bytes();
+    while let Some(request) = reader.peek() {
+        let fits = match reader.count() {
+            0 => follows_write || request.spec.write,
+            _ => request.shard as i32 == reader.state[SHARD].get(),
+        };
+        if !fits || matches!(request.spec.keys, Keys::None) {
+            break;
+        }
+        reader.consume(&request);
+        out.extend(0u32.to_le_bytes());
+        let start = out.len();
+        match reader.database {
+            0 => out.extend_from_slice(request.bytes),
+            _ => encode_request(
+                &[&[DATABASE_PREFIX, database], &request.argv[..]].concat(),
+                &mut out,
+            ),
+        }
+        let length = ((out.len() - start) as u32).to_le_bytes();
+        out[start - length.len()..start].copy_from_slice(&length);
+    }
+    bytes(call.env, &out)
+}
+
+/// Records requests that the log has run. The last arguments are their number, their time and their errors.
+fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
+    let count = number(call.env, call.args[3], "count")? as usize;
+    let nanos = (number(call.env, call.args[4], "ms")? * 1e6) as u64;
+    let mut errors = Vec::new();
+    each_element(call.env, call.args[5], "errors", |error| {
+        let mut text = Vec::new();
+        append(call.env, error, &mut text, Accept::Bytes, "each error")?;
+        errors.push(text);
+        Ok(())
+    })?;
+    let mut reader = Reader::new(call)?;
+    while reader.count() < count
+        && let Some(request) = reader.peek()
+    {
+        let error = errors
+            .get(reader.count())
+            .and_then(|text| text.strip_prefix(b"-"));
+        record(call, &request, nanos, error)?;
+        reader.consume(&request);
+    }
+    js::undefined(call.env)
+}
+
+/// Adds the functions to the object of the handle.
+pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result<(), Failure> {
+    add_function(env, object, c"runPipeline", run_pipeline, handle)?;
+    add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
+    add_function(env, object, c"recordPipeline", record_pipeline, handle)
+}

@@ -1,0 +1,44 @@
+/** Items by ascending ids, which are mostly removed in order. Unlike a Map, it needs no hashing. */
+export class PendingQueue<T> {
+  /** Number of items. */
+  size = 0;
+  /** The item with the id `#firstId + i` is at index `i`. */
+  #items: (T | undefined)[] = [];
+  #firstId = 1;
+  /** There is no item before this index. */
+  #head = 0;
+
+  /** Adds an item. `id` must be greater than all earlier ids. */
+  add(id: number, item: T): void {
+    this.#items[id - this.#firstId] = item;
+    this.size++;
+  }
+
+  get(id: number): T | undefined {
+    return this.#items[id - this.#firstId];
+  }
+
+  /** Removes and returns an item. Returns `undefined` if there is none with this id. */
+  take(id: number): T | undefined {
+    const item = this.get(id);
+    if (item === undefined) return undefined;
+    const items = this.#items;
+    items[id - this.#firstId] = undefined;
+    this.size--;
+    while (this.#head < items.length && items[this.#head] === undefined) this.#head++;
+    if (2 * this.#head > items.length) {
+      this.#items = items.slice(this.#head);
+      this.#firstId += this.#head;
+      this.#head = 0;
+    }
+    return item;
+  }
+
+  /** Removes and returns all items, in order. */
+  takeAll(): T[] {
+    const items = this.#items.filter((item) => item !== undefined);
+    this.#items.fill(undefined);
+    this.size = 0;
+    return items;
+  }
+}

@@ -1,0 +1,38 @@
+/** The native functions for pipelines. See `native/src/binding/pipeline.rs`. */
+import type { Encoded } from './addon.js';
+
+/** The indexes in the Int32Array `state`. It holds the numeric arguments and results, so that a call creates no object. */
+export const PipelineState = {
+  /** Arguments: the position in the input, and the database and protocol of the client. */
+  start: 0,
+  database: 1,
+  protocol: 2,
+  /** Results: the position after the pipeline, and the number of its requests, which can be 0. */
+  end: 3,
+  count: 4,
+  /** Results: the row in the command table and the shard of the last request. */
+  lastRow: 5,
+  shard: 6,
+  /** Arguments from here on: for each row of the command table, 1 if a pipeline may contain the command. */
+  allowed: 7,
+} as const;
+
+/** Functions of a handle. `client` is the address and the name of the client, for the slow log. */
+export interface PipelineFunctions {
+  /** Runs the requests that the handle allows now, and returns their replies. */
+  runPipeline(input: Buffer, state: Int32Array, client: string): Encoded;
+  /**
+   * Returns requests for one shard as a request chunk. Unless the client has `pending` requests in the log, the first
+   * request is a write.
+   */
+  encodePipeline(input: Buffer, state: Int32Array, pending: number): Encoded;
+  /** Adds `count` requests to the statistics. `errors`: empty, or the start of each reply. */
+  recordPipeline(
+    input: Buffer,
+    state: Int32Array,
+    client: string,
+    count: number,
+    ms: number,
+    errors: readonly string[],
+  ): void;
+}
