@@ -72,9 +72,10 @@ describe.skipIf(missing)(`facts of redis-server${missing ? `: ${REDIS_MISSING}` 
 
   test('so is whether a command writes, and whether it may need memory', () => {
     const differing = both().filter(
-      // Messages go through the log.
+      // Messages and scripts go through the log.
       ({ fact, known }) =>
-        fact.write !== (known.write || fact.name.endsWith('publish')) || fact.grows !== known.grows,
+        fact.write !== (known.write || /^(s?publish|eval|evalsha|fcall)$/.test(fact.name)) ||
+        fact.grows !== known.grows,
     );
     expect(differing.map(({ fact, known }) => ({ ...fact, known }))).toEqual([]);
   });
