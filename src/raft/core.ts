@@ -88,6 +88,13 @@ export class Core {
     return electorateOf(this.configuration).includes(this.id);
   }
 
+  /** C5: whether this process voted before the newest configuration, which may not be committed. */
+  get mayBeNeeded(): boolean {
+    const { configurations } = this.log;
+    const { index } = configurations.newest;
+    return index > this.commit && electorateOf(configurations.at(index - 1)).includes(this.id);
+  }
+
   /** W2: the leader that accepts requests. 0 if the leader is unknown or a witness. */
   get servingLeader(): MemberId {
     const { id, leader, isWitness, configuration } = this;

@@ -58,8 +58,9 @@ export class Election {
 
   /** E11: whether this peer may campaign. */
   get electable(): boolean {
-    const { votes, installing, log } = this.#core;
-    return votes && installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
+    const { votes, mayBeNeeded, installing, log } = this.#core;
+    if (!votes && !mayBeNeeded) return false;
+    return installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
 
   /**

@@ -134,6 +134,33 @@ describe('a change of the voters', () => {
     expect(votersAt(cluster, leaders[0] ?? 0).committed).toBe(true);
   });
 
+  it.each([0, 3])('ends if only the leaving voter has its second entry (C5; TC7), witness: %i', (witness) => {
+    const cluster = new Cluster({ peers: 3, replicas: 1, witness, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
+    cluster.elect(1);
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
+    cluster.deliver();
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4])));
+    cluster.deliver(to(3));
+    cluster.crash(1);
+    cluster.disconnect(1);
+    cluster.run(5_000);
+    expect([2, 4].filter((id) => cluster.leased(id))).toHaveLength(1);
+    expect(votersAt(cluster, 3)).toMatchObject({ voters: [1, 2, 4], outgoing: [], committed: true });
+  });
+
+  it('ends if only the joining voter has its abort (C5, C11)', () => {
+    const cluster = new Cluster({ peers: 3, replicas: 1, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
+    cluster.elect(1);
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
+    cluster.deliver(from(1));
+    cluster.pass(300);
+    cluster.deliver(to(4));
+    cluster.crash(1);
+    cluster.disconnect(1);
+    cluster.run(5_000);
+    expect([2, 3].filter((id) => cluster.leased(id))).toHaveLength(1);
+  });
+
   it('is refused before the leader has committed, and during another change (C2; TC8)', () => {
     const cluster = new Cluster({ peers: 3, replicas: 2 });
     cluster.do(1, (raft) => raft.campaign(cluster.now));
