@@ -10,6 +10,7 @@ import { memberIdOf } from '../net/member-id.js';
 import { connectClient } from '../net/status-client.js';
 import { type Configuration, encodeConfiguration, type Member } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
+import type { MemberId } from '../raft/types.js';
 import { newestTime } from './entry-payload.js';
 import { newId } from './founding.js';
 
@@ -38,7 +39,7 @@ export interface RecoveredShard {
  * without a process: each takes its place when it starts with an empty directory.
  *
  * @throws HoldfastError `ERR` if a majority can still work; `IO`, `CORRUPT` or `FOREIGN` if the directory
- * cannot be used. Nothing has changed then.
+ * cannot be used. Nothing has changed then, unless a write failed. An interrupted call must be repeated.
  */
 export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
   const { dir, name } = options;
@@ -50,11 +51,11 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const previous = options.members ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    const members = previous.map((member) => ({ ...member, id: member.name === name ? id : 0 }));
-    const shards = Array.from({ length: founding.shards }, (_, shard) =>
-      changeMembers(dir, shard, founding, { members, outgoing: [] }),
-    );
+    const members = withOnlyVoter(previous, name, id);
+    const shards = Array.from({ length: founding.shards }, (_, shard) => readEnd(dir, shard, founding));
+    // The new id comes first: a log with a single voter must never meet the previous cluster.
     identity.refound({ ...founding, clusterId: newId(), members }, members);
+    for (const { shard } of shards) changeMembers(dir, shard, founding, { members, outgoing: [] });
     identity.close(true);
     return shards;
   } finally {
@@ -86,13 +87,32 @@ export async function refuseMajority(members: readonly Member[], options: Recove
       `${text}: stop all peers first, and recover a surviving peer if there is one`,
     );
   }
-  if (up.length + 1 < majority(members.length)) return;
+  const voters = members.filter(({ id }) => id !== 0);
+  const running = voters.filter((voter) => voter.name === name || up.includes(voter.name));
+  if (up.length === 0 || running.length < majority(voters.length)) return;
   const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
   const witness = others.find((member) => member.isWitness && up.includes(member.name));
   const hint = witness
-    ? `. If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
-    : '';
-  throw new HoldfastError('ERR', `${text}: start ${name} instead${hint}`);
+    ? `If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
+    : 'If the others have lost their data, stop them and repeat';
+  throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
+}
+
+/** The survivor can be a replica or a spare. It then becomes a member, and reports its address at its start. */
+function withOnlyVoter(previous: readonly Member[], name: string, id: MemberId): Member[] {
+  const members = previous.map((member) =>
+    member.name === name ? { name, address: member.address, id } : { ...member, id: 0 },
+  );
+  return members.some((member) => member.id === id) ? members : [...members, { name, address: '', id }];
+}
+
+/** Checks the log of a shard, and returns its end. */
+function readEnd(dir: string, shard: number, { logId }: FoundingRecord): RecoveredShard {
+  const { log, entries } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
+  const { lastIndex } = log;
+  log.close();
+  const time = newestTime(entries);
+  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs) };
 }
 
 /** Appends the new members to the log of a shard. */
@@ -101,17 +121,14 @@ function changeMembers(
   shard: number,
   { logId }: FoundingRecord,
   configuration: Configuration,
-): RecoveredShard {
-  const { log, hardState, entries } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
-  const { lastIndex } = log;
-  const time = newestTime(entries);
+): void {
+  const { log, hardState } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
   const entry = {
-    index: lastIndex + 1,
+    index: log.lastIndex + 1,
     term: hardState.term,
     kind: 'configuration',
     data: encodeConfiguration(configuration),
   } as const;
   log.append([{ type: 'entry', entry }]);
   log.close();
-  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs) };
 }

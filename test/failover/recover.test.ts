@@ -1,11 +1,15 @@
 /** `holdfast recover`: one peer survives the loss of a majority. */
-import { cpSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { recoverCluster } from '../../src/cluster/recover.js';
 import { run } from '../cli/run-cli.js';
-import { TestCluster } from '../support/cluster.js';
+import { freeAddress, TestCluster } from '../support/cluster.js';
 
 const TIMEOUT = { timeout: 60_000 };
+
+const recover = (cluster: TestCluster, name: string, dir = cluster.dir(name)) =>
+  recoverCluster({ dir, name, secret: undefined, timeoutMs: 5_000 });
 
 test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true, shards: 2 });
@@ -16,8 +20,7 @@ test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, a
   cpSync(cluster.dir('b'), previous, { recursive: true });
   for (const name of ['b', 'c']) rmSync(cluster.dir(name), { recursive: true });
 
-  const recovered = { dir: cluster.dir('a'), name: 'a', secret: undefined, timeoutMs: 2_000 };
-  expect(await recoverCluster(recovered)).toMatchObject([{ shard: 0 }, { shard: 1 }]);
+  expect(await recover(cluster, 'a')).toMatchObject([{ shard: 0 }, { shard: 1 }]);
   const a = await cluster.start('a');
   expect(await Promise.all(['k1', 'k2', 'k3'].map((key) => a.get(key)))).toEqual(['k1', 'k2', 'k3']);
   await a.set('k1', 'changed');
@@ -42,13 +45,53 @@ test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, a
 test('is refused while a majority can work, and changes nothing', TIMEOUT, async () => {
   await using cluster = await TestCluster.open({ durable: true });
   await cluster.stop('a');
-  const options = { dir: cluster.dir('a'), name: 'a', secret: undefined, timeoutMs: 5_000 };
-  await expect(recoverCluster(options)).rejects.toMatchObject({
+  await expect(recover(cluster, 'a')).rejects.toMatchObject({
     code: 'ERR',
     message: expect.stringContaining('b, c can be reached'),
   });
   await cluster.start('a');
   await cluster.store('a').set('k', 'v');
+});
+
+test(
+  'is refused while a majority of the voters can work, whatever other members exist',
+  TIMEOUT,
+  async () => {
+    await using cluster = await TestCluster.open({ durable: true });
+    const { members } = cluster.store('a');
+    members.add('d').catch(() => {});
+    await expect.poll(() => members.list(), TIMEOUT).toHaveLength(4);
+    await Promise.all(['a', 'c'].map((name) => cluster.stop(name)));
+    await expect(recover(cluster, 'a')).rejects.toThrow('b can be reached');
+  },
+);
+
+test('a replica becomes a new cluster when all members are lost', TIMEOUT, async () => {
+  await using cluster = await TestCluster.open({ durable: true, witness: 'c' });
+  await (await cluster.start('r', { role: 'replica' })).set('k', 'v');
+  await Promise.all(['a', 'b', 'c', 'r'].map((name) => cluster.stop(name)));
+  for (const name of cluster.names) rmSync(cluster.dir(name), { recursive: true });
+  await recover(cluster, 'r');
+  const peers = { ...cluster.options('r').peers, r: await freeAddress() };
+  const survivor = await cluster.start('r', { peers, openTimeoutMs: 20_000 });
+  await Promise.all(['b', 'c'].map((name) => cluster.start(name, { peers })));
+  await expect.poll(() => survivor.safeToStop(), TIMEOUT).toBe(true);
+  await cluster.stop('r');
+  expect(await cluster.store('b').get('k')).toBe('v');
+});
+
+test('changes no log if another one is damaged', TIMEOUT, async () => {
+  await using cluster = await TestCluster.open({ durable: true, shards: 2, names: ['a', 'b'] });
+  await cluster.settled();
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+  const copy = `${cluster.dir('a')}-copy`;
+  cpSync(cluster.dir('a'), copy, { recursive: true });
+  const shard = join(cluster.dir('a'), 'shard-1');
+  const log = join(shard, readdirSync(shard).find((name) => name.endsWith('.log')) ?? '');
+  renameSync(log, `${copy}.log`);
+  await expect(recover(cluster, 'a')).rejects.toMatchObject({ code: 'CORRUPT' });
+  renameSync(`${copy}.log`, log);
+  expect(await recover(cluster, 'a')).toEqual(await recover(cluster, 'a', copy));
 });
 
 test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () => {
@@ -57,20 +100,20 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
   await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
   await cluster.store('b').save(backup);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
-  const recover = () =>
+  const restore = () =>
     run(['recover', cluster.dir('a'), '--name', 'a', '--backup', backup, '--peers', peers, '--shards', '2']);
   const destroy = async (name: string) => {
     await cluster.stop(name);
     rmSync(cluster.dir(name), { recursive: true });
   };
   await destroy('a');
-  expect(await recover()).toMatchObject({
+  expect(await restore()).toMatchObject({
     exitCode: 1,
     stderr: expect.stringContaining('b, c can be reached'),
   });
   await Promise.all(['b', 'c'].map(destroy));
-  expect(await recover()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
-  expect(await recover()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
+  expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
+  expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
 
   await cluster.start('a');
   const waitSafe = ['status', '--peer', cluster.address('a'), '--wait-safe'];
