@@ -25,9 +25,10 @@ export interface DigestReport {
 }
 
 /** The keys of this peer differ from those of a majority after the same entries. */
-export class DivergenceError extends Error {
+export class DivergenceError extends HoldfastError {
   constructor(shard: number, index: LogIndex) {
-    super(`the keys of shard ${shard} differ from those of a majority of the peers at entry ${index}`);
+    const text = `the keys of shard ${shard} differ from those of a majority of the peers at entry ${index}`;
+    super('LOST_STATE', `${text}. When this peer is opened again, it copies the data from the others`);
   }
 }
 

@@ -407,8 +407,9 @@ function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLoss
   }
 }
 
-function isOnlyVoter({ members }: IdentityRecord): boolean {
-  return members.filter(({ id }) => id !== 0).length === 1;
+function isOnlyVoter({ name, members }: IdentityRecord): boolean {
+  const voters = members.filter(({ id }) => id !== 0);
+  return voters.length === 1 && voters[0]?.name === name;
 }
 
 /** Whether a log that is durable up to `position` can contain a log that ended at `end`. */

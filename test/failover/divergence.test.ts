@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type HoldfastError, Keyspace, type Store } from 'holdfast';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { loadFile } from '../../dist/rdb/index.js';
 import {
@@ -79,11 +79,11 @@ describe.each(['a follower', 'the leader'])('%s with different memory', (who) =>
     }
     expect([...faults.keys()]).toEqual([victim.name]);
     expect(faults.get(victim.name)).toMatchObject({
-      code: 'FAULTED',
+      code: 'LOST_STATE',
       message: expect.stringContaining('differ'),
     });
-    await expect(victim.get('k1')).rejects.toMatchObject({ code: 'FAULTED' });
-    expect(() => victim.local.get('k1')).toThrow(expect.objectContaining({ code: 'FAULTED' }));
+    await expect(victim.get('k1')).rejects.toMatchObject({ code: 'LOST_STATE' });
+    expect(() => victim.local.get('k1')).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
     expect(await others[1].get('k1')).toBe('v');
     await others[1].set('k1', 'w');
     expect(await writer.get('k1')).toBe('w');
@@ -107,12 +107,30 @@ test('a fault in one shard ends the peer in all of them', { timeout: 60_000 }, a
   await corrupt(marker.id + 1 + cluster.names.indexOf(victim.name) * shards + 1);
   for (let i = 0; faults.length === 0 && i < 4 * COMPARE_EVERY_ENTRIES; i++)
     await other.set(keyOf(1), String(i));
-  expect(faults).toEqual(['FAULTED']);
+  expect(faults).toEqual(['LOST_STATE']);
   for (const until = Date.now() + 1_000; Date.now() < until; ) {
-    expect(() => victim.leased.get(keyOf(0))).toThrow(expect.objectContaining({ code: 'FAULTED' }));
+    expect(() => victim.leased.get(keyOf(0))).toThrow(expect.objectContaining({ code: 'LOST_STATE' }));
     await sleep(5);
   }
   expect(await other.get(keyOf(0))).toBe('v');
-  await expect(victim.status()).rejects.toMatchObject({ code: 'FAULTED' });
-  await expect(victim.save('never.rdb')).rejects.toMatchObject({ code: 'FAULTED' });
+  await expect(victim.status()).rejects.toMatchObject({ code: 'LOST_STATE' });
+  await expect(victim.save('never.rdb')).rejects.toMatchObject({ code: 'LOST_STATE' });
+});
+
+test('a replica of a single member repairs different keys at its next start', {
+  timeout: 60_000,
+}, async () => {
+  await using cluster = await TestCluster.open({ names: ['a', 'b'] });
+  const member = cluster.store('a');
+  await member.members.remove('b');
+  using marker = new Keyspace();
+  const on = { fault: vi.fn(), repair: vi.fn() };
+  const options = { role: 'replica', dir: cluster.dir('r'), fsync: 'everysec', on } as const;
+  const replica = await cluster.start('r', options);
+  await Promise.all(Array.from({ length: 2_000 }, (_, i) => replica.set(`k${i}`, 'v')));
+  await corrupt(marker.id + 1);
+  while (on.fault.mock.calls.length === 0) await member.incr('n');
+  await cluster.stop('r');
+  expect((await cluster.start('r', options)).local.dbsize()).toBe(2_001);
+  expect(on.repair.mock.calls).toMatchObject([[{ message: expect.stringContaining('differ') }]]);
 });
