@@ -56,6 +56,12 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
   });
 
+  it('have a witness in some schedules without a flavour', () => {
+    const worlds = Array.from({ length: 30 }, (_, seed) => new World(seed));
+    for (const world of worlds) world.close();
+    expect(worlds.some(({ swarm }) => swarm.hasWitness)).toBe(true);
+  });
+
   it('replay exactly', { timeout: 60_000 }, async () => {
     for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
   });

@@ -81,7 +81,7 @@ export type FaultKind = (typeof FAULTS)[number];
 const HOST_FAULTS = ['suspend', 'suspendAll', 'setClock', 'loseLog', 'replace', 'add', 'remove'] as const;
 
 /** Adds suspended hosts, wrong wall clocks, lost logs, changes of the members, full queues and large values to a schedule. */
-export function addHostFaults(swarm: Swarm, random: Random): Swarm {
+function addHostFaults(swarm: Swarm, random: Random): Swarm {
   const weights = { ...swarm.weights };
   for (const kind of HOST_FAULTS) weights[kind] = random.chance(0.6) ? random.next() : 0;
   weights.suspendAll *= 0.1;
@@ -279,7 +279,7 @@ const MEMBER_FLAVOURS = {
   },
 } as const;
 
-/** Clusters with a witness. Drawn only if they are requested. */
+/** Clusters with a witness. */
 const WITNESS_FLAVOURS = {
   /** Any schedule, with all kinds of faults. */
   witness: (random: Random): Partial<Swarm> => ({
@@ -319,6 +319,13 @@ export function drawSwarm(random: Random, hunting?: Flavour, share = 0.8): Swarm
   const flavour = random.chance(0.2) ? random.pick(Object.keys(FLAVOURS) as Flavour[]) : undefined;
   const chosen = hunting !== undefined && random.chance(share) ? hunting : flavour;
   return chosen === undefined ? drawn : { ...drawn, ...ALL_FLAVOURS[chosen](random) };
+}
+
+/** Completes a schedule without a requested flavour: most get faults of hosts, the others a witness. */
+export function vary(swarm: Swarm, random: Random): Swarm {
+  const withHostFaults = addHostFaults(swarm, random);
+  if (random.chance(0.85)) return withHostFaults;
+  return drawSwarm(random, random.pick(Object.keys(WITNESS_FLAVOURS) as Flavour[]), 1);
 }
 
 function drawOrdinary(random: Random): Swarm {

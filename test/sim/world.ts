@@ -29,7 +29,7 @@ import { Random } from './random.js';
 import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
-import { addHostFaults, drawSwarm, type Flavour, type Swarm } from './swarm.js';
+import { drawSwarm, type Flavour, type Swarm, vary } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
 const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -92,7 +92,7 @@ export class World {
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, flavour === undefined ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
-    this.swarm = { ...(isPlain ? drawn : addHostFaults(drawn, new Random(~seed))), ...swarm };
+    this.swarm = { ...(isPlain ? drawn : vary(drawn, new Random(~seed))), ...swarm };
     this.rules = defect?.rules ?? new Rules();
     this.#restore = defect?.install?.();
     this.#trace = trace;
