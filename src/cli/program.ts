@@ -125,6 +125,11 @@ function withLog(command: Command): Command {
         .argParser(wholeNumber(0, 2 ** 40)),
     )
     .addOption(
+      new Option('--replace-after-ms <n>', 'until a spare replaces a member that is away (default: never)')
+        .env('HOLDFAST_REPLACE_AFTER_MS')
+        .argParser(wholeNumber(1_000, 2 ** 40)),
+    )
+    .addOption(
       new Option('--fsync <mode>', 'when writes are on disk')
         .env('HOLDFAST_FSYNC')
         .choices(['always', 'everysec']),

@@ -18,6 +18,7 @@ export interface ServeOptions extends SecretSource {
   role?: OpenOptions['role'];
   snapshotLogBytes?: number;
   rollbackWindowMs?: number;
+  replaceAfterMs?: number;
   dir?: string;
   listen?: string;
   shards: number;
@@ -116,6 +117,7 @@ async function serve(
     ...(snapshotLogBytes && { snapshotLogBytes }),
     rollbackWindowMs: options.rollbackWindowMs,
     role,
+    replaceAfterMs: options.replaceAfterMs,
     maxMemory,
     maxMemoryPolicy,
     maxMemorySamples,
