@@ -53,7 +53,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   role?: PeerRole | undefined;
   /**
    * Directory for the log and for snapshots. It is created if missing. Each peer needs its own. Default:
-   * memory only.
+   * memory only. A restarted peer then copies the data from the others. If a majority ends at the same time, the
+   * cluster accepts no more writes. If all peers end, the data is lost.
    */
   dir?: string | undefined;
   /**

@@ -34,9 +34,12 @@ export type MemberChange =
   /** Changes nothing: asks whether all shards keep a majority when the peer stops. */
   | { readonly action: 'stop'; readonly name: string };
 
-/** The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade. */
+/**
+ * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
+ * `voters`: the result of another change.
+ */
 export type MemberReply =
-  | { readonly done: true; readonly version?: number }
+  | { readonly done: true; readonly version?: number; readonly voters?: readonly MemberId[] }
   | { readonly done: false; readonly reason: string };
 
 const DONE: MemberReply = { done: true };
@@ -91,6 +94,11 @@ export class MemberChanges {
   request(request: MemberChange): MemberReply {
     const { configuration, committed } = this.#deps.host.raft.members;
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
+    const reply = this.#request(configuration, request);
+    return reply.done ? { done: true, voters: votersOf(configuration) } : reply;
+  }
+
+  #request(configuration: Configuration, request: MemberChange): MemberReply {
     const { members } = configuration;
     const member = members.find(({ name }) => name === request.name);
     if (request.action !== 'remove')
@@ -192,14 +200,15 @@ export class MemberChanges {
   #withSpare(members: readonly Member[], now: number): readonly Member[] {
     const { host, network, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
     const awayMs = ({ name }: Member) => now - (this.#awaySinceMs.get(name) ?? now);
-    const lost = members.find((member) => member.id !== 0 && awayMs(member) >= replaceAfterMs);
-    if (lost === undefined) return members;
-    const needed = lost.isWitness ? 'witness' : 'member';
-    const isSpare = ({ id, name, role }: ConnectedPeer) =>
-      role === needed && members.every((member) => member.name !== name) && isCurrent(host.raft, id);
-    const spare = [...network.connected.values()].find(isSpare);
-    const heir = spare && this.#processOf(spare.name);
-    return members.map((member) => (member === lost ? (heir ?? member) : member));
+    const isSpare = ({ id, name }: ConnectedPeer) =>
+      members.every((member) => member.name !== name) && isCurrent(host.raft, id);
+    for (const [at, member] of members.entries()) {
+      if (member.id === 0 || awayMs(member) < replaceAfterMs) continue;
+      const role = member.isWitness ? 'witness' : 'member';
+      const spare = [...network.connected.values()].find((peer) => peer.role === role && isSpare(peer));
+      if (spare !== undefined) return members.with(at, memberOf(spare, role));
+    }
+    return members;
   }
 
   /** Returns the process with this name that may vote, if it is connected. */
@@ -245,7 +254,8 @@ export class MemberChanges {
   #change(current: Configuration, next: Configuration): LogIndex | undefined {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);
-    const heir = copiesOf(current).find((id) => staying.includes(id) && network.isUp(id));
+    const heirs = copiesOf(current).filter((id) => staying.includes(id) && network.isUp(id));
+    const heir = heirs.find((id) => isCurrent(host.raft, id)) ?? heirs[0];
     if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
     else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
     return undefined;

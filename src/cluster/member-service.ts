@@ -47,7 +47,7 @@ export class MemberService {
     if (request.action === 'stop') return this.#canStop(request.name);
     const reply = await this.#ask(request);
     if (!reply.done) return reply;
-    return reply.version === undefined ? this.#isComplete() : this.#hasVersion(reply.version);
+    return reply.version === undefined ? this.#isComplete(reply.voters) : this.#hasVersion(reply.version);
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {
@@ -113,15 +113,15 @@ export class MemberService {
     return shards.every(({ voters, current }) => current.filter(isUp).length >= majority(voters.length));
   }
 
-  /** Whether all shards have the members of shard 0. */
-  #isComplete(): MemberReply {
+  /** Whether this process and all shards have the voters that the leader of shard 0 has committed. */
+  #isComplete(expected: readonly MemberId[] = []): MemberReply {
     const { members } = this.#deps.network;
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
-    const expected = members === undefined ? [] : votersOf(members);
-    const late = shards.find(
-      ({ voters }) => voters.length !== expected.length || !expected.every((id) => voters.includes(id)),
-    );
+    const differ = (voters: readonly MemberId[]) =>
+      voters.length !== expected.length || !expected.every((id) => voters.includes(id));
+    if (members === undefined || differ(votersOf(members))) return waiting('this peer has not caught up');
+    const late = shards.find(({ voters }) => differ(voters));
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
   }
 
@@ -136,16 +136,17 @@ export class MemberService {
   /** Whether each shard keeps a majority if this peer stops. */
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
-    const id = peers.find((peer) => peer.name === name)?.id;
-    if (id === undefined) throw new HoldfastError('ERR', `there is no peer ${name}`);
+    if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
     // The report of a leader can be older than the end of another process.
     const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
+    // A starting process knows outdated ids, so an unknown voter may be the peer that stops.
+    const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
     for (const { shard, voters, ...report } of shards) {
       const needed = majority(voters.length);
       const current = report.current.filter(isUp);
-      if (!voters.includes(id) || current.filter((voter) => voter !== id).length >= needed) continue;
+      if (voters.every(isOther) || current.filter(isOther).length >= needed) continue;
       const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
       const names = absent.map((peer) => peer.name).join(', ');
       return waiting(

@@ -194,8 +194,9 @@ export class PeerEngine implements Engine {
       ({ name, address, error = 'no answer' }) => `${name} (${address}): ${error}`,
     );
     const text =
-      `the cluster is not ready after ${this.#options.openTimeoutMs} ms. The first start needs all peers, later ` +
-      `ones need a majority. Not connected: ${missing.join('; ') || 'none'}`;
+      `the cluster is not ready after ${this.#options.openTimeoutMs} ms. The first start needs all peers, ` +
+      'so that empty peers never replace a peer with data. ' +
+      `Later starts need a majority. Not connected: ${missing.join('; ') || 'none'}`;
     const reasons = [text, this.#refused, this.#lost === undefined ? '' : lostText(this.#lost)];
     return new HoldfastError('NO_QUORUM', reasons.filter((reason) => reason !== '').join('; '));
   }

@@ -77,6 +77,8 @@ export class Sockets implements Network {
   readonly #self: Member;
   /** From the options: where to look for the cluster. */
   readonly #entrances: readonly LinkPeer[];
+  /** From the directory: the members at the end of the last run. */
+  readonly #stored: readonly Member[] | undefined;
   readonly service: MemberService;
   #members: Configuration | undefined;
   #announced = '';
@@ -92,6 +94,7 @@ export class Sockets implements Network {
     this.#self = memberOf(self, setup.role);
     // The options may be newer, for example if all addresses have changed.
     this.#entrances = [...members, ...setup.peers];
+    this.#stored = members.length > 0 ? members : undefined;
     this.#membership = membership;
     this.service = new MemberService({
       shardCount: setup.shardCount,
@@ -154,8 +157,12 @@ export class Sockets implements Network {
 
   /** Whether a member has this name. */
   isMember(name: string): boolean {
-    const { members = [] } = this.#members ?? this.#membership.founding ?? {};
-    return members.some((member) => member.name === name);
+    return this.#known?.some((member) => member.name === name) ?? false;
+  }
+
+  /** The newest known members. They can be outdated until this process has caught up. */
+  get #known(): readonly Member[] | undefined {
+    return this.#members?.members ?? this.#stored ?? this.#membership.founding?.members;
   }
 
   /** Reports the known processes if something has changed. */
@@ -180,7 +187,7 @@ export class Sockets implements Network {
     const founding = this.#entrances.map(({ name, address }) => {
       return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
     });
-    const known = this.#members?.members ?? this.#membership.founding?.members ?? founding;
+    const known = this.#known ?? founding;
     const statistics = this.#link?.statistics();
     const members = known.map((member) => {
       const up = member.id === this.#self.id || this.isUp(member.id);

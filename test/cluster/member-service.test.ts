@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { MemberService } from '../../src/cluster/member-service.js';
+import { MemberService, type MemberServiceDeps } from '../../src/cluster/member-service.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
+import { configurationOf } from '../raft/cluster.js';
 
 const REPORT: ShardReport = {
   shard: 0,
@@ -11,7 +12,7 @@ const REPORT: ShardReport = {
 };
 
 /** The service of a process that is connected to the peers in `up`. */
-function serviceOf(up: readonly string[]): MemberService {
+function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {}): MemberService {
   const peers: PeerInfo[] = ['a', 'b', 'c'].map((name, at) => {
     return {
       id: at + 1,
@@ -29,6 +30,7 @@ function serviceOf(up: readonly string[]): MemberService {
     change: () => ({ done: true }),
     peers: () => peers,
     now: () => 0,
+    ...deps,
   });
   service.reported([REPORT]);
   return service;
@@ -43,4 +45,21 @@ describe('whether a peer may stop', () => {
     const reply = await serviceOf(['b', 'c']).request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'a must catch up with shard 0 first' });
   });
+
+  it('is false on a starting process that only knows the ids of the founders', async () => {
+    const service = serviceOf([]);
+    service.reported([{ ...REPORT, voters: [4, 5, 6], current: [4, 6] }]);
+    expect(await service.request({ action: 'stop', name: 'c' })).toMatchObject({ done: false });
+  });
+});
+
+it('a change is complete when this process and all shards have the voters of the leader', async () => {
+  const network = { send: () => true, members: configurationOf([1, 2, 3]) };
+  const service = serviceOf(['a', 'b', 'c'], { network, change: () => ({ done: true, voters: [1, 2] }) });
+  const isDone = async () => (await service.request({ action: 'remove', name: 'c' })).done;
+  expect(await isDone()).toBe(false);
+  network.members = configurationOf([1, 2]);
+  expect(await isDone()).toBe(false);
+  service.reported([{ ...REPORT, voters: [1, 2] }]);
+  expect(await isDone()).toBe(true);
 });

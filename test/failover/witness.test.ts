@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store, type StoreStatus } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../cli/run-cli.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
@@ -55,6 +56,15 @@ describe('a cluster that a witness has founded', SLOW, () => {
       () => witness.multi().incr('n').exec(),
       async () => witness.local.get('k'),
       async () => witness.leased.get('k'),
+      () => witness.subscribe('news'),
+      () => witness.publish('news', 'text'),
+      () => witness.changes()[Symbol.asyncIterator]().next(),
+      () => witness.lock('job', { ttlMs: 1_000 }),
+      () => witness.call('EVAL', 'return 1', 0),
+      () =>
+        createRedis(witness)
+          .on('error', () => {})
+          .get('k'),
       () => witness.digest(),
       () => witness.save(file),
       () => witness.load(file),
@@ -112,6 +122,24 @@ describe('a cluster that a witness has founded', SLOW, () => {
     await expect(store.members.remove('b')).rejects.toThrow('only the witness w would remain');
     await expect.poll(() => votersOf(store), SOON).toBe('(w) b');
     expect(await store.dbsize()).toBe(1_101);
+  });
+
+  test('makes a copy of a witness that starts without its role', async () => {
+    await cluster.store('b').members.promote('c');
+    await cluster.stop('w');
+    const peers = { b: cluster.address('b'), c: cluster.address('c'), w: await freeAddress() };
+    const copy = await cluster.start('w', { peers });
+    await expect.poll(() => votersOf(copy), SOON).toBe('b c w');
+    expect(copy.local.dbsize()).toBe(1_101);
+  });
+
+  test('names the missing members of today, not the founders', async () => {
+    await expect.poll(() => votersOf(cluster.store('b')), SOON).toBe('b c w');
+    await Promise.all(cluster.stores.map(({ name }) => cluster.stop(name)));
+    // On a busy machine, the first attempts end before the directory is read.
+    let attempts = 0;
+    const failure = () => cluster.start('b', { openTimeoutMs: 500 * 2 ** attempts++ }).catch(String);
+    await expect.poll(failure, SOON).toMatch(/Not connected: w \(.*; c \(/);
   });
 });
 

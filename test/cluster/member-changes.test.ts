@@ -1,0 +1,65 @@
+import { describe, expect, it } from 'vitest';
+import type { Clock } from '../../src/cluster/clock.js';
+import { MemberChanges } from '../../src/cluster/member-changes.js';
+import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
+import { votersOf } from '../../src/raft/configuration.js';
+import type { MemberId } from '../../src/raft/types.js';
+import { Cluster } from '../raft/cluster.js';
+
+/** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
+function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly MemberId[] = []) {
+  for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
+  cluster.elect(1);
+  const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
+  const peerOf = (id: MemberId): ConnectedPeer => {
+    return { ...memberOf(id), role: witnesses.includes(id) ? 'witness' : 'member', slot: id, newest: 1 };
+  };
+  const connected = new Map(up.map((id) => [id, peerOf(id)]));
+  const network: Partial<Network> = { connected, isUp: (id) => connected.has(id) };
+  const changes = new MemberChanges({
+    ...{ shard: 0, self: memberOf(1), replaceAfterMs: 1_000, network: network as Network },
+    clock: { now: () => cluster.now } as Clock,
+    host: {
+      ...{ leads: true, ready: false, raft: cluster.raft(1) },
+      change: (next) => cluster.do(1, (raft) => raft.change(cluster.now, next)),
+      transfer: (to = 0) => cluster.do(1, (raft) => raft.transfer(cluster.now, to)),
+    },
+  });
+  const run = () => {
+    for (let i = 0; i < 40; i++) {
+      changes.tick();
+      cluster.run(50);
+    }
+    return votersOf(cluster.raft(1).members.configuration);
+  };
+  return { changes, run };
+}
+
+describe('a spare (C8)', () => {
+  it('replaces a copy while the witness is away and has no spare', () => {
+    const { run } = lead(new Cluster({ peers: 5, replicas: 1, witness: 2 }), [4, 5, 6]);
+    expect(run()).toEqual([1, 2, 6, 4, 5]);
+  });
+
+  it('replaces a witness only if it is a witness', () => {
+    const { run } = lead(new Cluster({ peers: 3, replicas: 2, witness: 2 }), [3, 4, 5], [5]);
+    expect(run()).toEqual([1, 5, 3]);
+  });
+});
+
+describe('a removal', () => {
+  it('of the leader transfers the shard to a member that has the log (C6)', () => {
+    const cluster = new Cluster({ peers: 4 });
+    cluster.crash(2);
+    lead(cluster, [2, 3, 4]).changes.request({ action: 'remove', name: 'p1' });
+    cluster.run(100);
+    expect(cluster.raft(1).status().leader).toBe(3);
+  });
+
+  it('returns the voters that all shards must reach', () => {
+    const { changes, run } = lead(new Cluster(), [2, 3]);
+    changes.request({ action: 'remove', name: 'p3' });
+    run();
+    expect(changes.request({ action: 'remove', name: 'p3' })).toEqual({ done: true, voters: [1, 2] });
+  });
+});
