@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
+import { notices } from './notices.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
 const OUT = join(ROOT, 'build', 'npm');
@@ -44,6 +45,7 @@ const platforms = readdirSync(join(OUT, 'platforms'));
 manifest.optionalDependencies = Object.fromEntries(
   platforms.map((platform) => [`${manifest.napi.packageName}-${platform}`, manifest.version]),
 );
+const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
 for (const field of DEVELOPMENT) delete manifest[field];
 for (const [name, entry] of Object.entries(manifest.exports)) {
   if (entry.types !== undefined) manifest.exports[name] = { require: required(entry), ...entry };
@@ -56,6 +58,6 @@ for (const platform of platforms) {
   if (!existsSync(join(ROOT, 'build', addon))) continue;
   const folder = join(OUT, 'platforms', platform);
   copyFileSync(join(ROOT, 'build', addon), join(folder, addon));
-  copyFileSync(join(ROOT, 'LICENSE'), join(folder, 'LICENSE'));
+  writeFileSync(join(folder, 'LICENSE'), licenses);
   pack(folder);
 }

@@ -18,6 +18,10 @@ test('the tarball contains the compiled code and the documentation only', { time
     /^package\/(dist\/.*\.(js|d\.c?ts)|docs\/.*\.(md|svg)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
   expect(paths.filter((path) => !expected.test(path))).toEqual([]);
 
+  const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
+  const licenses = execFileSync('tar', ['xOf', addon, 'package/LICENSE'], { encoding: 'utf8' });
+  for (const holder of ['Lua.org, PUC-Rio', 'Microsoft Corporation']) expect(licenses).toContain(holder);
+
   const manifest = JSON.parse(readFileSync(join(OUT, 'holdfast', 'package.json'), 'utf8'));
   expect(Object.keys(manifest)).not.toEqual(
     expect.arrayContaining([expect.stringMatching(/^(private|scripts|devDependencies)$/)]),
