@@ -176,3 +176,10 @@ test.skipIf(!hasRedis)('random commands end the same watches as in Redis', { tim
     differences.filter((difference) => !/^pfcount |^bitfield .* fail .* true$/i.test(difference)),
   ).toEqual([]);
 });
+
+test('above the limit, the oldest watches end as conflicts', () => {
+  using keyspace = new Keyspace();
+  for (let watcher = 0; watcher <= 4096; watcher++) keyspace.call('HOLDFAST.WATCH', watcher, 'key');
+  expect(() => keyspace.call('HOLDFAST.UNWATCH', 1023, 'key')).toThrow('CONFLICT');
+  expect(keyspace.call('HOLDFAST.UNWATCH', 1024, 'key')).toBe('OK');
+});

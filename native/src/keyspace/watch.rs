@@ -13,6 +13,8 @@ use std::sync::atomic::Ordering;
 const LIFETIME_MS: i64 = 60 * 60 * 1000;
 /// Minimum interval of the search for ended watches in a stripe.
 const SWEEP_MS: i64 = 60 * 1000;
+/// Maximum number of watches in a stripe.
+const WATCHES_MAX: usize = 4096;
 
 /// A watch of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,6 +37,21 @@ struct WatchTable {
     swept_ms: i64,
 }
 
+impl WatchTable {
+    /// Deletes the quarter of the watches that would end first.
+    #[cold]
+    fn end_earliest(&mut self) {
+        let mut ends: Vec<_> = self
+            .by_key
+            .iter()
+            .map(|(&key, watch)| (watch.until_ms, key))
+            .collect();
+        for (_, key) in ends.select_nth_unstable(WATCHES_MAX / 4).0 {
+            self.by_key.remove(key);
+        }
+    }
+}
+
 /// The watches of a stripe. A null pointer if there are none.
 #[derive(Default)]
 pub struct Watches(Option<Box<WatchTable>>);
@@ -42,9 +59,13 @@ pub struct Watches(Option<Box<WatchTable>>);
 impl Watches {
     fn add(&mut self, watch: Watch, now_ms: i64) {
         let table = self.0.get_or_insert_default();
-        if now_ms.saturating_sub(table.swept_ms) >= SWEEP_MS {
+        if now_ms.saturating_sub(table.swept_ms) >= SWEEP_MS || table.by_key.len() >= WATCHES_MAX {
             table.swept_ms = now_ms;
             table.by_key.retain(|_, watch| watch.until_ms > now_ms);
+        }
+        // Peers keep ended watches for different times, so only the number after a sweep is the same on all.
+        if table.by_key.len() >= WATCHES_MAX {
+            table.end_earliest();
         }
         table
             .by_key

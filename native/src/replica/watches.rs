@@ -34,3 +34,26 @@ pub fn load(bytes: &[u8]) -> Result<(Vec<Watch>, &[u8]), MalformedPayload> {
     }
     Ok((watches, &bytes[cursor.at..]))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::keyspace::Keyspace;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn any_bytes_are_refused_or_restored(
+            count in prop_oneof![0..8u32, any::<u32>()],
+            body in prop::collection::vec(any::<u8>(), 0..200),
+        ) {
+            let bytes = [&count.to_le_bytes()[..], &body[..]].concat();
+            if let Ok((watches, rest)) = load(&bytes) {
+                let saved = save(&watches);
+                prop_assert_eq!(saved.len() + rest.len(), bytes.len());
+                Keyspace::with_log_clock(0).restore_watches(&watches);
+                prop_assert_eq!(load(&saved).ok().map(|loaded| loaded.0), Some(watches));
+            }
+        }
+    }
+}
