@@ -1,6 +1,19 @@
-//! Sets up the linker for a Node-API addon when the `node` feature is on.
+//! Compiles Lua, and sets up the linker for a Node-API addon when the `node` feature is on.
+
+/// A fused multiplication would change the result of `%` on some processors.
+const LUA_FLAGS: &str = "-std=gnu11 -ffp-contract=off -Isrc/script/lua -DLUA_USER_H=<overrides.h>";
+
+fn compile_lua() {
+    println!("cargo:rerun-if-changed=src/script/lua/overrides.h");
+    println!("cargo:rerun-if-env-changed=CFLAGS");
+    let flags = format!("{} {LUA_FLAGS}", std::env::var("CFLAGS").unwrap_or_default());
+    // SAFETY: the build script has no other thread.
+    unsafe { std::env::set_var("CFLAGS", flags) };
+    lua_src::Build::new().build(lua_src::Lua51).print_cargo_metadata();
+}
 
 fn main() {
+    compile_lua();
     #[cfg(feature = "node")]
     {
         napi_build::setup();

@@ -36,7 +36,9 @@ const RANDOM_CHECKS = {
   cmsgpack: String.raw`
     local function tag() return string.char(192 + below(30)) end
     local s = text({ '\0', '\1', '\255', '\129\1', '\146', '\161', tag(), tag(), tag() }, 12)
-    try(function(s) return cmsgpack.pack(cmsgpack.unpack_one(s)) end, s)`,
+    -- Only Redis keeps the bits of NaN.
+    try(function(s) return cmsgpack.pack(cmsgpack.unpack_one(s)):
+      gsub('\203\255[\240-\255]......', '\203\127\248\0\0\0\0\0\0') .. '' end, s)`,
   struct: `
     local format = text({ 'b', 'B', 'h', 'I3', 'i', 'l', 'f', 'd', 'x', 's', 'c2', '>', '<', '!', '!2' }, 5)
     try(struct.size, format)

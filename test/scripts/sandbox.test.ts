@@ -47,7 +47,6 @@ describe('the sandbox', () => {
     ["assert(loadstring('\\27Lua'))", 'binary chunk'],
     ['\x1bLua', 'binary chunk'],
     ['return unpack({}, -2^31, 2^31 - 1)', 'out of bounds'],
-    ['for _ in pairs{ [{}] = 1 } do end', 'differs between peers'],
     ['coroutine.yield()', 'yield across'],
     ['local t = {} t[1] = t return t', 'stack limit'],
     ["cmsgpack.unpack(('\\145'):rep(1e5))", 'nested'],
@@ -88,6 +87,28 @@ describe('limits', () => {
   ])('stop %s', (script) => {
     expect(() => keyspace.eval(SPEND_STEPS + script)).toThrow(/^SCRIPT_LIMIT .* steps/);
     expect(keyspace.eval(`${SPEND_STEPS} return 1`)).toBe(1);
+  });
+
+  test.each([
+    'local _ = text < other',
+    "local _ = text .. '1'",
+    'local _ = text + 1',
+    'table.sort{ text, other }',
+    'text:byte(1, 7000)',
+    'next(emptied)',
+    "redis.call('sunionstore', 'to', 'set')",
+    "redis.call('zinterstore', 'to', 1, 'set')",
+    "redis.call('sort', 'set', 'limit', 0, 1)",
+    "redis.call('sscan', 'set', 0, 'match', 'none', 'count', 1e6)",
+    "redis.call('copy', 'set', 'to', 'replace')",
+    "redis.call('setrange', 'to', 1e5, 'x') redis.call('del', 'to')",
+  ])('count the size of the data in %s', (statement) => {
+    const script = `${SPEND_STEPS} local text, emptied = ('0'):rep(1e5), {} local other = text .. '1'
+      for i = 1, 5000 do emptied[i] = i end for i = 1, 5000 do emptied[i] = nil end
+      for i = 1, 500 do redis.call('sadd', 'set', i) end
+      for _ = 1, ARGV[1] do ${statement} end`;
+    expect(keyspace.eval(script, { args: [1] })).toBeNull();
+    expect(() => keyspace.eval(script, { args: [500] })).toThrow(/^SCRIPT_LIMIT .* steps/);
   });
 
   test('stop a script that needs too much memory, also in pcall', () => {

@@ -1,7 +1,8 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, Keyspace, LockedSegments};
+use super::{Db, EntryView, Keyspace, LockedSegments};
 use crate::script::{Catalog, Engine};
+use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
@@ -66,6 +67,19 @@ impl<'k> Db<'k> {
     /// The scripts of the keyspace.
     pub fn scripts(&self) -> &'k Scripts {
         &self.keyspace.scripts
+    }
+
+    /// Returns the bytes of a string and the elements of a collection, without an update of the access time.
+    pub fn lengths(&self, key: &[u8]) -> (usize, usize) {
+        match self.peek(key).map(|entry| entry.view()) {
+            None => (0, 0),
+            Some(EntryView::Str(bytes)) => (bytes.len(), 0),
+            Some(EntryView::Value(Value::Hash(hash))) => (0, hash.len()),
+            Some(EntryView::Value(Value::List(list))) => (0, list.len()),
+            Some(EntryView::Value(Value::Set(set))) => (0, set.len()),
+            Some(EntryView::Value(Value::ZSet(zset))) => (0, zset.len()),
+            Some(EntryView::Value(Value::Stream(stream))) => (0, stream.length()),
+        }
     }
 
     /// Whether the keyspace may only change by log entries.

@@ -219,6 +219,7 @@ fn sandbox(limits: Limits) -> Result<State, Status> {
 /// Pushes the function of a script. The registry of the state keeps it.
 fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), Status> {
     if lua.get_field(REGISTRY, script.sha) == Value::Function {
+        lua.restart_serials();
         return Ok(());
     }
     lua.pop();
@@ -237,6 +238,7 @@ fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), 
     }
     lua.push_copy(-1);
     lua.set_field(REGISTRY, script.sha);
+    lua.restart_serials();
     Ok(())
 }
 

@@ -184,7 +184,8 @@ pub(super) fn valid_name(name: &[u8]) -> Option<String> {
 /// Converts text from a script to a status or an error: a single line of limited length.
 pub(super) fn line_of(text: &[u8]) -> String {
     const LINE_BYTES_MAX: usize = 16 * 1024;
-    let end = memchr::memchr(0, text).unwrap_or(text.len()).min(LINE_BYTES_MAX);
+    let text = &text[..text.len().min(LINE_BYTES_MAX)];
+    let end = memchr::memchr(0, text).unwrap_or(text.len());
     String::from_utf8_lossy(&text[..end]).replace(['\r', '\n'], " ")
 }
 

@@ -1,5 +1,6 @@
 //! Decides which commands a script may call, and runs them.
 
+use super::cost;
 use crate::command::args::is_option;
 use crate::command::route::{Route, route};
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
@@ -18,10 +19,6 @@ pub enum Access {
 
 /// Commands with replies that depend on the peer, or on how a value was loaded.
 const PEER_DEPENDENT: &[&str] = &["dump", "memory", "object", "pubsub", "randomkey"];
-
-/// Steps for a command that uses all segments, and for each key that `KEYS` visits.
-const ALL_SEGMENTS_STEPS: usize = 2000;
-const KEY_STEPS: usize = 16;
 
 // The phases of the script of a keyspace.
 const IDLE: u8 = 0;
@@ -130,19 +127,16 @@ impl Commands<'_, '_> {
         }
         if spec.needs_all(argv) {
             self.db.lock_more(Scope::All);
-            let visited = if spec.name == "keys" { self.db.len() } else { 0 };
-            *steps = ALL_SEGMENTS_STEPS + KEY_STEPS * visited;
         }
         let keys = spec.keys_of(argv);
         self.db.lock_more(Scope::Keys(&keys));
-        self.db.expect_reads(if spec.write { 0 } else { keys.len() });
         match spec.name {
-            "hscan" | "sscan" | "zscan" if self.must_agree() => self.scan_at_once(spec, argv),
+            "hscan" | "sscan" | "zscan" if self.must_agree() => self.scan_at_once(spec, argv, steps),
             // The number of subscribers is no replicated state.
             "publish" | "spublish" if self.must_agree() => {
-                (spec.handler)(self.db, argv).and(Ok(Reply::Int(0)))
+                cost::run(self.db, spec, argv, &keys, steps).and(Ok(Reply::Int(0)))
             }
-            _ => (spec.handler)(self.db, argv),
+            _ => cost::run(self.db, spec, argv, &keys, steps),
         }
     }
 
@@ -152,12 +146,12 @@ impl Commands<'_, '_> {
     }
 
     /// Returns a whole collection as one sorted page. Its order and its cursors depend on a secret of the process.
-    fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>) -> CommandResult {
+    fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         scan::cursor(argv[2])?;
         let mut whole = argv.to_vec();
         whole[2] = b"0";
         whole.extend(["COUNT", "4294967295"].map(str::as_bytes));
-        let Reply::Array(mut page) = (spec.handler)(self.db, &whole)? else {
+        let Reply::Array(mut page) = cost::run(self.db, spec, &whole, &argv[1..2], steps)? else {
             unreachable!("a scan returns an array")
         };
         if let Some(Reply::Array(items)) = page.last_mut() {

@@ -1,5 +1,6 @@
 //! `EVAL` and `SCRIPT`. `function` has `FCALL` and `FUNCTION`, and `host` runs the commands of a script.
 
+mod cost;
 mod function;
 mod host;
 

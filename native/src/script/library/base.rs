@@ -2,14 +2,13 @@
 //! continue with the function of Lua.
 
 use super::{Functions, refuse_write, return_number, return_string, string};
-use crate::script::lua::{BOUND, DELEGATE, Error, Lua, REGISTRY, Result, Value, fail};
+use crate::script::lua::{DELEGATE, Error, Lua, REGISTRY, Result, Value, fail};
 
 pub const FUNCTIONS: Functions = &[
     ("collectgarbage", |lua| return_number(lua, 0)),
     ("gcinfo", |lua| return_number(lua, 0)),
     ("load", load),
     ("loadstring", |lua| compile(lua, lua.string(1)?)),
-    ("next", next),
     ("pcall", pcall),
     ("rawget", rawget),
     ("rawset", |lua| writable(lua).map(|_| DELEGATE)),
@@ -60,22 +59,6 @@ fn rawget(lua: Lua<'_>) -> Result<i32> {
 fn iterate(lua: Lua<'_>) -> Result<i32> {
     lua.table(1)?;
     lua.count_pairs(1).map(|_| DELEGATE)
-}
-
-fn next(lua: Lua<'_>) -> Result<i32> {
-    match lua.value(2) {
-        key if key == Value::Nil || key.is_reference() => iterate(lua),
-        _ => Ok(DELEGATE),
-    }
-}
-
-/// `next` is bound to this function.
-pub fn pairs(lua: Lua<'_>) -> Result<i32> {
-    lua.table(1)?;
-    lua.push_copy(BOUND);
-    lua.push_copy(1);
-    lua.push_nil();
-    Ok(3)
 }
 
 /// Reads a position in a table. Lua converts it to a C `int`, and its calculations overflow near the limits.

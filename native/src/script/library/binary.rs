@@ -1,6 +1,6 @@
 //! `struct`: converts values to binary records and back. Sizes and byte order are those of x86-64 on every peer.
 
-use super::{Functions, return_number, return_string};
+use super::{Functions, canonical, return_number, return_string};
 use crate::script::lua::{Error, Lua, Result, Value, fail};
 
 pub const FUNCTIONS: Functions = &[("pack", pack), ("size", size), ("unpack", unpack)];
@@ -153,7 +153,7 @@ fn pack(lua: Lua<'_>) -> Result<i32> {
                 text if field.size <= text.len() => lua.append(&mut out, &text[..field.size])?,
                 _ => return refuse(index + 1, "string too short"),
             },
-            _ => lua.append(&mut out, &format.encode(&field, lua.number(index)?))?,
+            _ => lua.append(&mut out, &format.encode(&field, canonical(lua.number(index)?)))?,
         }
         if matches!(field.kind, Kind::Filler | Kind::Terminated) {
             out.push(0);

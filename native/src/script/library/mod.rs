@@ -45,9 +45,6 @@ pub fn open(lua: Lua<'_>) -> Result<()> {
         lua.set_field(GLOBALS, name);
     }
     add_functions(lua, GLOBALS, base::FUNCTIONS);
-    lua.get_field(GLOBALS, "next");
-    lua.push_closure(base::pairs);
-    lua.set_field(GLOBALS, "pairs");
     for (name, functions) in LIBRARIES {
         open_library(lua, name, functions)?;
     }
@@ -136,6 +133,16 @@ fn missing_global(lua: Lua<'_>) -> Result<i32> {
         "Script attempted to access nonexistent global variable '{}'",
         line_of(lua.string(2)?)
     ))
+}
+
+/// Replaces each NaN by the same one, because processors differ in its bits.
+fn canonical(number: f64) -> f64 {
+    const NAN_BITS: u64 = 0x7ff8 << 48;
+    f64::from_bits(if number.is_nan() {
+        NAN_BITS
+    } else {
+        number.to_bits()
+    })
 }
 
 /// Returns a number from a native function.

@@ -1,6 +1,6 @@
 //! `cmsgpack`: MessagePack without binary strings and extensions, as in Redis.
 
-use super::{Functions, array_shape, return_string};
+use super::{Functions, array_shape, canonical, return_string};
 use crate::script::lua::{Error, Lua, Result, Value, fail};
 
 pub const FUNCTIONS: Functions = &[
@@ -65,7 +65,7 @@ impl Packer<'_> {
         if integer as f64 != number || integer == i64::MAX {
             return match number as f32 {
                 short if f64::from(short) == number => self.put(0xca, short.to_bits().into(), 4),
-                _ => self.put(0xcb, number.to_bits(), 8),
+                _ => self.put(0xcb, canonical(number).to_bits(), 8),
             };
         }
         let (first_tag, bits) = match integer {

@@ -6,6 +6,7 @@ use crate::script::lua::{BOUND, DELEGATE, Error, Lua, REGISTRY, Result, Value, f
 use std::ops::Range;
 
 pub const FUNCTIONS: Functions = &[
+    ("byte", byte),
     ("dump", |_| fail("unable to dump given function")),
     ("find", |lua| search(lua, true)),
     ("format", charge_arguments),
@@ -53,6 +54,13 @@ fn absolute(position: i64, text: &[u8]) -> usize {
         position
     };
     from_start.max(0) as usize
+}
+
+fn byte(lua: Lua<'_>) -> Result<i32> {
+    let (text, first) = (lua.string(1)?, lua.integer_or(2, 1)?);
+    let last = absolute(lua.integer_or(3, first)?, text).min(text.len());
+    lua.charge(last.saturating_sub(absolute(first, text)))
+        .map(|()| DELEGATE)
 }
 
 fn sub(lua: Lua<'_>) -> Result<i32> {

@@ -10,6 +10,7 @@
 //! - A function pushes at most 20 values, unless it calls [`Lua::reserve`].
 //! - The bytes of a string are used only while the string is on the stack.
 
+mod overrides;
 mod state;
 
 pub use ffi::LUA_REGISTRYINDEX as REGISTRY;
@@ -312,34 +313,31 @@ impl<'a> Lua<'a> {
     }
 
     /// Calls `visit` with the indexes of each key and value of a table. It must change neither the table nor
-    /// the key. Fails if the order depends on addresses.
+    /// the key.
     pub fn for_each(self, table: i32, mut visit: impl FnMut(i32, i32) -> Result<()>) -> Result<()> {
-        self.count_pairs(table)?;
         self.push_nil();
         let key = self.top();
         while api!(self.lua_next(table)) != 0 {
+            self.charge(2)?;
             visit(key, key + 1)?;
             self.set_top(key);
         }
         Ok(())
     }
 
-    /// Returns the number of keys in a table. Fails if their order depends on addresses.
+    /// Returns the number of keys in a table.
     pub fn count_pairs(self, table: i32) -> Result<usize> {
-        let (mut count, mut has_references) = (0, false);
-        self.push_nil();
-        while api!(self.lua_next(table)) != 0 {
-            self.pop();
-            has_references |= self.value(-1).is_reference();
+        let mut count = 0;
+        self.for_each(table, |_, _| {
             count += 1;
-        }
-        self.charge(2 * count)?;
-        if has_references {
-            return fail(
-                "cannot iterate over a table with tables or functions as keys: the order differs between peers",
-            );
-        }
+            Ok(())
+        })?;
         Ok(count)
+    }
+
+    /// Numbers further objects from 0, so that the order of `pairs` does not depend on earlier scripts.
+    pub fn restart_serials(self) {
+        self.context.serial.set(0);
     }
 
     /// Compiles source code, and pushes its function. `name` must not contain a zero byte.

@@ -1,6 +1,6 @@
 //! A Lua state, and the functions that Lua calls: the allocator, the hook, and the entry to native functions.
 
-use super::{BOUND, Error, Lua, Native, Result, api, fail};
+use super::{BOUND, Error, Lua, Native, Result, api, fail, overrides};
 use crate::script::engine::Run;
 use crate::script::meter::{FIRST_COLLECTION_BYTES, Limits, Meter, Stop};
 use mlua_sys as ffi;
@@ -22,6 +22,8 @@ const STEPS_PER_NATIVE_CALL: usize = 4;
 /// The data of a state that its callbacks use.
 pub(super) struct Context {
     pub(super) meter: Meter,
+    /// The serial number of the next object.
+    pub(super) serial: Cell<u32>,
     /// Whether Lua code is running. Otherwise the allocator exceeds the limits, so that Lua raises no error.
     is_in_lua: Cell<bool>,
     is_collecting: Cell<bool>,
@@ -51,6 +53,7 @@ impl State {
     pub fn new(limits: Limits) -> std::result::Result<State, Stop> {
         let context = Rc::new(Context {
             meter: Meter::new(limits),
+            serial: Cell::new(0),
             is_in_lua: Cell::new(false),
             is_collecting: Cell::new(false),
             run: Cell::new(ptr::null()),
@@ -83,7 +86,9 @@ impl State {
             .run
             .set(run.map_or(ptr::null(), |run| ptr::from_ref(run).cast()));
         api!(self.lua_sethook(Some(hook), ffi::LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK));
-        api!(self.lua_cpcall(call_body, (&raw mut body).cast()));
+        overrides::with_context(&self.context, || {
+            api!(self.lua_cpcall(call_body, (&raw mut body).cast()))
+        });
         api!(self.lua_settop(0));
         self.context.run.set(ptr::null());
         if let Some(panic) = self.context.panic.take() {

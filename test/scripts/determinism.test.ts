@@ -1,0 +1,42 @@
+/** Results that plain Lua leaves to the platform, or to the addresses of objects. */
+import { Keyspace } from 'holdfast';
+import { expect, test } from 'vitest';
+
+test.each([
+  'tostring(n)',
+  "n .. ''",
+  "('%f %g'):format(n, n)",
+  "struct.pack('fd', n, n)",
+  'cmsgpack.pack(n)',
+])('%s does not show the sign of NaN', (expression) => {
+  using keyspace = new Keyspace();
+  expect(keyspace.eval(`local function f(n) return ${expression} end return f(0/0) == f(-(0/0))`)).toBe(1);
+});
+
+test('the operator ^ does not use the C library', () => {
+  using keyspace = new Keyspace();
+  const script = 'for i = 1, 1000 do if (i / 7) ^ 3.3 ~= math.pow(i / 7, 3.3) then return i end end';
+  expect(keyspace.eval(script)).toBeNull();
+});
+
+test('format converts numbers that are out of range as on x86-64', () => {
+  using keyspace = new Keyspace();
+  expect(keyspace.eval("return ('%x %d %u %c %s'):format(-1, 1e30, 2^63, 65, 'b')")).toBe(
+    'ffffffffffffffff -9223372036854775808 9223372036854775808 A b',
+  );
+});
+
+test.each(['nil', 'i'])('the order of pairs depends on no address, with objects set to %s', (value) => {
+  using keyspace = new Keyspace();
+  const script = `local t, objects, order = {}, { redis, pairs, cjson.null }, {}
+    local large = ('x'):rep(ARGV[1])
+    for i = 4, 90, 3 do
+      objects[i], objects[i + 1], objects[i + 2] = {}, function() end, coroutine.create(function() end)
+    end
+    for i, object in ipairs(objects) do t[object], t['k' .. i] = i, -i end
+    for i, object in ipairs(objects) do t[object] = ${value} end
+    for _, i in pairs(t) do order[#order + 1] = i end
+    return table.concat(order, ' ')`;
+  // The last run starts again in a new state.
+  expect(new Set([0, 0, 1, 2e6].map((bytes) => keyspace.eval(script, { args: [bytes] }))).size).toBe(1);
+});
