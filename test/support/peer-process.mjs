@@ -48,6 +48,7 @@ const answers = {
     await transaction.exec();
   },
   setLong: (key, bytes) => store.set(key, Buffer.alloc(bytes, 'x')),
+  respPort: () => store.respAddress.port,
   status: () => store.status(),
   digest: () => store.digest(),
   // Of the first shard, whose replica is the first keyspace of the process.
