@@ -50,6 +50,7 @@ export interface SnapshotsHost
   readonly raft: Pick<
     Raft,
     | 'status'
+    | 'bytesAfter'
     | 'configurationAt'
     | 'snapshotChunk'
     | 'snapshotSent'
@@ -154,11 +155,18 @@ export class Snapshots {
     }
     if (this.#taking !== undefined || this.#incoming !== undefined || now < this.#retryAtMs) return;
     if (machine.applied <= log.mark.index) return;
-    if (log.bytes <= this.#logBytesMax && !this.#deps.isOutdated(log.mark)) return;
+    if (!this.#isLogLong && !this.#deps.isOutdated(log.mark)) return;
     this.#logBytesMax = this.#randomLogBytesMax();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
     else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /** Only applied entries count. Otherwise a restarted peer would take a snapshot of the start of its log. */
+  get #isLogLong(): boolean {
+    const { log, host, machine } = this.#deps;
+    if (log.bytes <= this.#logBytesMax) return false;
+    return log.bytes - host.raft.bytesAfter(machine.applied) > this.#logBytesMax;
   }
 
   /**

@@ -89,6 +89,7 @@ const setUp = (overrides: Overrides = {}) => {
       snapshotLoaded: () => note('loaded'),
       raft: {
         status: () => status,
+        bytesAfter: (index) => (Math.max(0, status.lastIndex - index) * logBytes) / status.lastIndex,
         configurationAt: () => configuration,
         snapshotChunk: (now, to, mark) => ({
           ...({ type: 'snapshotChunk', from: 1, to, term: 1, mark, sentAt: now } as const),
@@ -355,4 +356,13 @@ describe('snapshots', () => {
     snapshots.tick();
     await expect.poll(() => events).toEqual(['mark 5', 'compact']);
   });
+});
+
+it('a peer that replays its log takes a snapshot only when it has applied enough', async () => {
+  const { snapshots, state, events } = setUp({ applied: 1, logBytes: 110 });
+  snapshots.tick();
+  expect(snapshots.isCompacting).toBe(false);
+  state.applied = 5;
+  snapshots.tick();
+  await until(() => events.includes('save'));
 });
