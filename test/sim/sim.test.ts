@@ -44,6 +44,11 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
   });
 
+  it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
+    const flavour = 'memberChanges';
+    expect(explain(await search(286_409_550, 1, { flavour }), flavour)).toBe('nothing');
+  });
+
   it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)(
     'lose nothing with a witness: %s',
     { timeout: 120_000 },

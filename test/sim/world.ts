@@ -15,6 +15,7 @@ import { decodeMessage } from '../../src/net/message-codec.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
 import { ENTRY_BYTES } from '../../src/raft/log.js';
+import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
 import type { Entry, MemberId, Message } from '../../src/raft/types.js';
 import { BREAKS, type Break } from './breaks.js';
@@ -358,8 +359,9 @@ export class World {
     if (raft === undefined) return true;
     const own = raft.configurationAt(index);
     const newer = [raft.status().commit, raft.status().lastIndex].map((at) => raft.configurationAt(at));
-    // C2: no newer configuration exists until a joint one is on a quorum of both sets.
+    // C2: no newer configuration exists until a joint one is on a quorum of both sets, except its abort (C11).
     const possible = kind === 'configuration' && isJoint(own) ? [own] : [own, ...newer];
+    if (isJoint(own)) possible.push(...abortOf(raft, index));
     const holds = (id: MemberId) => (this.peer(id).disk.log(shard).holds(index, term) ? 1 : 0);
     return possible.some((configuration) => quorumOf(configuration, holds) === 1);
   }
@@ -385,4 +387,15 @@ function isJoint({ outgoing }: Configuration): boolean {
 function brief(name: string, value: unknown): unknown {
   if (name === 'data') return undefined;
   return name === 'entries' && Array.isArray(value) ? value.length : value;
+}
+
+/** Returns the configuration after the joint one at `index`, if it has the previous voters and the same term. */
+function abortOf(raft: Raft, index: number): Configuration[] {
+  const joint = raft.configurationAt(index);
+  for (let at = index + 1; raft.termAt(at) === raft.termAt(index); at++) {
+    const next = raft.configurationAt(at);
+    if (next !== joint)
+      return !isJoint(next) && votersOf(next).join() === joint.outgoing.join() ? [next] : [];
+  }
+  return [];
 }
