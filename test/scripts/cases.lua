@@ -51,6 +51,8 @@ local t = {} t[1] = t return cjson.encode(t)
 return cjson.encode(cjson.decode(' {"a":[1,-2.5e3,0x10,null,false,[]],"b":"\\u00e9\\ud83d\\ude00\\/\\u0000"} '))
 return cjson.decode(('['):rep(2000))
 -- cmsgpack
+local r = {} for i = -300, 22 do r[#r + 1] = ('%.17g %.17g'):format(10^i, math.pow(10, i)) end return { r, 10^-5 == 1e-5 }
+local r = {} for _, x in ipairs({ 0, 2, -3, 7, 60, 0.1, 1.05, 1e300, 1 / 0 }) do for i = -12, 12 do r[#r + 1] = ('%.17g'):format(x^i) end end return { r, tostring(2^-1074), 9^0.5 }
 local r = {} for i = 0, 62 do r[i + 1] = cmsgpack.pack(2^i, 2^i - 1, -2^i, -2^i - 1) end return { r, { cmsgpack.unpack(table.concat(r)) } }
 return cmsgpack.pack({}, 1.5, 0.1, 1 / 0, nil, true, type, { 1, { a = 2 } }, { [2] = 1 }, ('a'):rep(31), ('a'):rep(32), ('a'):rep(256), { ('a'):rep(16):byte(1, -1) })
 local t = {} t[1] = t return cmsgpack.pack(t)

@@ -16,6 +16,7 @@ mod engine;
 mod library;
 mod lua;
 mod meter;
+mod power;
 mod source;
 
 pub use catalog::{Catalog, Libraries};

@@ -3,6 +3,7 @@
 use super::{Functions, return_number};
 use crate::random::Rng;
 use crate::script::lua::{Error, Lua, Result, fail};
+use crate::script::power::pow;
 
 pub const FUNCTIONS: Functions = &[
     ("acos", |lua| return_number(lua, libm::acos(lua.number(1)?))),
@@ -18,7 +19,7 @@ pub const FUNCTIONS: Functions = &[
     ("tan", |lua| return_number(lua, libm::tan(lua.number(1)?))),
     ("tanh", |lua| return_number(lua, libm::tanh(lua.number(1)?))),
     ("atan2", |lua| binary(lua, libm::atan2)),
-    ("pow", |lua| binary(lua, libm::pow)),
+    ("pow", |lua| binary(lua, pow)),
     ("random", random),
     ("randomseed", randomseed),
 ];

@@ -1,6 +1,7 @@
 //! The functions that `overrides.h` adds to Lua. Some of their callers have no access to the Lua state.
 
 use super::state::Context;
+use crate::script::power::pow;
 use std::cell::Cell;
 use std::ffi::{c_int, c_uint};
 use std::ptr;
@@ -37,5 +38,5 @@ extern "C" fn holdfast_lua_serial() -> c_uint {
 
 #[unsafe(no_mangle)]
 extern "C" fn holdfast_lua_pow(base: f64, exponent: f64) -> f64 {
-    libm::pow(base, exponent)
+    pow(base, exponent)
 }
