@@ -51,6 +51,7 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
 /**
  * Returns connection options for libraries that create their own ioredis clients, such as
  * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
+ * Close the library before the store: an ended client rejects at once, so retries without a pause block the event loop.
  *
  * @throws TypeError if `store` is not a store.
  */
