@@ -1,12 +1,13 @@
-/** `LOLWUT`, and the subcommands of `DEBUG` that change nothing. */
-import { setTimeout as sleep } from 'node:timers/promises';
+/** `LOLWUT`, and the subcommands of `DEBUG` that do not change the process. */
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { requestOf } from '../commands/client-api.js';
+import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { withoutTouch } from '../native/no-touch.js';
 import { decodeReply } from '../native/reply.js';
 import { digest } from '../rdb/index.js';
 import type { Client, ServerContext } from './client.js';
-import { type CommandTable, excerpt } from './command.js';
+import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from './command.js';
 import * as encode from './encode.js';
 import { REDIS_VERSION } from './info.js';
 
@@ -15,6 +16,9 @@ const SLEEP_SECONDS_MAX = 86_400;
 const DIGEST_DIGITS = 40;
 /** The type, the version and the checksum. */
 const DUMP_OVERHEAD_BYTES = 11;
+/** `POPULATE` writes at most this number of keys in a turn of the event loop, and about this number of bytes. */
+const BATCH_KEYS = 256;
+const BATCH_BYTES = 2 ** 20;
 
 const KELP = String.raw`
    )  (  )
@@ -70,10 +74,74 @@ async function describeValue(
   return encode.status(`Value at:0x0 refcount:1 encoding:${encoding} ${size} ${access}`);
 }
 
+async function populate(
+  argv: readonly Buffer[],
+  { database }: Client,
+  { executor }: ServerContext,
+): Promise<string> {
+  if (argv.length > 5) return wrongSubcommand(argv);
+  const prefix = argv[3] ?? Buffer.from('key');
+  const count = Number(integerOf(argv[2]) ?? -1);
+  const size = argv[4] === undefined ? 0 : Number(integerOf(argv[4]) ?? -1);
+  if (count < 0 || size < 0) return encode.error('ERR value is out of range, must be positive');
+  if (size > limits.respBulkBytesMax)
+    return encode.error(`ERR values are limited to ${limits.respBulkBytesMax} bytes`);
+  const create = async (index: number): Promise<string> => {
+    const key = Buffer.concat([prefix, Buffer.from(`:${index}`)]);
+    const value = Buffer.concat([Buffer.from(`value:${index}`)], size || undefined);
+    return String(await executor.execute({ ...requestOf(['SETNX', key, value]), database }, 2, 'quickest'));
+  };
+  const step = Math.min(BATCH_KEYS, Math.ceil(BATCH_BYTES / (prefix.length + size)));
+  for (let first = 0; first < count; first += step) {
+    const batch = Array.from({ length: Math.min(step, count - first) }, (_, at) => create(first + at));
+    const error = (await Promise.all(batch)).find((reply) => reply.startsWith('-'));
+    if (error !== undefined) return error;
+    await nextTurn();
+  }
+  return encode.OK;
+}
+
+/** The tests of clients expect exactly these values. */
+function sampleReply([, , type]: readonly Buffer[], { protocol }: Client): string {
+  const either = (resp3: string, resp2: string) => (protocol === 3 ? resp3 : resp2);
+  const flag = (value: boolean) => either(value ? '#t\r\n' : '#f\r\n', encode.integer(Number(value)));
+  const after = (name: string) => encode.bulk(`Some real reply following the ${name}`);
+  const numbers = [0, 1, 2].map(encode.integer);
+  const digits = '1234567'.padEnd(37, '9');
+  const attribute =
+    encode.bulk('key-popularity') + encode.array([encode.bulk('key:123'), encode.integer(90)]);
+  const push = encode.push([encode.bulk('server-cpu-usage'), encode.integer(42)], protocol);
+  const samples: Record<string, string> = {
+    STRING: encode.bulk('Hello World'),
+    INTEGER: encode.integer(12_345),
+    DOUBLE: encode.double(3_141 / 1_000, protocol),
+    BIGNUM: either(`(${digits}\r\n`, encode.bulk(digits)),
+    NULL: encode.nil(protocol),
+    ARRAY: encode.array(numbers),
+    SET: encode.set(numbers, protocol),
+    MAP: encode.map(
+      numbers.map((number, at) => [number, flag(at === 1)]),
+      protocol,
+    ),
+    ATTRIB: either(`|1\r\n${attribute}`, '') + after('attribute'),
+    PUSH: either(push + after('push reply'), encode.error('ERR RESP2 is not supported by this command')),
+    VERBATIM: encode.verbatim('This is a verbatim\nstring', protocol),
+    TRUE: flag(true),
+    FALSE: flag(false),
+  };
+  const names = Object.keys(samples).join('|').toLowerCase();
+  return (
+    samples[nameOf(type)] ??
+    encode.error(`ERR Wrong protocol type name. Please use one of the following: ${names}`)
+  );
+}
+
 /** The subcommands of `DEBUG`. */
 export const DEBUG: CommandTable = {
   DIGEST: { arity: 2, run: digestOfShards },
   ERROR: { arity: 3, run: ([, , text]) => encode.error(String(text)) },
   OBJECT: { arity: 3, run: describeValue },
+  POPULATE: { arity: -3, run: populate },
+  PROTOCOL: { arity: 3, run: sampleReply },
   SLEEP: { arity: 3, run: delay },
 };

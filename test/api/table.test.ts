@@ -42,6 +42,8 @@ const UNTYPED: Readonly<Record<string, string>> = {
   'holdfast.config': 'for CONFIG SET',
   dump: 'a payload for other servers, of bytes only: call',
   restore: 'a payload from other servers, of bytes only: call',
+  pfdebug: 'for test suites: call',
+  pfselftest: 'for test suites: call',
   ping: 'for clients of the Redis endpoint',
   echo: 'for clients of the Redis endpoint',
 };

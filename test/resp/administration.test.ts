@@ -49,6 +49,19 @@ const calls = (count: number, rejected: number, failed: number) =>
 describe.each(['in memory', 'on a follower'])('statistics %s', (deployment) => {
   connectTo(deployment);
 
+  test('DEBUG POPULATE and PFDEBUG write to all shards', async () => {
+    expect(await ask(remote, 'DEBUG POPULATE 300')).toBe('OK');
+    expect(await local.dbsize()).toBe(300);
+    for (const key of ['a', 'b']) {
+      await remote.pfadd(key, 'x');
+      await local.watch(key);
+      expect(await ask(remote, `PFDEBUG TODENSE ${key}`)).toBe(1);
+      expect(await local.multi().del(key).exec()).toBeNull();
+      expect(await local.strlen(key)).toBe(12_304);
+    }
+    expect(await ask(remote, 'PFSELFTEST')).toBe('OK');
+  });
+
   test('INFO counts calls, errors and hits of both threads until CONFIG RESETSTAT', async () => {
     for (const line of [
       'SET k v EX 100',

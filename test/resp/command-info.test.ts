@@ -40,6 +40,10 @@ test('the syntax of each native command has the arity and the keys of its row', 
   }
 });
 
+test('no description repeats a flag of the native table', () => {
+  expect([...CATALOG.values()].filter(({ flags }) => new Set(flags).size < flags.length)).toEqual([]);
+});
+
 test('each command of the connection is described with its arity', () => {
   for (const [name, { arity, subcommands = [] }] of [...COMMANDS].filter(([name]) => isPublic(name))) {
     expect.soft(CATALOG.get(name)?.arity, name).toBe(arity);

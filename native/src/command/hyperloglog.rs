@@ -4,7 +4,8 @@
 //! `PFCOUNT` only reads. Redis stores the computed cardinality in the sketch. Here a read may run on any
 //! peer, and all peers must have the same bytes.
 
-use super::{Args, CommandResult, ONE, REST, Spec, grow, read};
+use super::args::is_option;
+use super::{Args, CommandResult, Keys, ONE, REST, SECOND, Spec, grow, read};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -16,6 +17,8 @@ pub const COMMANDS: &[Spec] = &[
     grow("pfadd", -2, ONE, pfadd),
     read("pfcount", -2, REST, pfcount),
     grow("pfmerge", -2, REST, pfmerge),
+    grow("pfdebug", 3, SECOND, pfdebug),
+    read("pfselftest", 1, Keys::None, pfselftest),
 ];
 
 fn refused(fault: Fault) -> Status {
@@ -102,6 +105,60 @@ fn pfmerge(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     merged.invalidate_cardinality();
     db.put_string(destination, merged.bytes(), Expiry::Keep);
     db.notify(Class::String, "pfadd", destination);
+    Ok(Reply::OK)
+}
+
+fn pfdebug(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let (subcommand, key) = (argv[1], argv[2]);
+    let bytes = db
+        .string(key)?
+        .ok_or(Status::Text("ERR The specified key does not exist"))?;
+    let mut sketch = Sketch::read(bytes).map_err(refused)?;
+    let was_sparse = sketch.is_sparse();
+    let reply = if is_option(subcommand, "ENCODING") {
+        return Ok(Reply::Simple(if was_sparse { "sparse" } else { "dense" }));
+    } else if is_option(subcommand, "DECODE") {
+        let runs = sketch
+            .describe_runs()
+            .ok_or(Status::Text("ERR HLL encoding is not sparse"))?;
+        return Ok(Reply::Bulk(runs.into_bytes()));
+    } else if is_option(subcommand, "GETREG") {
+        let mut registers = [0; REGISTERS];
+        sketch::join(&mut registers, bytes).map_err(refused)?;
+        Reply::Array(registers.iter().map(|&value| Reply::Int(value.into())).collect())
+    } else if is_option(subcommand, "TODENSE") {
+        Reply::flag(was_sparse)
+    } else {
+        let name =
+            String::from_utf8_lossy(&subcommand[..subcommand.len().min(128)]).replace(['\r', '\n'], " ");
+        return Err(Status::Owned(format!("ERR Unknown PFDEBUG subcommand '{name}'")));
+    };
+    // As in Redis, GETREG converts the sketch too. Unlike Redis, it reports the changed bytes.
+    if was_sparse {
+        sketch.make_dense();
+        db.put_string(key, sketch.bytes(), Expiry::Keep);
+        db.notify(Class::String, "pfadd", key);
+    }
+    Ok(reply)
+}
+
+/// Checks that both encodings have the same estimate, with an error of at most 5 %.
+fn pfselftest(_: &mut Db<'_>, _: Args<'_>) -> CommandResult {
+    let (mut sparse, mut dense) = (Sketch::new(), Sketch::new());
+    dense.make_dense();
+    dense.invalidate_cardinality();
+    for count in 1..=REGISTERS as u64 {
+        sparse.add(&count.to_le_bytes());
+        dense.add(&count.to_le_bytes());
+        if count.is_power_of_two() {
+            let estimate = sketch::cardinality(dense.bytes()).map_err(refused)?;
+            if sketch::cardinality(sparse.bytes()) != Ok(estimate) || estimate.abs_diff(count) > count / 20 {
+                return Err(Status::Owned(format!(
+                    "TESTFAILED wrong estimate for {count} elements"
+                )));
+            }
+        }
+    }
     Ok(Reply::OK)
 }
 

@@ -108,6 +108,12 @@ pub const ONE: Keys = Keys::Range {
     last: 1,
     step: 1,
 };
+/// The argument after a subcommand is the key.
+pub const SECOND: Keys = Keys::Range {
+    first: 2,
+    last: 2,
+    step: 1,
+};
 /// Two keys, directly after the name.
 pub const TWO: Keys = Keys::Range {
     first: 1,

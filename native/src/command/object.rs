@@ -1,17 +1,10 @@
 //! `OBJECT` and `MEMORY USAGE`.
 
 use super::args::{self, int, is_option};
-use super::{Args, CommandResult, Keys, Spec, read};
+use super::{Args, CommandResult, SECOND, Spec, read};
 use crate::keyspace::{Db, Usage};
 use crate::reply::Reply;
 use crate::status::Status;
-
-/// The key follows the name of the subcommand.
-const SECOND: Keys = Keys::Range {
-    first: 2,
-    last: 2,
-    step: 1,
-};
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[

@@ -16,7 +16,7 @@ mod tests;
 pub(super) use group::{Subcommand, dispatch, help, misused};
 
 use super::args::{int, is_option};
-use super::{Args, CommandResult, Grows, Keys, ONE, Spec, grow, read, write};
+use super::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
 use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
@@ -24,13 +24,6 @@ use crate::status::Status;
 use crate::value::StreamValue;
 use crate::value::stream::StreamId;
 use args::{Options, entry_reply, id_reply, interval_end, interval_start};
-
-/// The key follows the subcommand of `XGROUP` and `XINFO`.
-const SECOND: Keys = Keys::Range {
-    first: 2,
-    last: 2,
-    step: 1,
-};
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[

@@ -204,6 +204,7 @@ const GEO: Commands = &[
 const HYPERLOGLOGS: Commands = &[
     ("pfadd", "<key> <text>+"),
     ("pfcount", "<key>+"),
+    ("pfdebug", "{ENCODING|DECODE|TODENSE} <key>"),
     ("pfmerge", "<key> <key>+"),
 ];
 

@@ -133,8 +133,12 @@ PFADD key [element...]
   - Includes elements in an estimate of distinct elements. (fast RW+insert)
 PFCOUNT key...
   - Estimates the number of distinct elements of all keys together.
+PFDEBUG subcommand key
+  - Inspects or converts the registers, with ENCODING, DECODE, GETREG or TODENSE. (admin RW+access)
 PFMERGE destination [source...]
   - Includes other estimates in the destination. (RW+access+insert RO+access)
+PFSELFTEST
+  - Checks the estimates of both encodings. (admin)
 `,
   geo: `
 GEOADD key [NX|XX] [CH] <longitude latitude member>...

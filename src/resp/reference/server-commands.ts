@@ -178,6 +178,10 @@ DEBUG|ERROR text
   - Returns the text as an error.
 DEBUG|OBJECT key
   - Returns the encoding and the serialized size of a value. (RO)
+DEBUG|POPULATE count [prefix] [size]
+  - Creates numbered strings, and keeps existing keys.
+DEBUG|PROTOCOL type
+  - Returns a fixed reply of a RESP3 type.
 DEBUG|SLEEP timeout
   - Delays this connection for a number of seconds.
 FLUSHALL [ASYNC|SYNC]

@@ -13,6 +13,7 @@ const ALL_SEGMENTS_STEPS: usize = 2000;
 const ELEMENT_STEPS: usize = 16;
 /// Steps for merging the registers of a HyperLogLog.
 const REGISTERS_STEPS: usize = 2000;
+const SELF_TEST_STEPS: usize = 500_000;
 /// Searches are cheap, because most of them end early.
 const SEARCHED_ELEMENTS_PER_STEP: usize = 16;
 const SEARCHED_BYTES_PER_STEP: usize = 256;
@@ -62,6 +63,8 @@ fn input_steps(db: &mut Db<'_>, name: &str, argv: Args<'_>, keys: Args<'_>) -> u
         "sdiff" | "zdiff" => copies.next().unwrap_or(0),
         "sinter" | "zinter" | "sintercard" | "zintercard" => copies.min().unwrap_or(0),
         "pfcount" | "pfmerge" if keys.len() > 1 => REGISTERS_STEPS * keys.len(),
+        "pfdebug" => REGISTERS_STEPS,
+        "pfselftest" => SELF_TEST_STEPS,
         "bitcount" | "bitpos" => db.lengths(argv[1]).0 / SEARCHED_BYTES_PER_STEP,
         "linsert" | "lpos" | "lrem" => db.lengths(argv[1]).1 / SEARCHED_ELEMENTS_PER_STEP,
         "lcs" => db.lengths(argv[1]).0 * db.lengths(argv[2]).0,

@@ -293,7 +293,15 @@ impl Sketch {
         &self.bytes
     }
 
-    fn is_sparse(&self) -> bool {
+    /// Returns the runs in the notation of `PFDEBUG DECODE`, or `None` for a dense sketch.
+    pub fn describe_runs(&self) -> Option<String> {
+        let body = self.is_sparse().then(|| &self.bytes[HEADER_BYTES..])?;
+        let runs: Vec<_> = sparse::runs(body).ok()?.map(sparse::Run::describe).collect();
+        Some(runs.join(" "))
+    }
+
+    /// Returns whether the encoding is sparse.
+    pub fn is_sparse(&self) -> bool {
         self.bytes[ENCODING_AT] == 1
     }
 

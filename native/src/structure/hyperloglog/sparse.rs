@@ -29,6 +29,16 @@ pub(super) struct Run {
     bytes: usize,
 }
 
+impl Run {
+    pub fn describe(self) -> String {
+        match (self.value, self.bytes) {
+            (0, 1) => format!("z:{}", self.len),
+            (0, _) => format!("Z:{}", self.len),
+            (value, _) => format!("v:{value},{}", self.len),
+        }
+    }
+}
+
 /// The result of raising a register.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Raised {
