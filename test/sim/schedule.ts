@@ -70,6 +70,8 @@ function heal(world: World, faults: Faults): Peer[] {
   // The cluster version only rises with all members.
   if (world.swarm.rollbackWindowMs !== undefined) return peers;
   if (lost.length > 0 || !world.isSettled || world.voters < 3) return peers;
+  // A peer in trouble would not learn that an added member gets its vote.
+  if (peers.some((peer) => peer.members(0)?.configuration.members.some(({ id }) => id === 0))) return peers;
   const victim = drawVictim(world, peers);
   if (victim === undefined || world.isLastCopy(victim)) return peers;
   const lame = cripple(world, victim);
