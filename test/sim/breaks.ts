@@ -312,7 +312,7 @@ const defects = {
   },
   'overlapping-changes': {
     text: 'C2: a leader changes the members before the previous change is committed',
-    seed: 10,
+    seed: 1002,
     rules: rules({ mayChange: () => true }),
     install: () => {
       const original = Object.getOwnPropertyDescriptor(Raft.prototype, 'members') ?? {};
