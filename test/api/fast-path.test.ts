@@ -9,7 +9,10 @@ import { SeededRandom } from '../support/random.js';
 
 const REQUESTS = 10_000;
 /** Functions of a handle that are not one command. */
-const GENERAL = ['call', 'transaction', 'callEncoded', 'transactionEncoded', 'addWaiter', 'panic', 'release'];
+const GENERAL = [
+  ...['call', 'transaction', 'callEncoded', 'transactionEncoded', 'addWaiter', 'panic', 'release'],
+  ...['runPipeline', 'encodePipeline', 'recordPipeline'],
+];
 
 type Argument = string | number | Buffer;
 type Draw = (random: SeededRandom) => Argument;

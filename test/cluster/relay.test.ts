@@ -1,6 +1,7 @@
 /** A thread without sockets, as far as its network goes, and the sockets it sends through; both in this thread. */
 import { MessageChannel } from 'node:worker_threads';
-import { afterEach, expect, test } from 'vitest';
+import { Keyspace } from 'holdfast';
+import { afterAll, afterEach, expect, test } from 'vitest';
 import type { Membership } from '../../src/cluster/membership.js';
 import type { SocketsSetup, WorkerSetup } from '../../src/cluster/protocol.js';
 import { RelayNetwork, type ToRelay } from '../../src/cluster/relay.js';
@@ -14,6 +15,8 @@ import { makePeer, members, until } from '../net/links.js';
 
 const CHUNK = Buffer.alloc(1024 * 1024);
 
+const keyspace = new Keyspace();
+afterAll(() => keyspace.close());
 let opened: Sockets | undefined;
 afterEach(() => opened?.close());
 
@@ -21,7 +24,7 @@ afterEach(() => opened?.close());
 async function openRelay(peers: readonly LinkPeer[]): Promise<RelayNetwork> {
   const { port1, port2 } = new MessageChannel();
   const backlog = backlogBytes();
-  const setup = { peers, backlog } as unknown as WorkerSetup;
+  const setup = { peers, backlog, shards: [{ replica: keyspace.id }] } as unknown as WorkerSetup;
   const [self = expect.fail('no peers')] = peers;
   const sockets: SocketsSetup = {
     ...{ secret: undefined, listen: self.address, lostData: false },
