@@ -39,14 +39,17 @@ const passOn: Pass = (chunk, into) => void into.write(chunk);
 export async function cutter(to: string, direction: 'up' | 'down', bytes: number) {
   let cuts = 0;
   const proxy = await between(to, () => {
-    let left = cuts === 0 ? bytes : Number.POSITIVE_INFINITY;
+    let left = bytes;
+    let isCut = false;
     const counted: Pass = (chunk, into, end) => {
-      if (chunk.length <= left) {
+      if (isCut) return;
+      if (cuts > 0 || chunk.length <= left) {
         left -= chunk.length;
         into.write(chunk);
         return;
       }
       into.write(chunk.subarray(0, left), end);
+      isCut = true;
       cuts++;
     };
     return direction === 'up' ? [counted, passOn] : [passOn, counted];
