@@ -29,11 +29,13 @@ export function withoutReplicas(
   };
 }
 
-/** Returns the voters, and those of them that are current. Without the leadership, only the voters are known. */
+/** Returns the voters, and those of them that are current. Without the leadership or during a change, none is. */
 export function votersStatus(raft: View): { voters: readonly MemberId[]; current: readonly MemberId[] } {
   const { id, role } = raft.status();
-  const voters = electorateOf(raft.members.configuration);
-  const current = role === 'leader' ? voters.filter((voter) => voter === id || isCurrent(raft, voter)) : [];
+  const { configuration, committed } = raft.members;
+  const voters = electorateOf(configuration);
+  const isSettled = role === 'leader' && committed && configuration.outgoing.length === 0;
+  const current = isSettled ? voters.filter((voter) => voter === id || isCurrent(raft, voter)) : [];
   return { voters, current };
 }
 

@@ -136,7 +136,8 @@ export class MemberChanges {
       this.#start(configuration, [...configuration.members, added]);
       return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
     }
-    if (member.id !== 0) return DONE;
+    // A new process with the name of a voter has no vote until it has replaced this voter.
+    if (member.id !== 0 && member.id === (this.#processOf(name) ?? member).id) return DONE;
     return waiting(this.#processOf(name) === undefined ? notStarted(name) : `${name} copies the data`);
   }
 

@@ -101,7 +101,11 @@ export class MemberService {
     const { shardCount, now } = this.#deps;
     const shards = Array.from({ length: shardCount }, (_, shard) => this.#reports.get(shard));
     const missing = shards.findIndex((report) => report === undefined || now() - report.atMs > REPORT_MS_MAX);
-    return missing < 0 ? shards.filter((report) => report !== undefined) : `shard ${missing} has no leader`;
+    if (missing >= 0) return `shard ${missing} has no leader`;
+    const changing = shards.findIndex((report) => report?.current.length === 0);
+    return changing < 0
+      ? shards.filter((report) => report !== undefined)
+      : `shard ${changing} still changes its members`;
   }
 
   /** Whether all shards have a leader, and a majority of their voters is connected to this process. */

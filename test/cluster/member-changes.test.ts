@@ -32,7 +32,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly Mem
     }
     return votersOf(cluster.raft(1).members.configuration);
   };
-  return { changes, run };
+  return { changes, run, connected };
 }
 
 describe('a spare (C8)', () => {
@@ -45,6 +45,17 @@ describe('a spare (C8)', () => {
     const { run } = lead(new Cluster({ peers: 3, replicas: 2, witness: 2 }), [3, 4, 5], [5]);
     expect(run()).toEqual([1, 5, 3]);
   });
+});
+
+it('adding a voter is complete only when its new process has the vote', () => {
+  const { changes, run, connected } = lead(new Cluster({ replicas: 1 }), [2, 4]);
+  connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
+  expect(changes.request({ action: 'add', name: 'p3' })).toEqual({
+    done: false,
+    reason: 'p3 copies the data',
+  });
+  run();
+  expect(changes.request({ action: 'add', name: 'p3' }).done).toBe(true);
 });
 
 describe('a removal', () => {

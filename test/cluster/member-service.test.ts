@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { votersStatus } from '../../src/cluster/followers.js';
 import { MemberService, type MemberServiceDeps } from '../../src/cluster/member-service.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
-import { configurationOf } from '../raft/cluster.js';
+import { Cluster, configurationOf } from '../raft/cluster.js';
 
 const REPORT: ShardReport = {
   shard: 0,
@@ -44,6 +45,17 @@ describe('whether a peer may stop', () => {
   it('is false at once when another member disconnects, before a leader reports it', async () => {
     const reply = await serviceOf(['b', 'c']).request({ action: 'stop', name: 'b' });
     expect(reply).toEqual({ done: false, reason: 'a must catch up with shard 0 first' });
+  });
+
+  it('is false while the voters change, because the new voters may need it', async () => {
+    const cluster = new Cluster();
+    cluster.elect(1);
+    cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2], [1, 2, 3])));
+    cluster.deliver();
+    const service = serviceOf(['a', 'b', 'c']);
+    service.reported([{ ...REPORT, ...votersStatus(cluster.raft(1)) }]);
+    const reply = await service.request({ action: 'stop', name: 'b' });
+    expect(reply).toEqual({ done: false, reason: 'shard 0 still changes its members' });
   });
 
   it('is false on a starting process that only knows the ids of the founders', async () => {
