@@ -4,7 +4,7 @@ import { untilDone } from '../cluster/members.js';
 import type { PeerInfo } from '../cluster/protocol.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import { readSecret, type SecretSource } from './arguments.js';
-import { printLine } from './output.js';
+import { printLine, warn } from './output.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast members`. */
@@ -48,6 +48,16 @@ function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: M
   return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
 }
 
+async function peersOf(client: StatusClient): Promise<readonly PeerInfo[]> {
+  return ((await client.status()) as { peers: readonly PeerInfo[] }).peers;
+}
+
+/** A removal can be repeated, so it also succeeds with a mistyped name. */
+async function warnUnlessMember(client: StatusClient, name: string): Promise<void> {
+  const peers = await peersOf(client);
+  if (!peers.some((peer) => peer.isMember && peer.name === name)) warn(`${name} is not a member`);
+}
+
 /** Makes a change, or lists the members without one. Resolves to the exit code. */
 export async function membersCommand(
   request: MemberRequest | undefined,
@@ -55,9 +65,10 @@ export async function membersCommand(
 ): Promise<number> {
   const client = await connectAny(options, await readSecret(options));
   try {
+    if (request?.action === 'remove') await warnUnlessMember(client, request.name);
     if (request !== undefined) await complete(client, request, options);
     if (request?.action === 'stop') return 0;
-    const { peers } = (await client.status()) as { peers: readonly PeerInfo[] };
+    const peers = await peersOf(client);
     const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer), peer.up ? 'up' : 'down']);
     printLine(tableOf(rows, { head: ['name', 'address', 'role', 'state'] }));
     return 0;

@@ -78,6 +78,12 @@ describe('serve and status', () => {
     for (const address of addresses) expect(stdout).toContain(address);
   });
 
+  it('warn when a removed name is not a member', { timeout: WITHIN_MS }, async () => {
+    const peer = ['--peer', addresses[0] ?? '', '--secret-file', secretFile];
+    const removal = await run(['members', 'remove', 'd', ...peer]);
+    expect(removal).toMatchObject({ exitCode: 0, stderr: 'holdfast: d is not a member\n' });
+  });
+
   it('refuse a client with another secret', { timeout: WITHIN_MS }, async () => {
     const { exitCode, stdout, stderr } = await run(['status', '--peer', addresses[0] ?? ''], {
       HOLDFAST_SECRET: 'no',
