@@ -45,6 +45,7 @@ export class Lock implements AsyncDisposable {
   /** @internal Waits for a lock. Misuse throws at once. */
   static acquire(runner: RequestRunner, name: string, options: LockOptions): Promise<Lock> {
     if (typeof name !== 'string') throw new TypeError('the name of a lock must be a string');
+    if (options === undefined) throw new TypeError('lock needs a time limit, such as { ttlMs: 30_000 }');
     checkNames('lock', options, ['ttlMs', 'waitMs', 'signal']);
     const { ttlMs, waitMs = WAIT_MS, signal } = options;
     if (waitMs !== Number.POSITIVE_INFINITY) count(waitMs, "option 'waitMs'");

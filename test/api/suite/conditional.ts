@@ -150,6 +150,7 @@ export function describeConditionalWrites(open: Open): void {
       await on.db.flushall();
       expect((await on.db.lock('job', { ...HOUR, waitMs: 0 })).token).toBeGreaterThan(token);
       expect(misuse(() => on.db.lock('job', wrong({}))).message).toMatch(/ttlMs/);
+      expect(misuse(() => on.db.lock('job', wrong(undefined))).message).toMatch(/ttlMs/);
     });
   });
 }
