@@ -130,15 +130,16 @@ export class MemberChanges {
     { name, address }: Extract<MemberRequest, { action: 'add' }>,
     member: Member | undefined,
   ): MemberReply {
+    const process = this.#processOf(name);
     if (member === undefined) {
-      const process = this.#processOf(name);
       const added = { name, address: address ?? process?.address ?? '', id: 0 };
       this.#start(configuration, [...configuration.members, added]);
-      return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
+    } else if (member.id !== 0) {
+      if (process === undefined || process.id === member.id) return DONE;
+      if (process.isWitness && !member.isWitness)
+        throw refused(`${name} runs as a witness, but the member is a copy. Remove it, then add it`);
     }
-    // A new process with the name of a voter has no vote until it has replaced this voter.
-    if (member.id !== 0 && member.id === (this.#processOf(name) ?? member).id) return DONE;
-    return waiting(this.#processOf(name) === undefined ? notStarted(name) : `${name} copies the data`);
+    return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
   }
 
   #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {

@@ -58,6 +58,12 @@ it('adding a voter is complete only when its new process has the vote', () => {
   expect(changes.request({ action: 'add', name: 'p3' }).done).toBe(true);
 });
 
+it('a witness is not added under the name of a copy (W5)', () => {
+  const { changes, connected } = lead(new Cluster({ replicas: 1 }), [2, 4], [4]);
+  connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
+  expect(() => changes.request({ action: 'add', name: 'p3' })).toThrow('Remove it, then add it');
+});
+
 describe('a removal', () => {
   it('of the leader transfers the shard to a member that has the log (C6)', () => {
     const cluster = new Cluster({ peers: 4 });
