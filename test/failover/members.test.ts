@@ -174,6 +174,7 @@ describe('a peer', () => {
     expect(await c.get('k')).toBe('1');
     const addressOf = async () => (await a.members.list()).find(({ name }) => name === 'c')?.address;
     while ((await addressOf()) !== address) await new Promise((resolve) => setTimeout(resolve, 10));
+    await c.close();
   });
 
   test('finds the others after all addresses have changed', async () => {
@@ -184,6 +185,8 @@ describe('a peer', () => {
     const moved = cluster.names.map((name) => open({ ...cluster.options(name), peers }));
     extra.push(...(await Promise.all(moved)));
     expect(await extra[0]?.get('k')).toBe('1');
+    // The cluster removes the directories.
+    await Promise.all(extra.map((store) => store.close()));
   });
 
   test('is not safe to stop while another one is down', async () => {
