@@ -114,7 +114,7 @@ fn damaged_replies_are_refused() {
     ] {
         assert!(decode_reply(bytes).is_err(), "{}", bytes.escape_ascii());
     }
-    assert!(decode_reply(&b"*1\r\n".repeat(100)).is_err());
+    assert!(decode_reply(&b"*1\r\n".repeat(super::REPLY_DEPTH_MAX + 1)).is_err());
     assert_eq!(decode_reply(b"*4000000000\r\n:1\r\n"), Ok(Progress::NeedMore));
 }
 

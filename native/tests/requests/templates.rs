@@ -148,7 +148,10 @@ const SORTED_SETS: Commands = &[
 ];
 
 const STREAMS: Commands = &[
-    ("xack", "{stream:0|<key>} <group> <id> <id> <id> <id>+"),
+    (
+        "xack",
+        "{stream:0|<key>} <group> (<id> <id> <id> <id> <id> <id> <id> <id>)+",
+    ),
     (
         "xadd",
         "{stream:0|<key>} [NOMKSTREAM] [{MAXLEN|MINID} {<count>|= <count>|~ <count> LIMIT <count>}] {<new-id>|<new-id>|<new-id>|<new-id>|<id>|*} (<text> <text>)+",
