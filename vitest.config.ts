@@ -4,10 +4,10 @@ import { defineConfig } from 'vitest/config';
 /** Test files that take minutes: `npm run test:all` runs them, `npm test` does not. */
 const SLOW = [
   'test/scripts/*.test.ts',
-  'test/api/loading.test.ts',
+  'test/api/{hammer,loading}.test.ts',
   'test/api/no-memory.test.ts',
   'test/bench/bench.test.ts',
-  'test/cli/demo.test.ts',
+  'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/failover/blocking.test.ts',
   'test/failover/chaos.test.ts',
   'test/failover/{directory,disk-full}.test.ts',
@@ -30,7 +30,7 @@ const SLOW = [
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',
-  'test/resp/administration.test.ts',
+  'test/resp/{administration,clients}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
   'test/resp/{config-set,databases}.test.ts',
   'test/cluster/damage.test.ts',
