@@ -198,7 +198,7 @@ const defects = {
   },
   'commit-old-term': {
     text: 'R5: entries of an earlier term commit by count',
-    seed: 17,
+    seed: 40,
     rules: rules({
       mayCommit: (_entry: Term, _term: Term, barrierUntil: Milliseconds, now: Milliseconds) =>
         now >= barrierUntil,
@@ -243,7 +243,7 @@ const defects = {
   },
   'install-refused-snapshot': {
     text: 'S3: a host loads a snapshot that is behind what it has applied',
-    seed: 171,
+    seed: 267,
     install: () =>
       replace(Raft.prototype, 'installSnapshot', (original) => {
         return function (this: Raft, now, mark) {
@@ -326,7 +326,7 @@ const defects = {
   },
   'snapshot-without-members': {
     text: 'C1: a process that loads a snapshot keeps the members that it knew before',
-    seed: 24,
+    seed: 91,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
         return function (this: Raft, now, mark) {
