@@ -1,5 +1,5 @@
 /** Scripts, transactions, locks and feeds together, while a leader dies or a snapshot arrives. */
-import { type HoldfastError, open, type Store } from 'holdfast';
+import { type HoldfastError, open, type Store, type StoreStatus } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { take } from '../pubsub/support.js';
 import { ProcessCluster } from '../support/processes.js';
@@ -87,7 +87,9 @@ test('a snapshot from the leader ends a feed of changes, but no subscription or 
   const commits = [await begin(reader, 'unchanged'), await begin(reader, 'filler')];
 
   cluster.peer(name).signal('SIGSTOP');
-  // More than the sockets and the memory of the log hold.
+  // The leader keeps its log for a connected follower.
+  const peers = async () => (await cluster.peer(leader).ask<StoreStatus>('status')).peers;
+  await expect.poll(peers, PATIENT).toContainEqual(expect.objectContaining({ name, up: false }));
   for (let i = 0; i < 80; i++) await writer.set('filler', Buffer.alloc(1 << 20));
   const sha = await writer.scriptLoad(SCRIPT);
   cluster.peer(name).signal('SIGCONT');
