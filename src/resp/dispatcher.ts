@@ -14,6 +14,7 @@ import type { Client, ServerContext } from './client.js';
 import { fitsArity, nameOf, wrongArity } from './command.js';
 import { type BoundCommand, connectionCommand, databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
+import { GATES } from './gates.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
@@ -120,6 +121,7 @@ export class Dispatcher {
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#barrierReads > 0;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
+    if (!GATES.every((gate) => gate.isOpen(this.#client, this.#server))) return undefined;
     const pipeline = this.#pipelines.start(input, start, this.#logRequests);
     if (pipeline?.replies instanceof Promise) {
       this.#logRequests++;
@@ -131,8 +133,24 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
+    const refusal = this.#refusalOf(argv);
+    if (refusal !== undefined)
+      return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, refusal));
     const { tracking } = this.#client;
     return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
+  }
+
+  /** Returns the error reply of the first gate that refuses a request. */
+  #refusalOf(argv: readonly Buffer[]): string | undefined {
+    for (const gate of GATES) {
+      if (gate.isOpen(this.#client, this.#server)) continue;
+      const name = nameOf(argv[0]);
+      if (HTTP_WORDS.includes(name)) return undefined;
+      const request = { name, argv, queued: this.#queue?.argvs ?? [] };
+      const refusal = malformed(name, argv) ?? gate.refusalOf(request, this.#client, this.#server);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
   }
 
   #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
@@ -143,7 +161,9 @@ export class Dispatcher {
     if (restricted !== undefined) return restricted;
     const controlArity = CONTROLS.get(name);
     if (controlArity !== undefined) {
-      return fitsArity(controlArity, argv.length) ? this.#control(name, argv) : this.#refuseControl(name);
+      return fitsArity(controlArity, argv.length)
+        ? this.#control(name, argv)
+        : this.#refuseCommand(name, wrongArity(name));
     }
     if (HTTP_WORDS.includes(name)) {
       this.#ended = true;
@@ -223,11 +243,11 @@ export class Dispatcher {
     return reply;
   }
 
-  #refuseControl(name: string): string {
-    const error = wrongArity(name);
+  /** Like `#refuse`, but a refused EXEC ends the transaction. */
+  #refuseCommand(name: string, error: string): string {
     if (name !== 'EXEC') return this.#refuse(error);
     this.#setQueue(undefined);
-    return error.replace('-ERR ', '-EXECABORT Transaction discarded because of: ');
+    return error.replace(/^-(ERR |(?=NOAUTH|NOPERM))/, '-EXECABORT Transaction discarded because of: ');
   }
 
   #enqueue(
@@ -350,6 +370,15 @@ export class Dispatcher {
       by(-1);
     }
   }
+}
+
+/** Returns the error reply for an unknown command or a wrong number of arguments. */
+function malformed(name: string, argv: readonly Buffer[]): string | undefined {
+  const own = connectionCommand(name, argv);
+  if (own !== undefined) return typeof own === 'string' ? own : undefined;
+  const arity = CONTROLS.get(name) ?? factOf(name)?.arity;
+  if (arity === undefined) return unknownCommand(argv);
+  return fitsArity(arity, argv.length) ? undefined : wrongArity(name);
 }
 
 function unknownCommand([name, ...args]: readonly Buffer[]): string {

@@ -53,13 +53,14 @@ export class Supervisor {
     );
   }
 
-  /** Runs a request. Never throws. */
-  run(argv: readonly Buffer[]): Dispatched {
+  /** Runs a request. Never throws. `refuse` replaces the dispatcher if a gate has refused the request. */
+  run(argv: readonly Buffer[], refuse?: Dispatch): Dispatched {
     const client = this.#client;
     const name = nameOf(argv[0]);
     const command = descriptionOf(argv, name);
     client.lastCommand = command?.name ?? 'NULL';
     if (
+      refuse === undefined &&
       this.#pause.isActive &&
       command?.name !== 'client|unpause' &&
       this.#pause.defers(this.#writes(name))
@@ -67,7 +68,7 @@ export class Supervisor {
       return undefined;
     }
     const isSkipped = client.replies === 'SKIP' && !NEVER_SKIPPED.includes(client.lastCommand);
-    const reply = this.#runRecorded(name, argv, command);
+    const reply = this.#runRecorded(name, argv, command, refuse);
     if (reply === undefined || client.replies === 'ON') return reply;
     if (isSkipped) client.replies = 'ON';
     // Confirmations of subscriptions are messages, not replies.
@@ -80,13 +81,18 @@ export class Supervisor {
     return name === 'HOLDFAST.BLOCK' || factOf(name)?.write === true;
   }
 
-  #runRecorded(name: string, argv: readonly Buffer[], command: Description | undefined): Dispatched {
+  #runRecorded(
+    name: string,
+    argv: readonly Buffer[],
+    command: Description | undefined,
+    refuse?: Dispatch,
+  ): Dispatched {
     const client = this.#client;
     const { queued } = client;
     const startedAtMs = this.#server.nowMs();
-    const reply = this.#tryDispatch(name, argv);
+    const reply = refuse ? refuse(name, argv) : this.#tryDispatch(name, argv);
     if (reply === undefined) return undefined;
-    if (command === undefined || !fitsArity(command.arity, argv.length)) {
+    if (refuse || command === undefined || !fitsArity(command.arity, argv.length)) {
       const error = reply instanceof Promise ? undefined : errorOf(reply);
       if (error !== undefined) native.recordRejection(activityId(this.#server), command?.name ?? '', error);
     } else if (queued >= 0 && client.queued > queued) {

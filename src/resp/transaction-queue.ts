@@ -16,6 +16,8 @@ const bytesOf = (reply: Encoded): Buffer =>
 export class TransactionQueue {
   /** The commands of the store. */
   readonly requests: Request[] = [];
+  /** The arguments of all commands. */
+  readonly argvs: (readonly Buffer[])[] = [];
   /** Whether a command could not be queued, so that EXEC will run none. */
   refused = false;
   /** All commands in order; `undefined` for those of the store. */
@@ -46,6 +48,7 @@ export class TransactionQueue {
       const database = databaseOf(argv[1]);
       if (typeof database === 'number') this.#database = database;
     }
+    this.argvs.push(argv);
     this.#steps.push(typeof step === 'function' ? step : undefined);
     return true;
   }
