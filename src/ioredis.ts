@@ -51,7 +51,6 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
 /**
  * Returns connection options for libraries that create their own ioredis clients, such as
  * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
- * Close the library before the store: an ended client rejects at once, so retries without a pause block the event loop.
  *
  * @throws TypeError if `store` is not a store.
  */
@@ -89,10 +88,19 @@ class StoreConnector {
 
   async connect(): Promise<Duplex> {
     this.#isWanted = true;
-    this.#stream = await this.#store.connectClient();
+    this.#stream = await this.#store.connectClient().finally(this.#deferErrors);
+    this.#stream.once('close', this.#deferErrors);
     if (!this.#isWanted) this.#stream.destroy();
     return this.#stream;
   }
+
+  /**
+   * Like {@link yieldAfterEnd}, for clients that a library has created. A connector has only the options of its client.
+   * With automatic pipelining, commands wait for the next turn of the event loop.
+   */
+  readonly #deferErrors = (): void => {
+    if (this.#store.isClosed) this.#options.enableAutoPipelining = true;
+  };
 
   disconnect(): void {
     this.#isWanted = false;

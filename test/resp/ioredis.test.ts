@@ -78,16 +78,21 @@ test('the client is an instance of ioredis with the given options', async () => 
   expect(() => createRedis(Promise.resolve() as never)).toThrow(/await open/);
 });
 
-test('a loop of retries does not starve the event loop after the store is closed', async () => {
+test.each([
+  ['createRedis', createRedis],
+  ['options in ioredis 5', CLIENTS[5]],
+  ['options in ioredis 6', (store: Store) => new Redis(redisOptions(store))],
+])('a loop of retries does not starve the event loop after the store is closed: %s', async (_, create) => {
   const store = await open();
-  const redis = createRedis(store).duplicate();
+  const redis = create(store).duplicate();
   await redis.ping();
   await Promise.all([once(redis, 'end'), store.close()]);
   let turned = false;
   setImmediate(() => {
     turned = true;
   });
-  for (let i = 0; i < 2; i++) await expect(redis.ping()).rejects.toThrow('Connection is closed');
+  for (let i = 0; i < 2; i++)
+    await expect(redis.xread('BLOCK', 100, 'STREAMS', 's', '$')).rejects.toThrow('Connection is closed');
   expect(turned).toBe(true);
 });
 
