@@ -65,6 +65,9 @@ export type ErrorCode =
   /** The first word of a Redis error. */
   | (string & {});
 
+/** The optional properties of a {@link HoldfastError}. */
+type ErrorDetails = Partial<Pick<HoldfastError, 'mayTakeEffect' | 'cause' | 'command' | 'key'>>;
+
 /** A condition that can occur in a correct program. Compare {@link code}, not the message. */
 export class HoldfastError extends Error {
   /**
@@ -82,11 +85,17 @@ export class HoldfastError extends Error {
   readonly code: ErrorCode;
   /** For writes: whether the write may still take effect although the call has failed. */
   readonly mayTakeEffect: boolean;
+  /** If a command of a store has failed: its name in lower case, or `exec` for a whole transaction. */
+  declare readonly command?: string | undefined;
+  /** The first key of this command, if it has one: its first 200 bytes as UTF-8. */
+  declare readonly key?: string | undefined;
 
-  constructor(code: ErrorCode, message: string, options: { mayTakeEffect?: boolean; cause?: unknown } = {}) {
+  constructor(code: ErrorCode, message: string, options: ErrorDetails = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.mayTakeEffect = options.mayTakeEffect ?? false;
+    if (options.command !== undefined) this.command = options.command;
+    if (options.key !== undefined) this.key = options.key;
   }
 }
 

@@ -2,6 +2,7 @@
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../native/addon.js';
 import { type AttemptRunner, valueRunner } from './blocked-clients.js';
 import { type BlockingCommands, type BlockingDefinition, installBlocking, WAIT } from './blocking.js';
+import { failureOf } from './call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from './client-api.js';
 import type { Definition } from './definition.js';
 import type { Executor } from './executor.js';
@@ -117,18 +118,22 @@ export class AsyncCommands<B extends Bulk> {
   /** @internal */
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R> {
     const request = encodeRequest(definition, args);
-    return this.#executor.execute(request).then((reply) => definition.shape(reply, args, this.#bytes));
+    return this.#executor
+      .execute(request)
+      .then((reply) => definition.shape(reply, args, this.#bytes), failureOf(request));
   }
 
   /** @internal */
   [WAIT]<A extends readonly unknown[], R>(definition: BlockingDefinition<A, R>, args: A): Promise<R | null> {
     const end = definition.waits(...args);
-    const reply = this.#executor.blockedClients.wait(encodeRequest(definition, args), this.#runner, end);
-    return reply.then((value) => definition.shape(value, args, this.#bytes));
+    const request = encodeRequest(definition, args);
+    const reply = this.#executor.blockedClients.wait(request, this.#runner, end);
+    return reply.then((value) => definition.shape(value, args, this.#bytes), failureOf(request));
   }
 
   async #execute(argv: readonly Argument[]): Promise<ReplyValue> {
-    return this.#executor.blockedClients.wait(requestOf(argv), this.#runner);
+    const request = requestOf(argv);
+    return this.#executor.blockedClients.wait(request, this.#runner).catch(failureOf(request));
   }
 }
 

@@ -4,25 +4,29 @@
  */
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
+import { failureOf, subjectOf } from './call-error.js';
 import type { Request } from './executor.js';
 
-/**
- * Returns the error of the first command that was refused. Returns `error` itself if the transaction was not
- * discarded.
- */
-export function causeOf(error: unknown, requests: readonly Request[]): unknown {
-  if (!(error instanceof HoldfastError && error.code === 'EXECABORT')) return error;
+/** Returns the rejection handler of a transaction. If a command was refused, its error names the first such command. */
+export function failureOfAll(requests: readonly Request[]): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof HoldfastError && error.code === 'EXECABORT') throwCause(error, requests);
+    return failureOf(requests)(error);
+  };
+}
+
+function throwCause(error: HoldfastError, requests: readonly Request[]): void {
   const [, shortage] = error.message.split(' because of: ');
   const refusalOf = shortage === undefined ? malformed : outOf(shortage);
   for (const [i, request] of requests.entries()) {
     const cause = refusalOf(request);
     if (cause === undefined) continue;
     const place = `command ${i + 1} of ${requests.length} in the transaction`;
-    return new HoldfastError(cause.code, `${place} was refused, and none was run: ${cause.message}`, {
+    throw new HoldfastError(cause.code, `${place} was refused, and none was run: ${cause.message}`, {
       cause,
+      ...subjectOf(request),
     });
   }
-  return error;
 }
 
 /** The error for an invalid request. It does not depend on the content of the keyspace. */

@@ -5,12 +5,14 @@
  * The native functions check their arguments. They return `undefined` if this process may not read the key
  * now.
  */
+
 import { isUint8Array } from 'node:util/types';
 import { HoldfastError } from '../errors.js';
 import type { Argument, Bytes, NativeHandle } from '../native/addon.js';
 import { listed, recorded, scored } from '../native/elements.js';
 import * as check from './arguments.js';
-import { RUN } from './client-api.js';
+import { failureOf } from './call-error.js';
+import { encodeRequest, RUN } from './client-api.js';
 import type { Definition } from './definition.js';
 import { hashReads, hashWrites } from './hashes.js';
 import { keyReads, keyWrites } from './keys.js';
@@ -268,7 +270,8 @@ function readAtOnce<A extends readonly unknown[], R>(
       return answer === undefined ? this[RUN](definition, args) : Promise.resolve(answer);
     } catch (error) {
       // Other errors report invalid arguments, and are thrown at once.
-      if (error instanceof HoldfastError) return Promise.reject(error);
+      if (error instanceof HoldfastError)
+        return Promise.reject(error).catch(failureOf(encodeRequest(definition, args)));
       throw error;
     }
   };

@@ -4,6 +4,7 @@ import { HoldfastError } from '../errors.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
 import { count, positive } from './arguments.js';
 import { backOff } from './backoff.js';
+import { failureOf } from './call-error.js';
 import { requestOf } from './client-api.js';
 import type { RequestRunner } from './executor.js';
 import { checkNames, checkSignal } from './options.js';
@@ -110,6 +111,7 @@ export class Lock implements AsyncDisposable {
   }
 
   #call(command: string, ...args: Argument[]): Promise<ReplyValue> {
-    return this.#runner.execute(requestOf([command, this.#key, ...args]));
+    const request = requestOf([command, this.#key, ...args]);
+    return this.#runner.execute(request).catch(failureOf(request));
   }
 }

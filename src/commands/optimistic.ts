@@ -3,9 +3,10 @@ import { HoldfastError } from '../errors.js';
 import { native, type ReplyValue } from '../native/addon.js';
 import { positive } from './arguments.js';
 import { backOff } from './backoff.js';
+import { failureOf } from './call-error.js';
 import { encodeRequest, install, RUN } from './client-api.js';
 import type { Definition } from './definition.js';
-import { causeOf } from './discarded.js';
+import { failureOfAll } from './discarded.js';
 import { copyArgv, type Request, type RequestRunner, type Watch } from './executor.js';
 import { checkNames, checkSignal } from './options.js';
 import { type ReadCommands, reads, type WriteCommands, writes } from './table.js';
@@ -78,10 +79,8 @@ class Recording {
       this.#watch.release();
       throw error;
     });
-    const replies = await this.#watch.commit(requests).catch((error) => {
-      throw causeOf(error, requests);
-    });
-    checkReplies(replies ?? []);
+    const replies = await this.#watch.commit(requests).catch(failureOfAll(requests));
+    checkReplies(replies ?? [], requests);
     return replies !== null;
   }
 
@@ -120,7 +119,9 @@ export class OptimisticTransaction<B extends Bulk> {
     const { argv, command } = encodeRequest(definition, args);
     const request = { argv: copyArgv(argv), command };
     if (command.write) return this.#recording.write(request);
-    return this.#recording.read(request).then((reply) => definition.shape(reply, args, this.#bytes));
+    return this.#recording
+      .read(request)
+      .then((reply) => definition.shape(reply, args, this.#bytes), failureOf(request));
   }
 }
 

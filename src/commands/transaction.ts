@@ -1,9 +1,10 @@
 /** Transactions: methods queue commands, and `exec` runs them atomically. */
 import { HoldfastError } from '../errors.js';
 import type { Argument, Bytes, ReplyValue } from '../native/addon.js';
+import { type CallSubject, subjectOf } from './call-error.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from './client-api.js';
 import type { Definition } from './definition.js';
-import { causeOf } from './discarded.js';
+import { failureOfAll } from './discarded.js';
 import { copyArgv, type Request } from './executor.js';
 import { type Commands, reads, writes } from './table.js';
 import type { Bulk, Delivery, Queued } from './variants.js';
@@ -28,18 +29,19 @@ export class TransactionError extends HoldfastError {
   /** The replies of all commands in order, with a {@link HoldfastError} for each command that failed. */
   readonly replies: readonly ReplyValue[];
 
-  constructor(refused: HoldfastError, replies: readonly ReplyValue[]) {
+  constructor(refused: HoldfastError, replies: readonly ReplyValue[], subject?: CallSubject) {
     const at = replies.indexOf(refused) + 1;
     const message = `command ${at} of ${replies.length} in the transaction was refused: ${refused.message}`;
-    super(refused.code, message, { mayTakeEffect: true, cause: refused });
+    super(refused.code, message, { mayTakeEffect: true, cause: refused, ...subject });
     this.replies = replies;
   }
 }
 
 /** Throws a {@link TransactionError} if a command has failed. */
-export function checkReplies(replies: readonly ReplyValue[]): void {
+export function checkReplies(replies: readonly ReplyValue[], requests: readonly Request[]): void {
   const refused = replies.find((reply) => reply instanceof HoldfastError);
-  if (refused !== undefined) throw new TransactionError(refused, replies);
+  if (refused === undefined) return;
+  throw new TransactionError(refused, replies, subjectOf(requests[replies.indexOf(refused)] ?? requests));
 }
 
 // `install` below adds the methods that the interface declares.
@@ -88,16 +90,15 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
     this.#checkPending();
     this.#executed = true;
     const requests = this.#queued.map(({ request }) => request);
-    const failed = (error: unknown): never => {
-      throw causeOf(error, requests);
-    };
+    const failed = failureOfAll(requests);
+    let replies: ReplyValue[] | Promise<ReplyValue[]>;
     try {
-      const replies = this.#run(requests);
-      if (!(replies instanceof Promise)) return this.#shape(replies);
-      return replies.then((all) => this.#shape(all), failed);
+      replies = this.#run(requests);
     } catch (error) {
       return failed(error);
     }
+    if (!(replies instanceof Promise)) return this.#shape(replies, requests);
+    return replies.then((all) => this.#shape(all, requests), failed);
   }
 
   /** @internal */
@@ -115,8 +116,8 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
     if (this.#executed) throw new TypeError('this transaction has been executed; call multi() again');
   }
 
-  #shape(replies: readonly ReplyValue[]): unknown[] {
-    checkReplies(replies);
+  #shape(replies: readonly ReplyValue[], requests: readonly Request[]): unknown[] {
+    checkReplies(replies, requests);
     return this.#queued.map(({ shape }, i) => shape(replies[i] ?? null));
   }
 }

@@ -1,0 +1,44 @@
+/** Relates the error of an executor to the call that has failed. */
+import { HoldfastError } from '../errors.js';
+import { native } from '../native/addon.js';
+import type { Request } from './executor.js';
+
+/** Longer keys are cut off in errors. */
+const KEY_BYTES_MAX = 200;
+
+/** The command and the first key of a call. */
+export interface CallSubject {
+  readonly command: string;
+  readonly key: string | undefined;
+}
+
+/** Returns the name and the first key of a request. A transaction has the name `exec`. */
+export function subjectOf(call: Request | readonly Request[]): CallSubject {
+  if ('argv' in call) return { command: call.command.name, key: firstKey(call) };
+  return { command: 'exec', key: call.map(firstKey).find((key) => key !== undefined) };
+}
+
+function firstKey({ argv }: Request): string | undefined {
+  try {
+    return native.keysOf(argv)?.[0]?.toString('utf8', 0, KEY_BYTES_MAX);
+  } catch {
+    // The request is malformed, and its own error describes this.
+    return undefined;
+  }
+}
+
+/**
+ * Returns a rejection handler that throws a copy of the error, with the command and the key. V8 adds the awaiting
+ * functions to the stack of an error from such a handler. So calls that succeed capture no stack.
+ */
+export function failureOf(call: Request | readonly Request[]): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof HoldfastError)) throw error;
+    const { code, message, cause, mayTakeEffect } = error;
+    const { command, key } = subjectOf(call);
+    const place = key === undefined ? command : `${command} ${JSON.stringify(key)}`;
+    // Programs compare the texts of Redis and of their scripts, so these stay unchanged.
+    const text = message.includes(code) ? message : `${message} (${place})`;
+    throw new HoldfastError(code, text, { cause, mayTakeEffect, command, key });
+  };
+}

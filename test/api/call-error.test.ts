@@ -1,0 +1,59 @@
+import type { HoldfastError, Store } from 'holdfast';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { TestCluster } from '../support/cluster.js';
+
+type Call = (store: Store) => Promise<unknown>;
+const CALLS: [name: string, command: string, call: Call][] = [
+  ['a write', 'lpush', (store) => store.lpush('text', 'x')],
+  ['a read', 'llen', (store) => store.llen('text')],
+  ['a Buffer as the key', 'sadd', (store) => store.bytes.sadd(Buffer.from('text'), 'x')],
+  ['call', 'zunion', (store) => store.call('ZUNION', 1, 'text')],
+  ['a blocking command', 'blpop', (store) => store.blpop('text')],
+  ['multi', 'lpop', (store) => store.multi().get('other').lpop('text').exec()],
+  ['a read of a transaction', 'llen', (store) => store.transaction((tx) => tx.llen('text'))],
+  ['a write of a transaction', 'lpop', (store) => store.transaction((tx) => tx.lpop('text'))],
+];
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.open({ timeoutMs: 1_500 });
+  await cluster.stores[0]?.set('text', 'x');
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+
+async function applicationCode(store: Store, call: Call): Promise<HoldfastError> {
+  try {
+    await call(store);
+  } catch (error) {
+    return error as HoldfastError;
+  }
+  throw new Error('the call has not failed');
+}
+
+test.each(CALLS)('the error of %s names the command, the key and the caller', async (_, command, call) => {
+  for (const store of cluster.stores) {
+    const error = await applicationCode(store, call);
+    expect(error).toMatchObject({ code: 'WRONGTYPE', command, key: 'text' });
+    expect(error.message).toMatch(/wrong kind of value$/);
+    expect(error.stack).toContain('applicationCode');
+  }
+});
+
+test('calls that fail together have their own errors', async () => {
+  const [store, ...others] = cluster.stores as [Store, ...Store[]];
+  await Promise.all(others.map((other) => other.close()));
+  const calls: Call[] = [
+    () => store.set('a', 'private'),
+    () => store.incr('b'.repeat(300)),
+    () => store.multi().del('c').exec(),
+    () => store.flushall(),
+  ];
+  const errors = await Promise.all(calls.map((call) => applicationCode(store, call)));
+  expect(errors.map(({ message }) => message.slice(message.lastIndexOf('(')))).toEqual([
+    '(set "a")',
+    `(incr "${'b'.repeat(200)}")`,
+    '(exec "c")',
+    '(flushall)',
+  ]);
+  for (const { stack } of errors) expect(stack).toContain('applicationCode');
+});
