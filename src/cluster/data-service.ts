@@ -15,15 +15,17 @@ import { encodeFrame, FrameKind, noShard } from '../net/frame.js';
 import { decodeJson, encodeJson } from '../net/json-body.js';
 import {
   argvOfKey,
+  combined,
   decodeRestoreBatch,
   encodeRestoreReply,
+  isConflict,
   type RestoreKey,
   RestoreOutcome,
   type RestoreRefusal,
 } from '../net/restore-codec.js';
 import { decodeText, type ShardClient } from './client.js';
 import { asBuffer } from './entry-payload.js';
-import type { FromData, ToData } from './protocol.js';
+import type { Failure, FromData, ToData } from './protocol.js';
 import { shardOfSlot } from './router.js';
 
 /** Writes all shards as one RDB file, with the state at a single point in time. */
@@ -101,14 +103,10 @@ export class DataService {
     const { number, replace, keys } = decodeRestoreBatch(body);
     const refusals: RestoreRefusal[] = [];
     const each = keys.map(async (key, at) => {
-      try {
-        await this.#request(key, replace);
-        return RestoreOutcome.restored;
-      } catch (error) {
-        const { outcome, code, message } = outcomeOf(error);
-        if (outcome !== RestoreOutcome.exists) refusals.push({ at, code, message });
-        return outcome;
-      }
+      const { outcome, code, message } = await this.#request(key, replace);
+      if (outcome !== RestoreOutcome.restored && outcome !== RestoreOutcome.exists)
+        refusals.push({ at, code, message });
+      return outcome;
     });
     return Promise.all(each).then((outcomes) => {
       const frame = encodeRestoreReply({ number, outcomes, refusals });
@@ -116,11 +114,18 @@ export class DataService {
     });
   }
 
-  #request(key: RestoreKey, replace: boolean): Promise<unknown> {
+  async #request(key: RestoreKey, replace: boolean): Promise<KeyResult> {
     const { clients } = this.#deps;
-    const shard = clients[shardOfSlot(native.slotOf(key.key), clients.length)];
-    if (shard === undefined) throw new RangeError('there is no such shard');
-    return shard.request(argvOfKey(key, replace), decodeText);
+    const shard = shardOfSlot(native.slotOf(key.key), clients.length);
+    const results = (key.isLibrary ? clients : clients.slice(shard, shard + 1)).map(async (client) => {
+      try {
+        await client.request(argvOfKey(key, replace), decodeText);
+        return RESTORED;
+      } catch (error) {
+        return outcomeOf(error);
+      }
+    });
+    return combined(await Promise.all(results));
   }
 
   #backup(client: DataClientId, body: Buffer): void {
@@ -155,11 +160,17 @@ const RETRYABLE: ReadonlySet<string> = new Set([
   'FAULTED',
 ]);
 
-function outcomeOf(error: unknown): { outcome: RestoreOutcome; code: string; message: string } {
+interface KeyResult extends Failure {
+  readonly outcome: RestoreOutcome;
+}
+
+const RESTORED: KeyResult = { outcome: RestoreOutcome.restored, code: '', message: '' };
+
+function outcomeOf(error: unknown): KeyResult {
   if (!(error instanceof HoldfastError))
     return { outcome: RestoreOutcome.refused, code: 'FAULTED', message: String(error) };
   const { code, message, mayTakeEffect } = error;
-  if (code === 'BUSYKEY') return { outcome: RestoreOutcome.exists, code, message };
+  if (isConflict(message)) return { outcome: RestoreOutcome.exists, code, message };
   if (mayTakeEffect) return { outcome: RestoreOutcome.unknown, code, message };
   return {
     outcome: RETRYABLE.has(code) ? RestoreOutcome.notRestored : RestoreOutcome.refused,

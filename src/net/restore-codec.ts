@@ -6,6 +6,8 @@
  *
  * `ttl` and `amount` are decimal numbers, as arguments of `RESTORE`. `usage` is 0 for none, 1 for IDLETIME, 2
  * for FREQ. The payload has the format of `DUMP`. The reply is JSON.
+ *
+ * A function library has the database 255. Its name is the key, and its source is the payload.
  */
 
 import { protocolError } from '../errors.js';
@@ -24,6 +26,8 @@ export interface RestoreKey {
   readonly payload: Buffer;
   /** Default: 0. Only stores receive keys of other databases. */
   readonly database?: number | undefined;
+  /** Set for a function library, which every shard needs. `payload` is its source. */
+  readonly isLibrary?: true;
 }
 
 /** Keys that are sent together. */
@@ -67,6 +71,7 @@ export interface RestoreReply {
 }
 
 const USAGES = [undefined, 'IDLETIME', 'FREQ'] as const;
+const LIBRARY = 255;
 const HEAD_BYTES = 9;
 const KEY_HEAD_BYTES = 12;
 const DIGITS = /^\d{1,20}$/;
@@ -88,11 +93,14 @@ export function encodeRestoreBatch({ number, replace, keys }: RestoreBatch): Buf
     .u32(number)
     .u8(replace ? 1 : 0)
     .u32(keys.length);
-  for (const { key, ttl, usage, payload, database = 0 } of keys) {
+  for (const { key, ttl, usage, payload, database = 0, isLibrary } of keys) {
     const amount = usage?.amount ?? Buffer.alloc(0);
     frame.u32(key.length).bytes(key).u8(ttl.length).bytes(ttl);
     frame.u8(USAGES.indexOf(usage?.kind)).u8(amount.length).bytes(amount);
-    frame.u32(payload.length).bytes(payload).u8(database);
+    frame
+      .u32(payload.length)
+      .bytes(payload)
+      .u8(isLibrary ? LIBRARY : database);
   }
   return endFrame(frame);
 }
@@ -120,6 +128,7 @@ function readKey(reader: ByteReader): RestoreKey {
   const amount = kind === undefined ? reader.bytes(reader.u8()) : readDigits(reader);
   const payload = reader.bytes(reader.u32());
   const database = reader.u8();
+  if (database === LIBRARY) return { key, ttl, usage: undefined, payload, isLibrary: true };
   if (database >= limits.databases) throw protocolError(`a restore batch for database ${database}`);
   return { key, ttl, usage: kind && { kind, amount }, payload, database };
 }
@@ -131,15 +140,28 @@ function readDigits(reader: ByteReader): Buffer {
   return digits;
 }
 
-/** Returns the arguments of the `RESTORE` command for a key. */
+/** Returns the arguments of the `RESTORE` command for a key, or of `FUNCTION LOAD` for a library. */
 export function argvOfKey(
-  { key, ttl, usage, payload, database }: RestoreKey,
+  { key, ttl, usage, payload, database, isLibrary }: RestoreKey,
   replace: boolean,
 ): (string | Buffer)[] {
+  if (isLibrary) return ['FUNCTION', 'LOAD', ...(replace ? ['REPLACE'] : []), payload];
   const argv: (string | Buffer)[] = ['RESTORE', key, ttl, payload, 'ABSTTL'];
   if (replace) argv.push('REPLACE');
   if (usage !== undefined) argv.push(usage.kind, usage.amount);
   return database ? ['HOLDFAST.DB', String(database), ...argv] : argv;
+}
+
+/** Whether an error of such a request means that the key or the library exists. */
+export function isConflict(message: string): boolean {
+  return /^(BUSYKEY |ERR Library '\w+' already exists)/.test(message);
+}
+
+/** Returns the result for a library from the results of all shards. A failure of any shard counts. */
+export function combined<T extends { readonly outcome: RestoreOutcome }>(results: readonly T[]): T {
+  const { refused, unknown, notRestored, restored, exists } = RestoreOutcome;
+  const rank = ({ outcome }: T) => [refused, unknown, notRestored, restored, exists].indexOf(outcome);
+  return results.reduce((first, other) => (rank(other) < rank(first) ? other : first));
 }
 
 /** Encodes the reply to a batch. */

@@ -235,7 +235,8 @@ function renderRestore(report: RestoreReport): string {
     ['left out: not asked for', report.unwanted],
     ['sent, without an answer', report.unanswered],
     ['not sent', report.unsent],
-    ['libraries of functions, not restored', report.functions],
+    ['libraries of functions, restored', report.restoredFunctions],
+    ['libraries of functions, existing or left out', report.functions - report.restoredFunctions],
     ["records of modules' data, not restored", report.moduleData],
   ] as const;
   const [keys, restored, ...others] = rows;

@@ -49,7 +49,7 @@ export interface RestoreRdbOptions extends RemoteOptions, KeyFilter {
 /**
  * Restores an RDB file to a running store or to Redis. It sends a `RESTORE` for each key, with its expiry.
  * The file is checked first, so a damaged one changes nothing. A restore can be repeated with `'skip'` or
- * `'replace'`.
+ * `'replace'`. Function libraries are restored first, unless `match`, `types` or `prefix` is set.
  *
  * @param path - The file.
  * @param to - `host:port` of one or several peers; the others are found automatically. Or

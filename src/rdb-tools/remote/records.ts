@@ -1,5 +1,5 @@
 /** Parses the records that `requests` returns. */
-import { REFUSED_SLOT } from '../../rdb/index.js';
+import { LIBRARY_SLOT, REFUSED_SLOT } from '../../rdb/index.js';
 import type { SlottedKey } from './target.js';
 
 const RECORD_HEADER_BYTES = 6;
@@ -18,7 +18,7 @@ export function* keysOf(piece: Buffer): Generator<FileKey> {
     const end = start + piece.readUInt32LE(at + 2);
     const argv = argvOf(piece.subarray(start, end));
     if (slot === REFUSED_SLOT) yield refusedOf(argv);
-    else yield { kind: 'key', key: keyOf(slot, argv) };
+    else yield { kind: 'key', key: slot === LIBRARY_SLOT ? libraryOf(argv) : keyOf(slot, argv) };
     at = end;
   }
 }
@@ -26,6 +26,19 @@ export function* keysOf(piece: Buffer): Generator<FileKey> {
 function refusedOf([key, reason]: readonly Buffer[]): FileKey {
   if (key === undefined || reason === undefined) throw new RangeError('a record is incomplete');
   return { kind: 'refused', key, reason: reason.toString() };
+}
+
+function libraryOf([, , , payload]: readonly Buffer[]): SlottedKey {
+  if (payload === undefined) throw new RangeError('a record is incomplete');
+  const [, name = ''] = /name=(\S+)/.exec(payload.toString('utf8', 0, payload.indexOf('\n'))) ?? [];
+  return {
+    slot: LIBRARY_SLOT,
+    isLibrary: true,
+    key: Buffer.from(name),
+    ttl: Buffer.from('0'),
+    usage: undefined,
+    payload,
+  };
 }
 
 function keyOf(slot: number, argv: readonly Buffer[]): SlottedKey {

@@ -3,7 +3,7 @@
  * sent together. Redirections update the known slots.
  */
 import { HoldfastError } from '../../errors.js';
-import { argvOfKey, RestoreOutcome } from '../../net/restore-codec.js';
+import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/restore-codec.js';
 import { type RedisAddress, redisLabel, serverAt, serverOf } from './redis-address.js';
 import {
   type ConnectLimits,
@@ -14,7 +14,7 @@ import {
   type Replied,
 } from './redis-client.js';
 import { RedisConnections } from './redis-connections.js';
-import { masterOfSlots, type SlotRange, slotRanges } from './redis-slots.js';
+import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from './redis-slots.js';
 import { commonFormat, formatOf } from './redis-version.js';
 import type { SlottedKey, Target, Verdict } from './target.js';
 
@@ -110,10 +110,16 @@ export class RedisTarget implements Target {
   }
 
   async #restoreBy(route: RestoreRoute, keys: readonly SlottedKey[]): Promise<readonly Verdict[]> {
+    if (keys[0]?.isLibrary && this.#slots.length > 0) {
+      const each = mastersOf(this.#slots).map((master) => this.#restoreAt(master, keys, route, false));
+      return [combined((await Promise.all(each)).flat())];
+    }
     const byServer = new Map<string, number[]>();
     keys.forEach(({ slot }, i) => {
       const server = this.#serverOf(slot);
-      byServer.set(server, [...(byServer.get(server) ?? []), i]);
+      const places = byServer.get(server) ?? [];
+      places.push(i);
+      byServer.set(server, places);
     });
     const verdicts: Verdict[] = keys.map(() => ({ outcome: RestoreOutcome.notRestored }));
     await Promise.all(
@@ -175,7 +181,7 @@ export class RedisTarget implements Target {
       this.#stale = this.#slots.length > 0;
       return { outcome: RestoreOutcome.unknown, isCut: true, code: 'IO', message: `${server}: ${message}` };
     }
-    if (code === 'BUSYKEY') return { outcome: RestoreOutcome.exists };
+    if (isConflict(message)) return { outcome: RestoreOutcome.exists };
     const [, , to] = message.split(' ');
     if (code === 'MOVED' && to !== undefined) this.#moved.set(key.slot, serverOf(to, server));
     if (code === 'ASK' && to !== undefined) {

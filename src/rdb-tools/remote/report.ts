@@ -34,8 +34,10 @@ export interface RestoreReport {
   readonly unanswered: number;
   /** Number of keys that were not restored. Only if the restore ended early. */
   readonly unsent: number;
-  /** Number of function libraries in the file. They are not restored. */
+  /** Number of function libraries in the file. */
   readonly functions: number;
+  /** Number of restored libraries. An existing one is only replaced with `onConflict: 'replace'`. */
+  readonly restoredFunctions: number;
   /** Number of records with other module data. They are not restored. */
   readonly moduleData: number;
   /** The first 100 refused keys. */

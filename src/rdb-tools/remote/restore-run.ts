@@ -51,6 +51,8 @@ const NAMED_MAX = 100;
 const SETTLE_MS = 2_000;
 const RETRY_MS_MIN = 20;
 const RETRY_MS_MAX = 500;
+/** The first RDB version of servers with function libraries. */
+const LIBRARIES_VERSION = 10;
 const WATCH_MS = 250;
 /** Maximum time without progress if there are no retries, equal to Redis's default `repl-timeout`. */
 const SILENCE_MS = 60_000;
@@ -85,6 +87,8 @@ export class RestoreRun {
   readonly #underWay = new Set<Sent>();
   #stats: RequestStats | undefined;
   #keys = 0;
+  #functions = 0;
+  #restoredFunctions = 0;
   #bytes = 0;
   #readBytes = 0;
   /** Number of batches without a result. */
@@ -134,11 +138,12 @@ export class RestoreRun {
     try {
       await this.#target.open();
       await readableTwice(this.#path);
-      const { keys, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
+      const { keys, functions, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
         signal: this.#ending.signal,
         onProgress: (done, total) => this.#tell({ stage: 'check', readBytes: done, totalBytes: total }),
       });
       this.#keys = keys;
+      this.#functions = functions;
       this.#bytes = bytes;
       if (lastDatabase >= this.#target.databases && this.#options.filter.db === undefined)
         throw this.#manyDatabases(otherDatabases);
@@ -170,10 +175,12 @@ export class RestoreRun {
   async #read(): Promise<void> {
     const { filter, prefix } = this.#options;
     const { version, hasModules } = this.#target;
+    const isWhole = filter.match === undefined && !filter.types?.length && prefix.length === 0;
     const records = requests(this.#path, {
       filter,
       prefix,
       hasModules,
+      withLibraries: isWhole && (version === undefined || version >= LIBRARIES_VERSION),
       namesRefused: true,
       signal: this.#ending.signal,
       ...(version !== undefined && { version }),
@@ -186,6 +193,7 @@ export class RestoreRun {
     for await (const piece of records) {
       for (const each of keysOf(piece)) {
         if (each.kind === 'refused') this.#refuse(each.key, 'ERR', each.reason);
+        else if (each.key.isLibrary) await this.#sendLibrary(each.key);
         else if (restoreKeyBytes(each.key) > this.#target.keyBytesMax)
           this.#refuse(each.key.key, 'ERR', 'too large');
         else if (batch.add(each.key)) {
@@ -201,6 +209,15 @@ export class RestoreRun {
       this.#ending.signal.throwIfAborted();
     }
     this.#send(batch);
+  }
+
+  /** Waits for the result. Libraries are the first records of a file, so a refusal leaves all keys unchanged. */
+  async #sendLibrary(library: SlottedKey): Promise<void> {
+    const batch = new Batch();
+    batch.add(library);
+    this.#send(batch);
+    await this.#until(() => this.#deliveries === 0);
+    this.#ending.signal.throwIfAborted();
   }
 
   #send({ keys, bytes }: Batch): void {
@@ -245,7 +262,7 @@ export class RestoreRun {
     if (keys.length === 1 && first !== undefined && wereAlone) {
       this.#underWay.delete(first);
       this.#movedAtMs = performance.now();
-      return this.#refuse(first.key.key, 'IO', CUT_OFF);
+      return this.#refusedBy(first.key, { outcome: RestoreOutcome.refused, code: 'IO', message: CUT_OFF });
     }
     const middle = Math.ceil(keys.length / 2);
     await this.#deliver(keys.slice(0, middle), true);
@@ -256,10 +273,11 @@ export class RestoreRun {
   #settled(sent: Sent, verdict: Verdict | undefined): boolean {
     switch (verdict?.outcome) {
       case RestoreOutcome.restored:
-        this.#counts.restored++;
+        if (sent.key.isLibrary) this.#restoredFunctions++;
+        else this.#counts.restored++;
         break;
       case RestoreOutcome.exists:
-        this.#there(sent);
+        if (!sent.key.isLibrary) this.#there(sent);
         break;
       case RestoreOutcome.refused:
         this.#refusedBy(sent.key, verdict);
@@ -280,7 +298,14 @@ export class RestoreRun {
     this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists`);
   }
 
-  #refusedBy({ key }: SlottedKey, { code = 'ERR', message = '' }: Verdict): void {
+  #refusedBy({ key, isLibrary }: SlottedKey, { code = 'ERR', message = '' }: Verdict): void {
+    if (isLibrary) {
+      this.#fail(
+        code,
+        `the function library ${key} was refused: ${message}. To restore only the keys, set match or --match to *`,
+      );
+      return;
+    }
     // The error does not depend on the key, so the next keys would fail, too.
     if (isEnding(code, message)) this.#fail(code, message);
     this.#refuse(key, code, message);
@@ -336,9 +361,9 @@ export class RestoreRun {
   }
 
   #report(): RestoreReport {
-    const { expired = 0, empty = 0, unwanted = 0, functions = 0, moduleData = 0 } = this.#stats ?? {};
+    const { expired = 0, empty = 0, unwanted = 0, moduleData = 0 } = this.#stats ?? {};
     const { restored, skipped, unsure, refused } = this.#counts;
-    const unanswered = [...this.#underWay].filter(({ lost }) => lost).length;
+    const unanswered = [...this.#underWay].filter(({ key, lost }) => lost && !key.isLibrary).length;
     const done = restored + skipped + unsure + refused + expired + empty + unwanted;
     return {
       keys: this.#keys,
@@ -351,7 +376,8 @@ export class RestoreRun {
       unwanted,
       unanswered,
       unsent: Math.max(0, this.#keys - done - unanswered),
-      functions,
+      functions: this.#functions,
+      restoredFunctions: this.#restoredFunctions,
       moduleData,
       refusals: this.#refusals,
       bytes: this.#bytes,

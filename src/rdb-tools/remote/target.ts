@@ -30,7 +30,7 @@ export interface Target {
   readonly keyBytesMax: number;
   /**
    * Sends keys, and resolves to a result for each. It rejects only with errors that no retry can correct.
-   * Closing the target completes the requests without a reply.
+   * Closing the target completes the requests without a reply. A library is the only item of its call.
    *
    * @param isAlone - Use a connection without other requests, to find a key that breaks connections.
    */
