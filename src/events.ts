@@ -17,6 +17,12 @@ export interface PeerStatus {
   readonly error?: string | undefined;
 }
 
+/** Receives the events of a store. `fields` has `store`, `event` and the details. `console` and pino fit this type. */
+export type Logger = Record<
+  'info' | 'warn' | 'error',
+  (fields: Record<string, unknown>, message: string) => unknown
+>;
+
 /** Events and the arguments of their listeners. */
 export interface StoreEvents {
   /** A shard has a new leader, or none (`undefined`). */
@@ -35,6 +41,11 @@ export interface StoreEvents {
       readonly unavailableMs: number;
     },
   ];
+  /**
+   * A shard has had no leader for 2 s or three election timeouts (`lost: true`), or all shards have leaders again.
+   * `missing`: the members that are not connected.
+   */
+  quorum: [{ readonly lost: boolean; readonly missing: readonly PeerStatus[] }];
   /** `open()` still waits for these peers. Emitted every 5 s until the store is open. */
   waiting: [{ readonly missing: readonly PeerStatus[] }];
   /** A peer is connected or disconnected. */
@@ -87,6 +98,7 @@ export const EVENTS = [
   'leader',
   'role',
   'failover',
+  'quorum',
   'waiting',
   'peer',
   'refused',

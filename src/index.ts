@@ -10,6 +10,7 @@ export {
 export type { BackupOptions } from './backups/schedule.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
+export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
 export type { VersionStatus } from './cluster/version-changes.js';
 export { AsyncCommands } from './commands/async.js';
 export type {
@@ -53,6 +54,7 @@ export type { FieldValue, HrandfieldOptions } from './commands/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/lists.js';
 export type { Lock, LockOptions } from './commands/lock.js';
+export type { CommandTrace } from './commands/meter.js';
 export type { OptimisticTransaction, TransactionBody, TransactionOptions } from './commands/optimistic.js';
 export type { Cursor, ScanOptions } from './commands/scan.js';
 export type { FunctionInfo, FunctionListOptions, LibraryInfo, ScriptOptions } from './commands/scripts.js';
@@ -128,10 +130,20 @@ export type {
   Variant,
 } from './commands/variants.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
-export type { StoreEvents } from './events.js';
+export type { Logger, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
+export type { Histogram } from './histogram.js';
 export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
+export type { EventMessage } from './monitoring/emitter.js';
+export type {
+  CallSource,
+  ClientMetrics,
+  CommandMetrics,
+  KeyspaceMetrics,
+  StoreMetrics,
+} from './monitoring/metrics.js';
+export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { NotificationOptions } from './native/keyspace-events.js';

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { resolve } from 'node:path';
 import type { BackupOptions } from './backups/schedule.js';
 import { checkSignal } from './commands/options.js';
-import { EVENTS, type StoreEvents } from './events.js';
+import { EVENTS, type Logger, type StoreEvents } from './events.js';
 import { limits } from './limits.js';
 import type { FsyncMode } from './log/disk-protocol.js';
 import type { NativeMemoryLimit } from './native/addon.js';
@@ -23,8 +23,8 @@ import type { Timers } from './raft/types.js';
 export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
-   * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal` and
-   * `on` can be combined with it. Default: none.
+   * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
+   * `on` and `logger` can be combined with it. Default: none.
    */
   connect?: string | readonly string[] | undefined;
   /**
@@ -118,6 +118,8 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   signal?: AbortSignal;
   /** Listeners for events, including those during `open`. */
   on?: StoreListeners;
+  /** Logs every event, such as `console` or a logger of pino. Its exceptions are ignored. Default: none. */
+  logger?: Logger | undefined;
 }
 
 /** Addresses for Redis clients: a port, a Unix domain socket, or both. */
@@ -171,6 +173,7 @@ export interface CheckedOptions {
   readonly backup: Required<BackupOptions> | undefined;
   readonly signal: AbortSignal | undefined;
   readonly on: StoreListeners;
+  readonly logger: Logger | undefined;
 }
 
 const NAMES = [
@@ -197,6 +200,7 @@ const NAMES = [
   'backup',
   'signal',
   'on',
+  'logger',
 ] as const satisfies readonly (keyof OpenOptions)[];
 
 /**
@@ -244,6 +248,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     backup: checkBackup(options.backup),
     signal: checkSignal(options.signal),
     on: checkListeners(options.on ?? {}),
+    logger: checkLogger(options.logger),
   };
 }
 
@@ -342,6 +347,12 @@ function checkBackup(backup: OpenOptions['backup']): CheckedOptions['backup'] {
     everyMs: whole(backup.everyMs ?? 3_600_000, 'backup.everyMs', 1_000, 2 ** 31 - 1),
     keep: whole(backup.keep ?? 24, 'backup.keep', 1, 10_000),
   };
+}
+
+export function checkLogger(logger: Logger | undefined): Logger | undefined {
+  const methods = [logger?.info, logger?.warn, logger?.error];
+  if (logger === undefined || methods.every((method) => typeof method === 'function')) return logger;
+  throw new TypeError('logger must have the methods info, warn and error, as console has');
 }
 
 export function checkListeners(on: StoreListeners): StoreListeners {

@@ -1,5 +1,6 @@
 /** The public `Store` and `open`. `commands/` contains the commands, `cluster/` runs them. */
-import { EventEmitter } from 'node:events';
+
+import type { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { GoodBackup } from './backups/files.js';
@@ -11,6 +12,7 @@ import { memoryEngine } from './cluster/memory-engine.js';
 import { canRepair } from './cluster/repair.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { AsyncCommands } from './commands/async.js';
+import { METER, Meter } from './commands/meter.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
 import { HoldfastError } from './errors.js';
@@ -18,6 +20,8 @@ import { EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { isMisuse } from './kinds.js';
+import { StoreEmitter } from './monitoring/emitter.js';
+import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import {
   type CheckedOptions,
@@ -25,7 +29,6 @@ import {
   checkOpenOptions,
   digestOf,
   type OpenOptions,
-  type StoreListeners,
 } from './options.js';
 import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
@@ -67,7 +70,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Lists and changes the members of the cluster. */
   readonly members: Members;
   readonly #engine: Engine;
-  readonly #events: EventEmitter<StoreEvents>;
+  readonly #events: StoreEmitter;
   readonly #timeoutMs: number;
   readonly #jobs = new Jobs();
   readonly #feeds: Feeds;
@@ -79,10 +82,10 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   #closing: Promise<void> | undefined;
 
   /** @internal Use {@link open}. */
-  constructor(name: string, engine: Engine, events: EventEmitter<StoreEvents>, timeoutMs: number) {
-    super(engine.executor(false), false);
+  constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number) {
+    super(engine.executor(false), false, new Meter(name));
     this.name = name;
-    this.bytes = new AsyncCommands(engine.executor(true), true);
+    this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
     this.local = engine.local;
     this.leased = engine.leased;
     this.members = new Members(
@@ -95,7 +98,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     this.#feeds = new Feeds(() => engine.sources());
     this.#timeoutMs = timeoutMs;
     // The data may be wrong, so it must not replace older backups.
-    events.once('fault', (fault) => {
+    events.prependOnceListener('fault', (fault) => {
       this.#fault = fault;
       this.#feeds.fail(fault);
       void this.#backups?.stop();
@@ -173,6 +176,29 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    */
   status(): Promise<StoreStatus> {
     return this.#unlessClosed(() => this.#engine.status());
+  }
+
+  /**
+   * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other process. Never rejects,
+   * also without a majority, after a fault and after `close`.
+   */
+  async metrics(): Promise<StoreMetrics> {
+    const cluster = await this.#engine.metrics?.();
+    return {
+      name: this.name,
+      kind: this.#engine.kind,
+      uptimeMs: native.boottimeMs() - this.#startedAtMs,
+      fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },
+      events: { ...this.#events.counts },
+      ...dataMetrics(this.#engine, this[METER], this.#resp?.counters),
+      cluster,
+      backup: this.#backups?.metrics,
+    };
+  }
+
+  /** @internal The state for probes, which must not wait for other threads. */
+  get health(): { fault: HoldfastError | undefined; hasQuorum: boolean } {
+    return { fault: this.#fault, hasQuorum: this.#engine.hasQuorum ?? true };
   }
 
   /**
@@ -389,7 +415,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
   const { checkConnectOptions, LightEngine } = await import('./light-client/engine.js');
   const checked = checkConnectOptions(options);
   checked.signal?.throwIfAborted();
-  const events = emitterOf(checked.on);
+  const events = new StoreEmitter(checked.name, checked);
   const engine =
     options.redis === undefined
       ? new LightEngine(checked, events)
@@ -402,12 +428,6 @@ async function openRemote(options: OpenOptions): Promise<Store> {
     throw error;
   }
   return store;
-}
-
-function emitterOf(listeners: StoreListeners): EventEmitter<StoreEvents> {
-  const events = new EventEmitter<StoreEvents>();
-  for (const [event, listener] of Object.entries(listeners)) (events as EventEmitter).on(event, listener);
-  return events;
 }
 
 const closed = () => new HoldfastError('CLOSED', 'the store is closed');
@@ -432,23 +452,32 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
   if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
-  const checked = checkOpenOptions(options, TIMERS);
-  return openChecked(checked);
+  return openObserved(options, () => {});
+}
+
+/** @internal Like {@link open} for a store with data. `onCreated` receives it before it waits for other peers. */
+export async function openObserved(options: OpenOptions, onCreated: (store: Store) => void): Promise<Store> {
+  return openChecked(checkOpenOptions(options, TIMERS), onCreated);
 }
 
 /** @param lost - Why the data in the directory cannot be used. It is copied from the other peers. */
-async function openChecked(checked: CheckedOptions, lost?: HoldfastError): Promise<Store> {
+async function openChecked(
+  checked: CheckedOptions,
+  onCreated: (store: Store) => void,
+  lost?: HoldfastError,
+): Promise<Store> {
   checked.signal?.throwIfAborted();
-  const events = emitterOf(checked.on);
+  const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, lost) : memoryEngine(checked);
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
+  onCreated(store);
   try {
     await engine.start();
     await store.listen(checked.resp, settingsOf(checked));
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();
-    if (lost === undefined && canRepair(checked, error)) return openChecked(checked, error);
+    if (lost === undefined && canRepair(checked, error)) return openChecked(checked, onCreated, error);
     throw error;
   }
   return store;

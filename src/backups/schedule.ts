@@ -65,6 +65,12 @@ export class BackupSchedule {
     return this.#latest;
   }
 
+  /** The interval, and the time and the size of the newest backup. Both are 0 without one. */
+  get metrics(): { everyMs: number; savedAtMs: number; bytes: number } {
+    const { savedAtMs = 0, bytes = 0 } = this.#latest ?? {};
+    return { everyMs: this.#options.everyMs, savedAtMs, bytes };
+  }
+
   /** Checks the existing backups, and schedules the next one. */
   start(): void {
     this.#work = this.#guarded(undefined, () => this.#find()).then(() => this.#waitForNext());

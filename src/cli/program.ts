@@ -136,6 +136,23 @@ function withLog(command: Command): Command {
     );
 }
 
+function withMonitoring(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--http-port <port>', 'port for /metrics, /healthz and /readyz (default: none)')
+        .env('HOLDFAST_HTTP_PORT')
+        .argParser(wholeNumber(0, PORT_MAX)),
+    )
+    .addOption(
+      new Option('--http-host <host>', 'address for HTTP (default: 127.0.0.1)').env('HOLDFAST_HTTP_HOST'),
+    )
+    .addOption(
+      new Option('--notify <command-or-url>', 'receives failovers, a lost majority and faults').env(
+        'HOLDFAST_NOTIFY',
+      ),
+    );
+}
+
 function serve(finish: Finish): Command {
   const command = new Command('serve')
     .description('run a store or a peer until SIGTERM, then hand over and exit 0')
@@ -176,7 +193,7 @@ function serve(finish: Finish): Command {
     )
     .addOption(secretFileOption())
     .option('--json', 'log lines as JSON');
-  return withBackups(withLimits(withLog(command)))
+  return withBackups(withLimits(withMonitoring(withLog(command))))
     .addHelpText(
       'after',
       examples(

@@ -1,15 +1,21 @@
 /** The interface of the two kinds of stores: with a log, or only in the memory of this process. */
+
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
-import { ReadOnlyCommands } from '../commands/sync.js';
+import { installMetered, METER, Meter } from '../commands/meter.js';
+import { type Backend, ReadOnlyCommands } from '../commands/sync.js';
+import { reads } from '../commands/table.js';
+import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import type { Argument, NativeHandle } from '../native/addon.js';
+import type { PeerRole } from '../net/handshake.js';
 import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
+import type { ClusterMetrics } from './metrics.js';
 import type { VersionStatus } from './version-changes.js';
 
 /** The state of a shard on one peer. */
@@ -61,8 +67,22 @@ export interface StoreStatus {
   readonly version: VersionStatus;
 }
 
+/** Synchronous reads that the metrics count. A `Keyspace` does not pay for this. */
+class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {
+  /** @internal */
+  readonly [METER]: Meter;
+
+  /** @internal */
+  constructor(backend: Backend<B>, meter = new Meter()) {
+    super(backend);
+    this[METER] = meter;
+  }
+}
+
+installMetered(MeteredReads.prototype, [...Object.keys(reads), 'call']);
+
 /** Synchronous reads from the memory of this process. See `Store.local` and `Store.leased`. */
-export class StoreReads extends ReadOnlyCommands<string> {
+export class StoreReads extends MeteredReads<string> {
   /** The same reads, with Buffers instead of strings. */
   readonly bytes: ReadOnlyCommands<Buffer>;
   readonly #staleness: () => number;
@@ -75,7 +95,7 @@ export class StoreReads extends ReadOnlyCommands<string> {
     staleness: () => number,
   ) {
     super({ handle: strings, bytes: false, refusal: why });
-    this.bytes = new ReadOnlyCommands({ handle: buffers, bytes: true, refusal: why });
+    this.bytes = new MeteredReads({ handle: buffers, bytes: true, refusal: why }, this[METER]);
     this.#staleness = staleness;
   }
 
@@ -101,6 +121,13 @@ export interface Attachment {
 
 /** A store with a log, or one that only exists in the memory of this process. */
 export interface Engine {
+  readonly kind: PeerRole | 'memory' | 'light-client' | 'redis';
+  /** With a log: whether this peer is connected to a working majority. */
+  readonly hasQuorum?: boolean;
+  /** With a log: returns its metrics. Never rejects. */
+  metrics?(): Promise<ClusterMetrics>;
+  /** If the data is in another process: the number of open connections for calls. */
+  readonly connections?: number;
   executor(bytes: boolean): Executor;
   encodedExecutor(): EncodedExecutor;
   /** If the data is in another process: opens a socket to it for a Redis client. */

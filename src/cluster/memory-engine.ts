@@ -23,12 +23,13 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
   const clients = native.attach([id], 'plain', false);
   const blockedClients = new BlockedClients();
   const closed = () => new HoldfastError('CLOSED', 'the store is closed');
-  const reads = new StoreReads(strings, buffers, closed, () => 0);
+  const reads = () => new StoreReads(strings, buffers, closed, () => 0);
   return {
+    kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
     encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
-    local: reads,
-    leased: reads,
+    local: reads(),
+    leased: reads(),
     keyspaces: [id],
     sources: () => localSources([id]),
     start: async () => {},

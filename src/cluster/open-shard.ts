@@ -1,7 +1,6 @@
 /** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
 
 import { type FoundingRecord, shardDirectory } from '../log/identity.js';
-import { Raft } from '../raft/raft.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../raft/types.js';
 import { encodeTime, newestTime } from './entry-payload.js';
 import { firstConfiguration } from './founding.js';
@@ -14,6 +13,7 @@ import { ShardHost } from './shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from './shard-log.js';
 import { SnapshotStore } from './snapshot-store.js';
 import { Snapshots } from './snapshots.js';
+import { TimedRaft, timedIo } from './timings.js';
 import { type Network, ShardTransport } from './transport.js';
 import { VersionChanges } from './version-changes.js';
 import { offerMark, type WitnessDeps, WitnessSnapshots } from './witness.js';
@@ -68,7 +68,8 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { clock } = platform;
   const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
   const { log, hardState, mark, entries } = await recover(deps, dir);
-  const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, platform.io);
+  const timings = setup.timings?.[shard];
+  const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
   const isWitness = setup.role === 'witness';
   const machine = isWitness ? platform.witness(deps.replica) : platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
@@ -88,7 +89,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     ...{ hardState, snapshot: mark, entries, isWitness, restarted: deps.restarted },
     ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
   };
-  const raft = new Raft(options, platform.raft.rules);
+  const raft = new TimedRaft(options, platform.raft.rules, timings?.commit);
   const transport = new ShardTransport(shard, deps.network);
   const host = new ShardHost({
     ...{ shard, raft, machine, log, transport, clock, groupClock },

@@ -1,4 +1,5 @@
 /** A store with a log. */
+
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../commands/blocked-clients.js';
@@ -15,8 +16,10 @@ import { type Engine, StoreReads, type StoreStatus, type Why } from './engine.js
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
+import { type ClusterMetrics, PeerMetrics } from './metrics.js';
 import { Peer } from './peer.js';
 import type { HostEvent } from './protocol.js';
+import { QuorumWatch } from './quorum-watch.js';
 import { canRepair } from './repair.js';
 import { peerStatusOf, storeStatusOf } from './store-status.js';
 
@@ -25,11 +28,14 @@ const WAITING_EVERY_MS = 5_000;
 
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine {
+  readonly kind: Engine['kind'];
   readonly local: StoreReads;
   readonly leased: StoreReads;
   readonly #options: CheckedOptions;
   readonly #events: EventEmitter<StoreEvents>;
   readonly #peer: Peer;
+  readonly #metrics: PeerMetrics;
+  readonly #quorum: QuorumWatch;
   readonly #blockedClients = new BlockedClients();
   readonly #executors: ReplicatedExecutor[] = [];
   /**
@@ -49,6 +55,10 @@ export class PeerEngine implements Engine {
     this.#options = options;
     this.#events = events;
     this.#lost = lost;
+    this.kind = options.role;
+    this.#quorum = new QuorumWatch(options.shards, options.timers, (isLost) =>
+      this.#deliver('quorum', { lost: isLost, missing: this.#missing }),
+    );
     this.#peer = new Peer({
       ...options,
       shardCount: options.shards,
@@ -57,11 +67,13 @@ export class PeerEngine implements Engine {
       snapshot: (path, form) => saveFile(this.keyspaces, path, form),
       onEvent: (event) => this.#emit(event),
       onFault: (error) => {
+        this.#quorum.stop();
         this.#blockedClients.refuse(error);
         const isRepaired = lost === undefined && !this.#peer.isReady && canRepair(options, error);
         if (!isRepaired) this.#deliver('fault', error);
       },
     });
+    this.#metrics = new PeerMetrics(this.#peer, () => this.status());
     const refusal = options.role === 'witness' ? () => noData(options.self.name) : undefined;
     if (refusal !== undefined) for (const client of this.#peer.clients) client.close(refusal());
     for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
@@ -140,6 +152,16 @@ export class PeerEngine implements Engine {
     return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
   }
 
+  get hasQuorum(): boolean {
+    return this.#quorum.hasQuorum;
+  }
+
+  async metrics(): Promise<ClusterMetrics> {
+    const metrics = await this.#metrics.read();
+    const ageMs = this.local.staleness();
+    return { hasQuorum: this.hasQuorum, stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined, ...metrics };
+  }
+
   compactLogs(): void {
     this.#peer.compactLogs();
   }
@@ -156,6 +178,7 @@ export class PeerEngine implements Engine {
 
   async close(others: Promise<unknown>): Promise<void> {
     const closed = new HoldfastError('CLOSED', 'the store is closed');
+    this.#quorum.stop();
     for (const executor of this.#executors) executor.refuse(closed);
     for (const handle of this.#handles.application) handle.release();
     // Blocked clients with a pending attempt still receive its reply.
@@ -202,9 +225,11 @@ export class PeerEngine implements Engine {
   }
 
   #emit(event: HostEvent): void {
+    this.#metrics.observe(event);
     switch (event.event) {
       case 'leader':
         this.#deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
+        this.#quorum.leaderChanged(event.shard, event.leader !== 0);
         break;
       case 'failover':
         this.#deliver('failover', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) ?? '' });

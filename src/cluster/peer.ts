@@ -2,9 +2,11 @@
  * One process as a peer of a cluster, as seen by the application's thread. Starts the workers, exchanges
  * requests and outcomes with them, and stops them.
  */
+
 import { cpus, tmpdir } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { copyError, HoldfastError } from '../errors.js';
+import { newDurations } from '../histogram.js';
 import { limits } from '../limits.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { DiskThread } from '../log/disk-thread.js';
@@ -28,6 +30,7 @@ import type {
   WorkerSetup,
 } from './protocol.js';
 import { shardOfSlot } from './router.js';
+import { newTimings, type ShardTimings } from './timings.js';
 
 /** How long `close()` waits for new leaders and pending requests. */
 const DRAIN_MS = 3_000;
@@ -80,6 +83,9 @@ export class Peer {
   readonly replicas: readonly number[];
   /** For the worker of the Redis clients: a port to each shard worker. */
   readonly shardPorts: MessagePort[] = [];
+  /** The shared memory in which the shard workers and the disk thread record durations. */
+  readonly timings: readonly ShardTimings[];
+  readonly syncDurations = newDurations();
   readonly #options: PeerOptions;
   readonly #workers: Worker[] = [];
   readonly #freshness: Float64Array;
@@ -109,6 +115,7 @@ export class Peer {
     const shards = Array.from({ length: shardCount }, (_, shard) => shard);
     this.#options = options;
     this.#freshness = new Float64Array(new SharedArrayBuffer(8 * shardCount));
+    this.timings = shards.map(newTimings);
     this.#backlog = backlogBytes();
     this.#leaders = shards.map(() => 0);
     this.#notReady = new Set(shards);
@@ -140,7 +147,15 @@ export class Peer {
       const { fsync, snapshotLogBytes } = this.#options;
       // Old entries are removed with their whole file.
       const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, snapshotLogBytes));
-      this.#disk = new DiskThread({ fsync, segmentBytes, lock: this.#lock?.file, onFull, onError });
+      const { syncDurations } = this;
+      this.#disk = new DiskThread({
+        syncDurations,
+        fsync,
+        segmentBytes,
+        lock: this.#lock?.file,
+        onFull,
+        onError,
+      });
     }
     const relays = Array.from({ length: workers - 1 }, () => new MessageChannel());
     for (let i = 0; i < workers; i++) {
@@ -194,6 +209,11 @@ export class Peer {
   staleness(): number {
     const freshMs = Math.min(...this.#freshness);
     return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
+  }
+
+  /** Bytes that wait to be sent to other peers. */
+  get sendQueueBytes(): number {
+    return this.#backlog.reduce((sum, bytes) => sum + bytes, 0);
   }
 
   /** The members, and the connected replicas. */
@@ -305,7 +325,7 @@ export class Peer {
         fsync,
         snapshotLogBytes,
       },
-      ...{ shards, freshness, backlog, sockets, relay },
+      ...{ shards, freshness, backlog, sockets, relay, timings: this.timings },
       replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
       rollbackWindowMs: this.#options.rollbackWindowMs,

@@ -1,4 +1,5 @@
 /** The messages between the threads of one peer. */
+
 import type { MessagePort } from 'node:worker_threads';
 import type { FsyncMode } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
@@ -10,6 +11,7 @@ import type { LinkPeer } from '../net/link.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { Abandoned } from './session.js';
+import type { ShardTimings } from './timings.js';
 import type { VersionStatus } from './version-changes.js';
 
 /** The number of a shard, starting at 0. */
@@ -223,6 +225,8 @@ export interface WorkerSetup {
   readonly freshness: Float64Array;
   /** The shared memory of `net/backlog.ts`. */
   readonly backlog: Int32Array;
+  /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
+  readonly timings?: readonly ShardTimings[];
   readonly dir: string | undefined;
   readonly fsync: FsyncMode;
   /** Size of the log above which a shard takes a snapshot. */

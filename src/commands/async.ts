@@ -1,4 +1,5 @@
 /** The client API with promises. */
+
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../native/addon.js';
 import { type AttemptRunner, valueRunner } from './blocked-clients.js';
 import { type BlockingCommands, type BlockingDefinition, installBlocking, WAIT } from './blocking.js';
@@ -10,6 +11,7 @@ import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
 import type { FieldValue } from './hashes.js';
 import type { KeyScanOptions } from './keys.js';
 import { Lock, type LockOptions } from './lock.js';
+import { METER, type Meter } from './meter.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
 import { FIRST_PAGE, type ScanOptions, scanFrom } from './scan.js';
 import type { ScoredMember } from './sorted-sets.js';
@@ -28,15 +30,19 @@ export interface AsyncCommands<B extends Bulk>
 export class AsyncCommands<B extends Bulk> {
   /** @internal */
   readonly [HANDLE]: NativeHandle<Bulk>;
+  /** @internal */
+  readonly [METER]: Meter;
   readonly #executor: Executor;
   readonly #bytes: boolean;
   readonly #runner: AttemptRunner<ReplyValue>;
 
   /** @internal */
-  constructor(executor: Executor, bytes: boolean) {
+  constructor(executor: Executor, bytes: boolean, meter: Meter) {
     this[HANDLE] = executor.reads;
-    this.#executor = executor;
+    this[METER] = meter;
+    this.#executor = meter.around(executor);
     this.#bytes = bytes;
+    // The attempts of a blocking command are not calls of their own.
     this.#runner = valueRunner(executor.reads, bytes, (request) => executor.execute(request));
   }
 

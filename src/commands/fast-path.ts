@@ -17,6 +17,7 @@ import type { Definition } from './definition.js';
 import { hashReads, hashWrites } from './hashes.js';
 import { keyReads, keyWrites } from './keys.js';
 import { listReads, listWrites } from './lists.js';
+import { isTraced, METER, type Meter } from './meter.js';
 import { setReads, setWrites } from './sets.js';
 import {
   isScoredMember,
@@ -254,6 +255,7 @@ function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): 
 
 /** What fast paths need from the client API with promises. */
 export interface AsyncFastPathApi {
+  readonly [METER]: Meter;
   /** Its functions return `undefined` if a read cannot run on the memory of this process now. */
   readonly [HANDLE]: NativeHandle<Bulk>;
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R>;
@@ -261,18 +263,24 @@ export interface AsyncFastPathApi {
 
 /** Returns a method that reads from memory if possible, and otherwise runs the command's definition. */
 function readAtOnce<A extends readonly unknown[], R>(
+  command: string,
   definition: Definition<A, R>,
   read: (handle: NativeHandle<Bulk>, ...args: A) => R | undefined,
 ): (this: AsyncFastPathApi, ...args: A) => Promise<R> {
   return function (...args) {
+    if (isTraced()) return this[RUN](definition, args);
+    const counts = this[METER].of(command);
+    const startedAtMs = counts.start();
     try {
       const answer = read(this[HANDLE], ...args);
-      return answer === undefined ? this[RUN](definition, args) : Promise.resolve(answer);
+      if (answer === undefined) return this[RUN](definition, args);
+      counts.end(startedAtMs);
+      return Promise.resolve(answer);
     } catch (error) {
       // Other errors report invalid arguments, and are thrown at once.
-      if (error instanceof HoldfastError)
-        return Promise.reject(error).catch(failureOf(encodeRequest(definition, args)));
-      throw error;
+      if (!(error instanceof HoldfastError)) throw error;
+      this[METER].fail(counts, error, startedAtMs);
+      return Promise.reject(error).catch(failureOf(encodeRequest(definition, args)));
     }
   };
 }
@@ -282,23 +290,27 @@ const isOne = (count: number | undefined): boolean | undefined =>
 
 /** Fast paths for reads with promises. */
 export const fastAsyncReads = {
-  get: readAtOnce(stringReads.get, (handle, key) => handle.get(key)),
-  strlen: readAtOnce(stringReads.strlen, (handle, key) => handle.strlen(key)),
-  hget: readAtOnce(hashReads.hget, (handle, key, field) => handle.hget(key, field)),
-  hexists: readAtOnce(hashReads.hexists, (handle, key, field) => isOne(handle.hexists(key, field))),
-  hlen: readAtOnce(hashReads.hlen, (handle, key) => handle.hlen(key)),
-  hgetall: readAtOnce(hashReads.hgetall, fieldsOf),
-  llen: readAtOnce(listReads.llen, (handle, key) => handle.llen(key)),
-  sismember: readAtOnce(setReads.sismember, (handle, key, member) => isOne(handle.sismember(key, member))),
-  lrange: readAtOnce(listReads.lrange, (handle, key, start, stop) =>
+  get: readAtOnce('get', stringReads.get, (handle, key) => handle.get(key)),
+  strlen: readAtOnce('strlen', stringReads.strlen, (handle, key) => handle.strlen(key)),
+  hget: readAtOnce('hget', hashReads.hget, (handle, key, field) => handle.hget(key, field)),
+  hexists: readAtOnce('hexists', hashReads.hexists, (handle, key, field) =>
+    isOne(handle.hexists(key, field)),
+  ),
+  hlen: readAtOnce('hlen', hashReads.hlen, (handle, key) => handle.hlen(key)),
+  hgetall: readAtOnce('hgetall', hashReads.hgetall, fieldsOf),
+  llen: readAtOnce('llen', listReads.llen, (handle, key) => handle.llen(key)),
+  sismember: readAtOnce('sismember', setReads.sismember, (handle, key, member) =>
+    isOne(handle.sismember(key, member)),
+  ),
+  lrange: readAtOnce('lrange', listReads.lrange, (handle, key, start, stop) =>
     isIndex(start) && isIndex(stop) ? listed<Bulk>(handle.lrange(key, start, stop)) : undefined,
   ),
-  scard: readAtOnce(setReads.scard, (handle, key) => handle.scard(key)),
-  smembers: readAtOnce(setReads.smembers, (handle, key) => listed<Bulk>(handle.smembers(key))),
-  zscore: readAtOnce(sortedSetReads.zscore, (handle, key, member) => handle.zscore(key, member)),
-  zrank: readAtOnce(sortedSetReads.zrank, (handle, key, member, options) =>
+  scard: readAtOnce('scard', setReads.scard, (handle, key) => handle.scard(key)),
+  smembers: readAtOnce('smembers', setReads.smembers, (handle, key) => listed<Bulk>(handle.smembers(key))),
+  zscore: readAtOnce('zscore', sortedSetReads.zscore, (handle, key, member) => handle.zscore(key, member)),
+  zrank: readAtOnce('zrank', sortedSetReads.zrank, (handle, key, member, options) =>
     options === undefined ? handle.zrank(key, member) : undefined,
   ),
-  zcard: readAtOnce(sortedSetReads.zcard, (handle, key) => handle.zcard(key)),
-  zrange: readAtOnce(sortedSetReads.zrange, ranked),
+  zcard: readAtOnce('zcard', sortedSetReads.zcard, (handle, key) => handle.zcard(key)),
+  zrange: readAtOnce('zrange', sortedSetReads.zrange, ranked),
 };

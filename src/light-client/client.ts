@@ -65,6 +65,11 @@ export class LightClient {
     return addresses[(this.#next - 1) % addresses.length] ?? '';
   }
 
+  /** Number of open connections. */
+  get connections(): number {
+    return [...this.#connections].filter(({ isOpen }) => isOpen).length;
+  }
+
   /** Resolves when the first connection is open. */
   start(): Promise<void> {
     return new Promise((resolve) => {

@@ -55,6 +55,7 @@ function notPeer(): HoldfastError {
 }
 
 export class LightEngine implements Engine {
+  readonly kind = 'light-client';
   readonly local = new StoreReads(
     noHandle<string>(),
     noHandle<Buffer>(),
@@ -78,6 +79,10 @@ export class LightEngine implements Engine {
       onRefused: (name, { code, message }) => emit('refused', { name, code, message }),
     });
     this.#waits = new Waits(this.#client);
+  }
+
+  get connections(): number {
+    return this.#client.connections;
   }
 
   get keyspaces(): readonly number[] {

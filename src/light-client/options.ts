@@ -1,8 +1,11 @@
 /** Checks the options of a light client, and of a store on Redis. */
+
 import { checkSignal } from '../commands/options.js';
+import type { Logger } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import {
   checkListeners,
+  checkLogger,
   type OpenOptions,
   type StoreListeners,
   socketPath,
@@ -20,6 +23,7 @@ export interface ConnectOptions {
   readonly openTimeoutMs: number;
   readonly signal: AbortSignal | undefined;
   readonly on: StoreListeners;
+  readonly logger: Logger | undefined;
 }
 
 const NAMES: readonly string[] = [
@@ -28,6 +32,7 @@ const NAMES: readonly string[] = [
   'openTimeoutMs',
   'signal',
   'on',
+  'logger',
 ] satisfies readonly (keyof OpenOptions)[];
 
 /** Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option. */
@@ -55,6 +60,7 @@ export function checkConnectOptions(options: OpenOptions): ConnectOptions {
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
     signal: checkSignal(options.signal),
     on: checkListeners(options.on ?? {}),
+    logger: checkLogger(options.logger),
   };
 }
 

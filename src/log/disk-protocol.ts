@@ -1,5 +1,6 @@
 /** The messages between the disk thread and the log writers of the shards. */
 
+import type { Durations } from '../histogram.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import type { OpenFile } from './durable-file.js';
 import type { VersionRange } from './entry-version.js';
@@ -17,6 +18,7 @@ export interface DiskThreadData {
   readonly blockBytes: number;
   readonly segmentBytes: number;
   readonly lock: OpenFile | undefined;
+  readonly syncDurations: Durations | undefined;
   /** The only element becomes 1 when writes must no longer wait for space on a full disk. */
   readonly stopWaiting: Int32Array;
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
+import type { Durations } from '../histogram.js';
 import { limits } from '../limits.js';
 import type { DiskControl, DiskNotice, DiskThreadData, FsyncMode } from './disk-protocol.js';
 import type { OpenFile } from './durable-file.js';
@@ -16,6 +17,8 @@ export interface DiskThreadOptions {
   readonly segmentBytes?: number;
   /** The lock of the data directory. The logs fail if the file is removed. */
   readonly lock?: OpenFile | undefined;
+  /** Receives the time of each sync. */
+  readonly syncDurations?: Durations;
   /** Called when the disk becomes full, or has space again. */
   readonly onFull?: (full: boolean) => void;
   /** The thread ended unexpectedly. The log writers receive an error as well. */
@@ -32,13 +35,14 @@ export class DiskThread {
   readonly #stopWaiting = new Int32Array(new SharedArrayBuffer(4));
   #closing = false;
 
-  constructor({ fsync, syncMs, segmentBytes, lock, onFull, onError }: DiskThreadOptions) {
+  constructor({ fsync, syncMs, segmentBytes, lock, syncDurations, onFull, onError }: DiskThreadOptions) {
     const workerData: DiskThreadData = {
       fsync,
       syncMs: syncMs ?? limits.everysecSyncMs,
       blockBytes: limits.logBlockBytes,
       segmentBytes: segmentBytes ?? limits.logSegmentBytes,
       lock,
+      syncDurations,
       stopWaiting: this.#stopWaiting,
     };
     // Flags of the host process, such as loaders, do not apply to this thread.

@@ -12,6 +12,7 @@ import {
   workerData,
 } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
+import { addDuration, stopwatchMs } from '../histogram.js';
 import { messageOf } from '../kinds.js';
 import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
 import { LogFile } from './log-file.js';
@@ -21,7 +22,8 @@ import { WaitingDisk } from './waiting-disk.js';
 /** How often a write is repeated while the disk is full. */
 const FULL_RETRY_MS = 200;
 
-const { fsync, syncMs, blockBytes, segmentBytes, lock, stopWaiting } = workerData as DiskThreadData;
+const { fsync, syncMs, blockBytes, segmentBytes, lock, stopWaiting, syncDurations } =
+  workerData as DiskThreadData;
 const handlers = new Set<ShardHandler>();
 let full = false;
 
@@ -97,7 +99,9 @@ class ShardHandler {
   sync(): void {
     if (!this.#dirty) return;
     this.#dirty = false;
+    const startedAtMs = stopwatchMs();
     this.#try(() => this.#log?.sync());
+    if (syncDurations !== undefined) addDuration(syncDurations, stopwatchMs() - startedAtMs);
   }
 
   /** Nothing is acknowledged after the log was removed from its directory. */

@@ -29,6 +29,7 @@ const noCopy = refusing(
 );
 
 export class RedisEngine implements Engine {
+  readonly kind = 'redis';
   readonly local = new StoreReads(
     noHandle<string>(),
     noHandle<Buffer>(),
@@ -56,6 +57,10 @@ export class RedisEngine implements Engine {
     );
     this.#waits = new RedisWaits(this.#servers);
     this.#reason = `${redisLabel(seed)}: no reply`;
+  }
+
+  get connections(): number {
+    return this.#servers.connections;
   }
 
   get keyspaces(): readonly number[] {

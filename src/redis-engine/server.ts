@@ -22,6 +22,11 @@ export class RedisServer {
     this.#limits = limits;
   }
 
+  /** Number of open connections. */
+  get connections(): number {
+    return this.#open.size;
+  }
+
   /** Returns the connection for requests that neither block it nor change its state. */
   shared(): Promise<RedisLink> {
     if (this.#shared !== undefined) return this.#shared;

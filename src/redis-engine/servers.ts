@@ -59,6 +59,11 @@ export class RedisServers {
     return this.#ranges.length > 0;
   }
 
+  /** Number of open connections. */
+  get connections(): number {
+    return [...this.#byLabel.values()].reduce((sum, { connections }) => sum + connections, 0);
+  }
+
   /** One slot of each master. */
   get masterSlots(): number[] {
     const slotsOf = (label: string) => this.#ranges.filter(({ master }) => master === label);

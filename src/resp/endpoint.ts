@@ -100,6 +100,11 @@ export class Endpoint {
     this.address = await link.call('listen', addresses);
   }
 
+  /** The numbers of connections of both threads. */
+  get counters(): SharedCounters {
+    return this.#counters;
+  }
+
   /** Opens an in-process connection, and returns the end of the client. */
   connect(): Duplex {
     const [client, server] = MemorySocket.pair();

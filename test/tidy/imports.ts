@@ -7,7 +7,7 @@ import type { SourceFile } from './tree.js';
  * listed without their ending.
  */
 const LAYERS: readonly (readonly string[])[] = [
-  ['raft', 'errors', 'limits', 'kinds'],
+  ['raft', 'errors', 'limits', 'kinds', 'histogram'],
   ['native'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds'],
@@ -16,7 +16,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['cluster'],
   ['resp'],
   ['light-client'],
-  ['redis-engine'],
+  ['redis-engine', 'monitoring'],
   ['store'],
   ['index', 'ioredis', 'cli'],
 ];

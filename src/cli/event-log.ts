@@ -1,0 +1,46 @@
+/** The log of `holdfast serve`. */
+import type { Logger } from '../events.js';
+import { printLine } from './output.js';
+
+/** The details of an event. */
+export type Fields = Readonly<Record<string, unknown>>;
+/** Reports an event. The default level is `info`. */
+export type Log = (event: string, fields: Fields, level?: keyof Logger) => void;
+
+/** Returns a log that prints a line for each event. */
+export function printingLog(json: boolean): Log {
+  return (event, fields, level = 'info') => {
+    const time = new Date().toISOString();
+    printLine(
+      json ? JSON.stringify({ time, level, event, ...fields }) : `${time} ${eventText(event, fields)}`,
+    );
+  };
+}
+
+/** Returns the option `logger` that passes all events of a store to `log`. */
+export function loggerOf(log: Log): Logger {
+  const at =
+    (level: keyof Logger) =>
+    ({ store: _, event, ...fields }: Fields): void => {
+      // A missing value, such as the leader, is a fact that the line has to show.
+      const shown = Object.entries(fields).map(([name, value]) => [name, value ?? null]);
+      log(String(event), Object.fromEntries(shown), level);
+    };
+  return { info: at('info'), warn: at('warn'), error: at('error') };
+}
+
+/** Returns an event as a single line of `name=value` words. */
+export function eventText(event: string, fields: Fields): string {
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return [event, ...given.map(([name, value]) => `${name}=${quoted(textOf(value))}`)].join(' ');
+}
+
+function textOf(value: unknown): string {
+  if (value === null) return 'none';
+  if (Array.isArray(value)) return value.map(textOf).join();
+  if (typeof value !== 'object') return String(value);
+  return 'name' in value ? String(value.name) : JSON.stringify(value);
+}
+
+/** Other processes choose some of the texts. They must not be able to add a line. */
+const quoted = (text: string): string => (/[\s"\p{Cc}]/u.test(text) ? JSON.stringify(text) : text);

@@ -1,0 +1,66 @@
+/** How operators observe `holdfast serve`: its log, its HTTP port and its notifications. */
+import { HoldfastError } from '../errors.js';
+import type { OpenOptions } from '../options.js';
+import { openObserved, type Store } from '../store.js';
+import { type Log, loggerOf, printingLog } from './event-log.js';
+import { UsageError } from './failure.js';
+import { HttpServer } from './http-server.js';
+import { Notifier } from './notifier.js';
+
+/** The flags of `holdfast serve` for monitoring. */
+export interface MonitoringOptions {
+  name?: string;
+  httpPort?: number;
+  httpHost?: string;
+  notify?: string;
+  json?: boolean;
+}
+
+/** It starts before the store and ends after it. */
+export class Monitoring {
+  /** Prints an event, and passes it to `--notify`. */
+  readonly log: Log;
+  readonly #options: MonitoringOptions;
+  readonly #http = new HttpServer();
+  readonly #notifier: Notifier | undefined;
+
+  constructor(options: MonitoringOptions) {
+    const { name = 'main', httpHost, httpPort, notify, json = false } = options;
+    if (httpHost !== undefined && httpPort === undefined)
+      throw new UsageError('--http-host needs --http-port');
+    const print = printingLog(json);
+    this.#options = options;
+    this.#notifier = notify ? new Notifier(notify, name, print) : undefined;
+    this.log = (...event) => {
+      print(...event);
+      this.#notifier?.notify(...event);
+    };
+  }
+
+  /** Opens the HTTP port, if there is one, and resolves to its address. */
+  async listen(): Promise<string | undefined> {
+    const { httpPort, httpHost } = this.#options;
+    // Node would listen on all addresses for an empty host.
+    return httpPort === undefined ? undefined : this.#http.listen(httpPort, httpHost || '127.0.0.1');
+  }
+
+  /** Opens the store. A start that fails is reported as a fault. */
+  async open(options: OpenOptions): Promise<Store> {
+    try {
+      const store = await openObserved({ ...options, logger: loggerOf(this.log) }, (created) => {
+        this.#http.store = created;
+      });
+      this.#http.isOpen = true;
+      return store;
+    } catch (error) {
+      if (error instanceof HoldfastError)
+        this.#notifier?.notify('fault', { code: error.code, message: error.message }, 'error');
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#notifier?.close();
+    this.#http.close();
+  }
+}

@@ -1,0 +1,54 @@
+/** Passes each event of a store to the diagnostics channel, the logger and the listeners, and counts it. */
+import { channel } from 'node:diagnostics_channel';
+import { EventEmitter } from 'node:events';
+import { HoldfastError } from '../errors.js';
+import { EVENTS, type Logger, type StoreEvents } from '../events.js';
+import type { StoreListeners } from '../options.js';
+
+/** A message of the diagnostics channel `holdfast:event`. `detail` is the argument of the event's listeners. */
+export type EventMessage = {
+  [E in keyof StoreEvents]: { readonly store: string; readonly event: E; readonly detail: StoreEvents[E][0] };
+}[keyof StoreEvents];
+
+const diagnostics = channel('holdfast:event');
+
+/** The emitter of a store. */
+export class StoreEmitter extends EventEmitter<StoreEvents> {
+  /** How often each event was emitted. */
+  readonly counts = Object.fromEntries(EVENTS.map((event) => [event, 0])) as Record<
+    keyof StoreEvents,
+    number
+  >;
+  readonly #store: string;
+  readonly #logger: Logger | undefined;
+
+  constructor(store: string, { on, logger }: { on: StoreListeners; logger: Logger | undefined }) {
+    super();
+    this.#store = store;
+    this.#logger = logger;
+    for (const [event, listener] of Object.entries(on)) (this as EventEmitter).on(event, listener);
+  }
+
+  /** An own listener would not do: `SHUTDOWN` depends on the number of listeners. */
+  override emit(event: unknown, ...args: unknown[]): boolean {
+    const message = { store: this.#store, event, detail: args[0] } as EventMessage;
+    this.counts[message.event]++;
+    diagnostics.publish(message);
+    // A logger that throws or rejects has no place left to report it.
+    this.#log(message).catch(() => {});
+    return EventEmitter.prototype.emit.call(this, message.event, ...args);
+  }
+
+  async #log(message: EventMessage): Promise<void> {
+    const { store, event, detail } = message;
+    const fields = detail instanceof HoldfastError ? { code: detail.code, message: detail.message } : detail;
+    await this.#logger?.[levelOf(message)]({ store, event, ...fields }, `holdfast: ${event}`);
+  }
+}
+
+function levelOf({ event, detail }: EventMessage): keyof Logger {
+  if (event === 'fault' || (event === 'quorum' && detail.lost) || (event === 'disk' && detail.full))
+    return 'error';
+  if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
+  return 'code' in detail ? 'warn' : 'info';
+}

@@ -1,0 +1,183 @@
+/** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
+import type { Engine } from '../cluster/engine.js';
+import type { ClusterMetrics } from '../cluster/metrics.js';
+import { METER, type Meter } from '../commands/meter.js';
+import type { StoreEvents } from '../events.js';
+import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
+import { type MaxMemoryPolicy, native } from '../native/addon.js';
+import type { SharedCounters } from '../resp/shared-counters.js';
+
+/** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
+export type CallSource = 'store' | 'local' | 'leased' | 'resp';
+
+/** The calls of one command from one source. */
+export interface CommandMetrics {
+  /** In lower case, such as `get`. A transaction is `exec`. */
+  readonly command: string;
+  readonly source: CallSource;
+  /** Number of calls, including the failed ones. */
+  readonly calls: number;
+  /** Number of calls that have failed or were refused. */
+  readonly failed: number;
+  /** The time until the reply. Frequent calls of methods are sampled, and blocking methods are not timed. */
+  readonly latency: Histogram;
+}
+
+/** The data in the memory of this process. */
+export interface KeyspaceMetrics {
+  /** Number of keys, including expired keys that are not yet removed. */
+  readonly keys: number;
+  /** Number of keys with an expiry. */
+  readonly expires: number;
+  /** Bytes of keys, values and their tables. */
+  readonly memoryBytes: number;
+  /** The limit of `memoryBytes`, or 0 if there is none. */
+  readonly maxMemory: number;
+  readonly maxMemoryPolicy: MaxMemoryPolicy;
+  /** Number of keys removed because they expired. */
+  readonly expiredKeys: number;
+  /** Number of keys removed because of the limit. */
+  readonly evictedKeys: number;
+  /** Number of reads that found their key. */
+  readonly hits: number;
+  /** Number of reads that did not find their key. */
+  readonly misses: number;
+}
+
+/** The connections of Redis clients and light clients to this store. */
+export interface ClientMetrics {
+  /** Number of open connections. */
+  readonly connected: number;
+  /** Number of clients that wait in a command such as `BLPOP`. */
+  readonly blocked: number;
+  /** Number of accepted connections. */
+  readonly accepted: number;
+  /** Number of refused connections. */
+  readonly rejected: number;
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
+
+/** The metrics of a store in this process. Counts start at `open`. Parts that do not apply are missing. */
+export interface StoreMetrics {
+  /** Name of the store. */
+  readonly name: string;
+  /** The option `role` of a store with `peers` or `dir`. Otherwise the place of the data. */
+  readonly kind: Engine['kind'];
+  /** Milliseconds since `open` was called. */
+  readonly uptimeMs: number;
+  /** Resident memory of the whole process. Missing if the system does not report it. */
+  readonly residentBytes?: number | undefined;
+  /** The error of the event `fault`, if there was one. */
+  readonly fault?: { readonly code: string; readonly message: string } | undefined;
+  /** How often each event was emitted. */
+  readonly events: Readonly<Record<keyof StoreEvents, number>>;
+  /** The commands that were called. */
+  readonly commands: readonly CommandMetrics[];
+  /** Failed calls by the code of their error. */
+  readonly errors: readonly { readonly code: string; readonly source: CallSource; readonly count: number }[];
+  /** Calls of methods that wait for their reply, including blocking ones. */
+  readonly pendingCalls: number;
+  /** Missing if this process has no data, or cannot read it any more. */
+  readonly keyspace?: KeyspaceMetrics | undefined;
+  /** Missing together with `keyspace`. */
+  readonly clients?: ClientMetrics | undefined;
+  /** With `peers` or `dir`. */
+  readonly cluster?: ClusterMetrics | undefined;
+  /** With `connect` or `redis`: the number of open connections for calls. */
+  readonly serverConnections?: number | undefined;
+  /** With `backup`: the interval, and the Unix time and the size of the newest backup. Both are 0 without one. */
+  readonly backup?:
+    | { readonly everyMs: number; readonly savedAtMs: number; readonly bytes: number }
+    | undefined;
+}
+
+type CallMetrics = Pick<StoreMetrics, 'commands' | 'errors'>;
+type DataMetrics = CallMetrics & Pick<StoreMetrics, 'keyspace' | 'clients'>;
+
+/** Returns the metrics of calls, keys and clients. `meter` belongs to the methods with promises. */
+export function dataMetrics(
+  engine: Engine,
+  meter: Meter,
+  counters: SharedCounters | undefined,
+): DataMetrics & Pick<StoreMetrics, 'pendingCalls' | 'serverConnections' | 'residentBytes'> {
+  const data = nativeMetrics(engine, counters);
+  const parts = [methodMetrics('store', meter), methodMetrics('local', engine.local[METER]), data];
+  if (engine.leased !== engine.local) parts.push(methodMetrics('leased', engine.leased[METER]));
+  return {
+    ...data,
+    pendingCalls: meter.pending,
+    serverConnections: engine.connections,
+    residentBytes: residentBytes(),
+    commands: parts.flatMap(({ commands }) => commands),
+    errors: parts.flatMap(({ errors }) => errors),
+  };
+}
+
+function residentBytes(): number | undefined {
+  try {
+    return process.memoryUsage.rss();
+  } catch {
+    // On Linux it needs a file descriptor, and the process may have none left.
+    return undefined;
+  }
+}
+
+function methodMetrics(source: CallSource, { commands, errors }: Meter): CallMetrics {
+  return {
+    commands: [...commands].map(([command, { calls, failed, durations }]) => {
+      return { command, source, calls, failed, latency: histogramOf(durations) };
+    }),
+    errors: [...errors].map(([code, count]) => ({ code, source, count })),
+  };
+}
+
+function nativeMetrics(engine: Engine, counters: SharedCounters | undefined): DataMetrics {
+  try {
+    const { keyspaces } = engine;
+    return { keyspace: keyspaceMetrics(keyspaces), ...respMetrics(keyspaces[0] ?? 0, counters) };
+  } catch {
+    // The store has no keyspaces, or they are closed or faulted.
+    return { commands: [], errors: [] };
+  }
+}
+
+function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
+  const shards = keyspaces.map((id) => ({ ...native.statistics(id), ...native.keyspaceCounters(id) }));
+  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy'>) =>
+    shards.reduce((sum, shard) => sum + shard[name], 0);
+  const { maxMemory = 0, maxMemoryPolicy = 'noeviction' } = shards[0] ?? {};
+  return {
+    keys: total('keys'),
+    expires: total('expires'),
+    memoryBytes: total('memoryBytes'),
+    maxMemory,
+    maxMemoryPolicy,
+    expiredKeys: total('expiredKeys'),
+    evictedKeys: total('evictedKeys'),
+    hits: total('hits'),
+    misses: total('misses'),
+  };
+}
+
+function respMetrics(id: number, counters: SharedCounters | undefined): DataMetrics {
+  const source = 'resp';
+  const { errors, total } = native.activity(id);
+  return {
+    commands: native.commandStatistics(id).map(({ name, calls, failed, rejected, micros, histogram }) => {
+      const durations = newDurations();
+      for (const [microsMax, count] of histogram) addDuration(durations, microsMax / 1000, count);
+      const latency = { ...histogramOf(durations), sumMs: micros / 1000 };
+      return { command: name, source, calls: calls + rejected, failed: failed + rejected, latency };
+    }),
+    errors: errors.map(([code, count]) => ({ code, source, count })),
+    clients: {
+      connected: counters?.get('connectedClients') ?? 0,
+      blocked: counters?.get('blockedClients') ?? 0,
+      accepted: counters?.get('connectionsReceived') ?? 0,
+      rejected: counters?.get('connectionsRejected') ?? 0,
+      receivedBytes: total.inputBytes,
+      sentBytes: total.outputBytes,
+    },
+  };
+}

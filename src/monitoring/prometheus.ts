@@ -1,0 +1,140 @@
+/** Converts metrics to the text format of Prometheus. */
+import type { ClusterMetrics, ShardMetrics } from '../cluster/metrics.js';
+import type { Histogram } from '../histogram.js';
+import type { ClientMetrics, KeyspaceMetrics, StoreMetrics } from './metrics.js';
+
+type Labels = Readonly<Record<string, string | number>>;
+type Value = number | boolean | Histogram;
+/** Adds a series, unless its value is missing. Counters have names that end with `_total`. */
+type Add = (name: string, help: string, value: Value | undefined, labels?: Labels) => void;
+
+const seconds = (ms: number | undefined): number | undefined => (ms === undefined ? undefined : ms / 1000);
+
+/**
+ * Returns the metrics of a store, or of several stores with different names, in the text format of Prometheus. Send it
+ * with the content type `text/plain; version=0.0.4`. Each series has the label `peer` with the name of its store.
+ *
+ * @throws TypeError if `metrics` is not the result of `await store.metrics()`, or if two stores have the same name.
+ */
+export function formatPrometheus(metrics: StoreMetrics | readonly StoreMetrics[]): string {
+  const stores = [metrics].flat();
+  if (!stores.every((store) => Array.isArray(store?.commands)))
+    throw new TypeError('metrics must be the result of `await store.metrics()`');
+  if (new Set(stores.map(({ name }) => name)).size < stores.length)
+    throw new TypeError('two stores have the same name; set the option `name` of each');
+  const families = new Map<string, string[]>();
+  for (const store of stores) {
+    addStore(store, (suffix, help, value, labels) => {
+      if (value === undefined) return;
+      const name = `holdfast_${suffix}`;
+      const lines = families.get(name) ?? [`# HELP ${name} ${help}\n# TYPE ${name} ${typeOf(name, value)}\n`];
+      families.set(name, lines);
+      lines.push(seriesOf(name, value, labelText({ peer: store.name, ...labels })));
+    });
+  }
+  return [...families.values()].flat().join('');
+}
+
+function typeOf(name: string, value: Value): string {
+  if (typeof value === 'object') return 'histogram';
+  return name.endsWith('_total') ? 'counter' : 'gauge';
+}
+
+function labelText(labels: Labels): string {
+  const escaped = (value: string) => value.replaceAll(/["\\]/g, '\\$&').replaceAll('\n', '\\n');
+  return Object.entries(labels)
+    .map(([name, value]) => `${name}="${escaped(String(value))}"`)
+    .join();
+}
+
+function seriesOf(name: string, value: Value, labels: string): string {
+  if (typeof value !== 'object') return `${name}{${labels}} ${Number(value)}\n`;
+  return [
+    ...value.buckets.map(
+      ({ upToMs, count }) => `${name}_bucket{${labels},le="${seconds(upToMs)}"} ${count}\n`,
+    ),
+    `${name}_bucket{${labels},le="+Inf"} ${value.count}\n`,
+    `${name}_sum{${labels}} ${seconds(value.sumMs)}\n`,
+    `${name}_count{${labels}} ${value.count}\n`,
+  ].join('');
+}
+
+function addStore(store: StoreMetrics, add: Add): void {
+  const { kind, backup, keyspace, clients, cluster } = store;
+  add('info', 'The kind of the store.', 1, { kind });
+  add('uptime_seconds', 'Time since the store was opened.', seconds(store.uptimeMs));
+  add('resident_memory_bytes', 'Resident memory of the process.', store.residentBytes);
+  add('faulted', 'Whether the store has failed permanently.', store.fault !== undefined);
+  for (const [event, count] of Object.entries(store.events))
+    add('events_total', 'Events of the store.', count, { event });
+  for (const { command, source, calls, failed, latency } of store.commands) {
+    add('commands_total', 'Calls of a command.', calls, { command, source });
+    add('command_failures_total', 'Failed calls of a command.', failed, { command, source });
+    add('command_duration_seconds', 'Time until the reply.', latency, { command, source });
+  }
+  for (const { code, source, count } of store.errors)
+    add('errors_total', 'Failed calls by error code.', count, { code, source });
+  add('pending_calls', 'Calls of methods that wait for their reply.', store.pendingCalls);
+  add('server_connections', 'Open connections to a peer or to Redis.', store.serverConnections);
+  add('backup_interval_seconds', 'Time between scheduled backups.', seconds(backup?.everyMs));
+  add('backup_timestamp_seconds', 'Unix time of the newest backup, or 0.', seconds(backup?.savedAtMs));
+  add('backup_bytes', 'Size of the newest backup.', backup?.bytes);
+  if (keyspace !== undefined) addKeyspace(keyspace, add);
+  if (clients !== undefined) addClients(clients, add);
+  if (cluster !== undefined) addCluster(cluster, add);
+}
+
+function addKeyspace(keyspace: KeyspaceMetrics, add: Add): void {
+  const policy = keyspace.maxMemoryPolicy;
+  add('keys', 'Keys in memory.', keyspace.keys);
+  add('expiring_keys', 'Keys with an expiry.', keyspace.expires);
+  add('memory_bytes', 'Memory of keys, values and their tables.', keyspace.memoryBytes);
+  add('memory_limit_bytes', 'The memory limit, or 0.', keyspace.maxMemory, { policy });
+  add('expired_keys_total', 'Keys removed because they expired.', keyspace.expiredKeys);
+  add('evicted_keys_total', 'Keys removed because of the memory limit.', keyspace.evictedKeys);
+  add('keyspace_hits_total', 'Reads that found their key.', keyspace.hits);
+  add('keyspace_misses_total', 'Reads that did not find their key.', keyspace.misses);
+}
+
+function addClients(clients: ClientMetrics, add: Add): void {
+  add('connected_clients', 'Open connections of Redis clients and light clients.', clients.connected);
+  add('blocked_clients', 'Clients that wait in a blocking command.', clients.blocked);
+  add('accepted_connections_total', 'Accepted connections of clients.', clients.accepted);
+  add('rejected_connections_total', 'Refused connections of clients.', clients.rejected);
+  add('client_received_bytes_total', 'Bytes received from clients.', clients.receivedBytes);
+  add('client_sent_bytes_total', 'Bytes sent to clients.', clients.sentBytes);
+}
+
+function addCluster(cluster: ClusterMetrics, add: Add): void {
+  add('quorum', 'Whether this peer is connected to a working majority.', cluster.hasQuorum);
+  add('disk_full', 'Whether the disk has no space for the log.', cluster.isDiskFull);
+  add('cluster_version', 'The cluster version in use.', cluster.version?.current);
+  add('cluster_version_available', 'The newest version that a peer supports.', cluster.version?.available);
+  add('staleness_seconds', 'The greatest possible age of the data.', seconds(cluster.stalenessMs));
+  add('send_queue_bytes', 'Bytes that wait to be sent to other peers.', cluster.sendQueueBytes);
+  add('commit_duration_seconds', 'Time until a majority has stored a log entry.', cluster.commit);
+  add('fsync_duration_seconds', 'Time to sync the log.', cluster.fsync);
+  add('failover_duration_seconds', 'Time for which a shard was unavailable.', cluster.failover);
+  add('snapshot_save_duration_seconds', 'Time to write a snapshot.', cluster.snapshotSave);
+  add('snapshot_load_duration_seconds', 'Time to load a snapshot.', cluster.snapshotLoad);
+  for (const { name: remote, up, isMember, isWitness } of cluster.peers) {
+    const voter = isWitness ? 'witness' : 'member';
+    add('peer_up', 'Whether another peer is connected.', up, { remote, role: isMember ? voter : 'replica' });
+  }
+  for (const shard of cluster.shards)
+    addShard(shard, (name, help, value, labels) => add(name, help, value, { shard: shard.shard, ...labels }));
+}
+
+function addShard(shard: ShardMetrics, add: Add): void {
+  const { lastIndex, commit, applied } = shard;
+  add('shard_leader', 'Whether this peer leads the shard.', shard.role === 'leader');
+  add('shard_ready', 'Whether this peer has caught up since its start.', shard.ready);
+  add('shard_term', 'The current Raft term.', shard.term);
+  add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
+  add('shard_applied_index', 'Index of the last applied log entry.', applied);
+  add('shard_uncommitted_entries', 'Log entries that wait for a majority.', lastIndex - commit);
+  add('shard_unapplied_entries', 'Committed log entries that wait to be applied.', commit - applied);
+  add('shard_log_bytes', 'Size of the log after the last snapshot.', shard.logBytes);
+  for (const [remote, entries] of Object.entries(shard.lag))
+    add('shard_lag_entries', 'Log entries of this leader that a follower lacks.', entries, { remote });
+}
