@@ -57,6 +57,10 @@ pub struct Counts {
     pub errors: BTreeMap<String, u64>,
     /// The number of all error replies.
     pub error_replies: u64,
+    /// The number of reads from connections.
+    pub reads: u64,
+    /// The number of writes to connections.
+    pub writes: u64,
     /// The totals of all clients.
     pub total: Traffic,
     /// Earlier totals with their times. Traffic adds them, so an idle store needs no timer.
@@ -105,6 +109,8 @@ impl Counts {
             self.samples.retain(|(at, _)| now < at + RATE_WINDOW_NS);
             self.samples.push_back((now, self.total));
         }
+        self.reads += u64::from(input_bytes > 0);
+        self.writes += u64::from(output_bytes > 0);
         self.total.input_bytes += input_bytes;
         self.total.output_bytes += output_bytes;
     }

@@ -59,6 +59,8 @@ pub struct ActivityReport {
     pub per_second: TrafficReport,
     pub errors: Vec<(String, f64)>,
     pub error_replies: f64,
+    pub reads: f64,
+    pub writes: f64,
     pub slow_log_length: u32,
     pub spikes: Vec<(f64, f64)>,
     pub worst_spike_ms: f64,
@@ -91,9 +93,18 @@ pub struct KeyspaceCounters {
     pub peak_bytes: f64,
     pub scripts: u32,
     pub libraries: u32,
+    pub functions: f64,
+    pub script_bytes: f64,
+    pub library_bytes: f64,
+    pub lua_bytes: f64,
+    pub sweep_ms: f64,
+    pub unfinished_sweeps: f64,
+    pub exceeded_ms: f64,
+    pub total_exceeded_ms: f64,
+    pub tracked_items: f64,
 }
 
-fn find(id: u32) -> Result<Arc<Registered>, Refused> {
+pub(super) fn find(id: u32) -> Result<Arc<Registered>, Refused> {
     registry::in_use(id).ok_or_else(|| Refused::new("CLOSED", "the store is closed".to_string()))
 }
 
@@ -159,6 +170,8 @@ pub fn activity(id: u32) -> Result<ActivityReport, Refused> {
         per_second: counts.rates().into(),
         errors: errors.map(|(code, &n)| (code.clone(), n as f64)).collect(),
         error_replies: counts.error_replies as f64,
+        reads: counts.reads as f64,
+        writes: counts.writes as f64,
         slow_log_length: slow.log.len() as u32,
         spikes: spikes.map(|spike| (spike.at_s as f64, spike.ms as f64)).collect(),
         worst_spike_ms: slow.worst_ms as f64,
@@ -226,6 +239,8 @@ pub fn reset_activity(id: u32, part: String) -> Result<(), Refused> {
 pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
     let keyspace = &find(id)?.keyspace;
     let (counters, catalog) = (keyspace.counters(), keyspace.scripts().catalog());
+    let cron = *keyspace.cron_counters.lock();
+    let exceeded = cron.exceeded_since.map(|at| at.elapsed()).unwrap_or_default();
     Ok(KeyspaceCounters {
         hits: counters.hits.get() as f64,
         misses: counters.misses.get() as f64,
@@ -233,6 +248,15 @@ pub fn keyspace_counters(id: u32) -> Result<KeyspaceCounters, Refused> {
         peak_bytes: keyspace.sample_peak() as f64,
         scripts: catalog.scripts().len() as u32,
         libraries: catalog.libraries.iter().len() as u32,
+        functions: catalog.libraries.iter().flat_map(|it| &it.functions).count() as f64,
+        script_bytes: catalog.bytes().0 as f64,
+        library_bytes: catalog.bytes().1 as f64,
+        lua_bytes: keyspace.scripts().engine.bytes() as f64,
+        sweep_ms: cron.sweep_time.as_millis() as f64,
+        unfinished_sweeps: cron.unfinished_sweeps as f64,
+        exceeded_ms: exceeded.as_millis() as f64,
+        total_exceeded_ms: (cron.exceeded_time + exceeded).as_millis() as f64,
+        tracked_items: keyspace.listeners().broker.tracked_items() as f64,
     })
 }
 

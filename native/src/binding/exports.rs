@@ -8,7 +8,7 @@ use super::js::{array, boolean, bulk, integer, null, number, object, set, undefi
 use super::{blocked_clients, fast_collections, fast_path, generic, resp_reply};
 use crate::clock;
 use crate::command::route::SHARDS_MAX;
-use crate::command::{Grows, Keys, Spec, resolve, table};
+use crate::command::{Grows, Keys, Spec, categorized, resolve};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{Keyspace, MemoryLimit, Statistics};
@@ -174,7 +174,7 @@ fn digest(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     text(env, &format!("{:032x}", in_use(env, id)?.keyspace.digest()))
 }
 
-fn fact(env: napi_env, spec: &Spec) -> Outcome {
+fn fact(env: napi_env, category: &str, spec: &Spec) -> Outcome {
     let count = |n: i64| number(env, n as f64);
     let keys = match spec.keys {
         Keys::None => text(env, "none")?,
@@ -199,13 +199,18 @@ fn fact(env: napi_env, spec: &Spec) -> Outcome {
             (c"write", write),
             (c"grows", grows),
             (c"keys", keys),
+            (c"traits", text(env, &format!("{category} {}", spec.traits))?),
+            (
+                c"subcommands",
+                array(env, spec.subcommands, |row| fact(env, "", row))?,
+            ),
         ],
     )
 }
 
 fn command_table(env: napi_env, []: [napi_value; 0]) -> Outcome {
-    let specs: Vec<&Spec> = table(LOCAL).collect();
-    array(env, &specs, |spec| fact(env, spec))
+    let specs: Vec<_> = categorized(LOCAL).collect();
+    array(env, &specs, |(category, spec)| fact(env, category, spec))
 }
 
 fn slot(env: napi_env, [key]: [napi_value; 1]) -> Outcome {

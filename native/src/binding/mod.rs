@@ -8,6 +8,7 @@ mod activity;
 mod argument;
 mod blocked_clients;
 mod collection_limits;
+mod debug;
 mod env;
 mod exports;
 mod fast_collections;

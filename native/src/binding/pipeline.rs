@@ -3,7 +3,7 @@
 //! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
 //! that request, so all errors of the protocol come from one parser.
 
-use super::argument::{Accept, append, each_element, number};
+use super::argument::{Accept, Requests, append, each_element, number};
 use super::env::{Failure, Outcome};
 use super::guard::{Unwound, caught};
 use super::handle::{Call, Handle, add_function};
@@ -11,7 +11,7 @@ use super::js::{self, check_system};
 use super::resp_reply::{bytes, protocol_of};
 use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
-use crate::command::{Keys, Spec, execute_resolved, resolve, table};
+use crate::command::{Args, Keys, Spec, execute_resolved, resolve, split_database, table};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
 use crate::reply::Reply;
@@ -28,6 +28,8 @@ use std::sync::LazyLock;
 const BYTES_MAX: usize = 64 * 1024;
 /// Number of requests of a pipeline.
 const REQUESTS_MAX: usize = 256;
+/// Reads of larger values end a pipeline for the log: `respPendingBytesMax / respPendingMax`.
+const VALUE_BYTES_MAX: usize = 16 * 1024;
 /// Initial capacity for the output of a pipeline.
 const OUTPUT_BYTES: usize = 1024;
 
@@ -225,6 +227,39 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
+/// Returns the present size of the values that a request reads completely. Does not wait for locked keys.
+fn value_bytes(shard: &Registered, database: Database, spec: &Spec, argv: Args<'_>) -> usize {
+    match spec.name {
+        "get" | "mget" | "dump" | "hgetall" | "hkeys" | "hvals" | "smembers" => {}
+        "getrange" | "lrange" | "zrange" | "zrevrange" if matches!(argv, [_, _, b"0", b"-1", ..]) => {}
+        _ => return 0,
+    }
+    let size = |key: &[u8]| {
+        let mut db = shard.keyspace.db_for(key);
+        db.select(database);
+        db.key_memory(key)
+    };
+    let free = spec
+        .keys_of(argv)
+        .into_iter()
+        .filter(|key| !shard.keyspace.is_locked(key));
+    free.filter_map(size).sum()
+}
+
+/// Estimates the size of the reply to the request in the first argument.
+fn expected_bytes(call: &Call<'_, 1>) -> Outcome {
+    let mut requests = Requests::default();
+    requests.read(call.env, call.args[0], "argv")?;
+    let args = requests.all_args();
+    let (database, argv) = split_database(&args);
+    let (spec, shards) = (resolve(argv, LOCAL)?, call.handle.shards()?);
+    let size = match route(spec, argv, shards.len()) {
+        Ok(Route::One(shard)) => value_bytes(&shards[shard], database, spec, argv),
+        _ => 0,
+    };
+    js::number(call.env, size as f64)
+}
+
 /// Encodes requests with keys for the log of one shard, each after its length. The third argument is the number
 /// of the client's requests in the log. If there are none, the pipeline must begin with a write.
 fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
@@ -238,7 +273,9 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
             0 => follows_write || request.spec.write,
             _ => request.shard as i32 == reader.state[SHARD].get(),
         };
-        if !fits || matches!(request.spec.keys, Keys::None) {
+        let shard = &call.handle.shards()?[request.shard];
+        let is_large = value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
+        if !fits || is_large || matches!(request.spec.keys, Keys::None) {
             break;
         }
         reader.consume(&request);
@@ -283,6 +320,7 @@ fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
 
 /// Adds the functions to the object of the handle.
 pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result<(), Failure> {
+    add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)

@@ -79,7 +79,7 @@ impl Subscriber {
     /// See [`Inbox::mute`].
     #[napi(catch_unwind)]
     pub fn mute(&self, is_muted: bool) {
-        self.inbox.mute(is_muted);
+        Inbox::mute(is_muted.then(|| self.inbox.id()));
     }
 
     /// Removes the oldest messages. Returns null after an overflow.

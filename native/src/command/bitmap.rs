@@ -18,13 +18,13 @@ const OPERATION_KEYS: Keys = Keys::Range {
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("setbit", 4, ONE, setbit),
-    read("getbit", 3, ONE, getbit),
+    grow("setbit", 4, ONE, setbit).with("RW+access+update"),
+    read("getbit", 3, ONE, getbit).with("fast"),
     read("bitcount", -2, ONE, bitcount),
     read("bitpos", -3, ONE, bitpos),
-    grow("bitop", -4, OPERATION_KEYS, bitop),
-    grow("bitfield", -2, ONE, bitfield::bitfield),
-    read("bitfield_ro", -2, ONE, bitfield::bitfield_ro),
+    grow("bitop", -4, OPERATION_KEYS, bitop).with("OW+update RO+access"),
+    grow("bitfield", -2, ONE, bitfield::bitfield).with("RW+access+update+variable_flags"),
+    read("bitfield_ro", -2, ONE, bitfield::bitfield_ro).with("fast"),
 ];
 
 pub(super) const BAD_OFFSET: Status = Status::Text("ERR bit offset is not an integer or out of range");

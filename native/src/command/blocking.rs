@@ -20,14 +20,16 @@ const ALL_BUT_LAST: Keys = Keys::Range {
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("blpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, false)),
-    write("brpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, true)),
-    grow("blmove", 6, TWO, blmove),
-    grow("brpoplpush", 4, TWO, brpoplpush),
-    write("blmpop", -5, Keys::Counted { at: 2 }, blmpop),
-    write("bzpopmin", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, false)),
-    write("bzpopmax", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, true)),
-    write("bzmpop", -5, Keys::Counted { at: 2 }, bzmpop),
+    write("blpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, false)).with("@list blocking RW+access+delete"),
+    write("brpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, true)).with("@list blocking RW+access+delete"),
+    grow("blmove", 6, TWO, blmove).with("@list blocking RW+access+delete RW+insert"),
+    grow("brpoplpush", 4, TWO, brpoplpush).with("@list blocking RW+access+delete RW+insert"),
+    write("blmpop", -5, Keys::Counted { at: 2 }, blmpop).with("@list blocking RW+access+delete"),
+    write("bzpopmin", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, false))
+        .with("@sortedset blocking fast RW+access+delete"),
+    write("bzpopmax", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, true))
+        .with("@sortedset blocking fast RW+access+delete"),
+    write("bzmpop", -5, Keys::Counted { at: 2 }, bzmpop).with("@sortedset blocking RW+access+delete"),
 ];
 
 /// Checks a timeout: seconds with an optional fraction. 0 means no timeout.

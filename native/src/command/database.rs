@@ -11,16 +11,28 @@ use crate::status::Status;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("move", 3, ONE, move_),
-    write("swapdb", 3, Keys::All, swapdb),
+    write("move", 3, ONE, move_).with("fast RW+access+update"),
+    write("swapdb", 3, Keys::All, swapdb).with("fast @dangerous"),
 ];
 
 pub(super) const SAME_OBJECT: Status = Status::Text("ERR source and destination objects are the same");
 
-/// Returns the database of a request, and the request without its prefix. An invalid prefix remains, and is an
+/// A prefix before that of the database, with the id of an inbox that the request does not invalidate.
+const ORIGIN_PREFIX: &[u8] = b"HOLDFAST.FROM";
+
+/// Returns the inbox of a client with `CLIENT TRACKING NOLOOP`. The id is only valid in the sending process.
+pub fn origin_of(argv: Args<'_>) -> Option<u64> {
+    match argv {
+        [ORIGIN_PREFIX, id, ..] => int(id).ok()?.try_into().ok(),
+        _ => None,
+    }
+}
+
+/// Returns the database of a request, and the request without its prefixes. An invalid prefix remains, and is an
 /// unknown command.
 #[inline]
 pub fn split_database(argv: Args<'_>) -> (Database, Args<'_>) {
+    let ([ORIGIN_PREFIX, _, argv @ ..] | argv) = argv;
     match argv {
         [DATABASE_PREFIX, number, rest @ ..] => parse_database(number).map_or((0, argv), |n| (n, rest)),
         _ => (0, argv),

@@ -58,9 +58,7 @@ pub fn resolve(argv: Args<'_>, version: u16) -> Result<&'static Spec, Status> {
     let Some(spec) = find(name, version) else {
         return Err(unknown(name, argv));
     };
-    let count = argv.len() as i64;
-    let arity = i64::from(spec.arity);
-    if (arity >= 0 && count != arity) || count < -arity {
+    if !spec.accepts(argv.len()) {
         return Err(Status::Arity(spec.name.into()));
     }
     if argv.iter().any(|arg| arg.len() > STRING_BYTES_MAX) {
@@ -87,6 +85,13 @@ fn unknown(name: &[u8], argv: Args<'_>) -> Status {
 }
 
 impl Spec {
+    /// Whether a request with `count` arguments, including the name, has the arity of this row.
+    #[inline]
+    pub fn accepts(&self, count: usize) -> bool {
+        let fewest = self.arity.unsigned_abs() as usize;
+        count == fewest || (self.arity < 0 && count > fewest)
+    }
+
     /// The keys of a request that [`resolve`] has accepted. If `numkeys` is wrong, returns the keys that are
     /// there; the command itself returns the error.
     pub fn keys_of<'a>(&self, argv: Args<'a>) -> KeyList<'a> {

@@ -13,22 +13,22 @@ use crate::value::{Element, HashValue};
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("hset", -4, ONE, hset),
-    grow("hmset", -4, ONE, hmset),
-    grow("hsetnx", 4, ONE, hsetnx),
-    read("hget", 3, ONE, hget),
-    read("hmget", -3, ONE, hmget),
-    read("hgetall", 2, ONE, hgetall),
-    read("hkeys", 2, ONE, hkeys),
-    read("hvals", 2, ONE, hvals),
-    write("hdel", -3, ONE, hdel),
-    read("hexists", 3, ONE, hexists),
-    read("hlen", 2, ONE, hlen),
-    read("hstrlen", 3, ONE, hstrlen),
-    grow("hincrby", 4, ONE, hincrby),
-    grow("hincrbyfloat", 4, ONE, hincrbyfloat),
-    read("hrandfield", -2, ONE, hrandfield),
-    read("hscan", -3, ONE, hscan),
+    grow("hset", -4, ONE, hset).with("fast"),
+    grow("hmset", -4, ONE, hmset).with("fast"),
+    grow("hsetnx", 4, ONE, hsetnx).with("fast RW+insert"),
+    read("hget", 3, ONE, hget).with("fast"),
+    read("hmget", -3, ONE, hmget).with("fast"),
+    read("hgetall", 2, ONE, hgetall).with("unordered"),
+    read("hkeys", 2, ONE, hkeys).with("unordered"),
+    read("hvals", 2, ONE, hvals).with("unordered"),
+    write("hdel", -3, ONE, hdel).with("fast RW+delete"),
+    read("hexists", 3, ONE, hexists).with("fast RO"),
+    read("hlen", 2, ONE, hlen).with("fast RO"),
+    read("hstrlen", 3, ONE, hstrlen).with("fast RO"),
+    grow("hincrby", 4, ONE, hincrby).with("fast RW+access+update"),
+    grow("hincrbyfloat", 4, ONE, hincrbyfloat).with("fast RW+access+update"),
+    read("hrandfield", -2, ONE, hrandfield).with("random"),
+    read("hscan", -3, ONE, hscan).with("random"),
 ];
 
 /// Sets fields and returns the number of new ones. `name` is the command, for errors.

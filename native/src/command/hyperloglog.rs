@@ -14,11 +14,11 @@ use std::slice::from_ref;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("pfadd", -2, ONE, pfadd),
+    grow("pfadd", -2, ONE, pfadd).with("fast RW+insert"),
     read("pfcount", -2, REST, pfcount),
-    grow("pfmerge", -2, REST, pfmerge),
-    grow("pfdebug", 3, SECOND, pfdebug),
-    read("pfselftest", 1, Keys::None, pfselftest),
+    grow("pfmerge", -2, REST, pfmerge).with("RW+access+insert RO+access"),
+    grow("pfdebug", 3, SECOND, pfdebug).with("admin RW+access"),
+    read("pfselftest", 1, Keys::None, pfselftest).with("admin"),
 ];
 
 fn refused(fault: Fault) -> Status {

@@ -17,34 +17,38 @@ use smallvec::SmallVec;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("del", -2, REST, del),
-    write("unlink", -2, REST, del),
-    read("exists", -2, REST, exists),
-    read("touch", -2, REST, touch),
-    read("type", 2, ONE, type_),
+    write("del", -2, REST, del).with("RM+delete multi_shard/agg_sum"),
+    write("unlink", -2, REST, del).with("fast RM+delete multi_shard/agg_sum"),
+    read("exists", -2, REST, exists).with("fast RO multi_shard/agg_sum"),
+    read("touch", -2, REST, touch).with("fast RO multi_shard/agg_sum"),
+    read("type", 2, ONE, type_).with("fast RO"),
     write("expire", -3, ONE, |db, argv| {
         expire(db, argv, Unit::Seconds, "expire")
-    }),
+    })
+    .with("fast"),
     write("pexpire", -3, ONE, |db, argv| {
         expire(db, argv, Unit::Milliseconds, "pexpire")
-    }),
+    })
+    .with("fast"),
     write("expireat", -3, ONE, |db, argv| {
         expire(db, argv, Unit::UnixSeconds, "expireat")
-    }),
+    })
+    .with("fast"),
     write("pexpireat", -3, ONE, |db, argv| {
         expire(db, argv, Unit::UnixMilliseconds, "pexpireat")
-    }),
-    read("ttl", 2, ONE, ttl),
-    read("pttl", 2, ONE, pttl),
-    read("expiretime", 2, ONE, expiretime),
-    read("pexpiretime", 2, ONE, pexpiretime),
-    write("persist", 2, ONE, persist),
-    write("rename", 3, TWO, rename),
-    write("renamenx", 3, TWO, renamenx),
-    grow("copy", -3, TWO, copy),
-    read("scan", -2, Keys::All, scan),
-    read("keys", 2, Keys::All, keys),
-    read("randomkey", 1, Keys::All, randomkey),
+    })
+    .with("fast"),
+    read("ttl", 2, ONE, ttl).with("fast random"),
+    read("pttl", 2, ONE, pttl).with("fast random"),
+    read("expiretime", 2, ONE, expiretime).with("fast"),
+    read("pexpiretime", 2, ONE, pexpiretime).with("fast"),
+    write("persist", 2, ONE, persist).with("fast"),
+    write("rename", 3, TWO, rename).with("RW+access+delete OW+update"),
+    write("renamenx", 3, TWO, renamenx).with("fast RW+access+delete OW+insert"),
+    grow("copy", -3, TWO, copy).with("RO+access OW+update"),
+    read("scan", -2, Keys::All, scan).with("random special/"),
+    read("keys", 2, Keys::All, keys).with("@dangerous all_shards/ unordered"),
+    read("randomkey", 1, Keys::All, randomkey).with("all_shards/ random"),
 ];
 
 fn del(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

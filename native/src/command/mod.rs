@@ -34,6 +34,7 @@ mod set;
 mod sort;
 mod stream;
 pub mod string;
+mod subcommand;
 #[cfg(test)]
 pub mod testing;
 mod transaction;
@@ -41,11 +42,13 @@ mod watch;
 pub mod zset;
 
 pub use crate::keyspace::OUT_OF_MEMORY;
-pub use database::{parse_database, split_database};
+pub use database::{origin_of, parse_database, split_database};
 pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, fast_key, find, grows, known, resolve,
     writes,
 };
+pub use rdb::reload;
+pub use script::kill_script;
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,
 };
@@ -166,6 +169,11 @@ pub struct Spec {
     pub locks: Locks,
     /// The function that runs the command.
     pub handler: Handler,
+    /// What `COMMAND` and ACLs need in addition to the other fields: flags, categories, tips, and the use of
+    /// each key. `src/resp/reference/traits.ts` describes the words.
+    pub traits: &'static str,
+    /// The rows of the subcommands.
+    pub subcommands: &'static [Spec],
     /// The first cluster version with this row. Until then, plain keyspaces and reads can use the command.
     pub since: u16,
     /// The last cluster version with this row. A published row never changes: another one replaces it.
@@ -173,6 +181,16 @@ pub struct Spec {
 }
 
 impl Spec {
+    /// Sets [`Spec::traits`].
+    pub const fn with(self, traits: &'static str) -> Spec {
+        Spec { traits, ..self }
+    }
+
+    /// Sets the rows of the subcommands.
+    pub const fn subcommands(self, subcommands: &'static [Spec]) -> Spec {
+        Spec { subcommands, ..self }
+    }
+
     /// Sets the first cluster version with this row.
     pub const fn since(self, since: u16) -> Spec {
         Spec { since, ..self }
@@ -199,6 +217,8 @@ pub const fn read(name: &'static str, arity: i32, keys: Keys, handler: Handler) 
         keys,
         locks: Locks::Keys,
         handler,
+        traits: "",
+        subcommands: &[],
         since: 1,
         until: u16::MAX,
     }
@@ -220,32 +240,39 @@ pub const fn grow(name: &'static str, arity: i32, keys: Keys, handler: Handler) 
     }
 }
 
-/// The command groups. Each is the constant `COMMANDS` of its module.
-const FAMILIES: &[&[Spec]] = &[
-    string::COMMANDS,
-    bitmap::COMMANDS,
-    hyperloglog::COMMANDS,
-    geo::COMMANDS,
-    hash::COMMANDS,
-    hash::expiry::COMMANDS,
-    list::COMMANDS,
-    set::COMMANDS,
-    zset::COMMANDS,
-    blocking::COMMANDS,
-    stream::COMMANDS,
-    key::COMMANDS,
-    database::COMMANDS,
-    watch::COMMANDS,
-    sort::COMMANDS,
-    object::COMMANDS,
-    pubsub::COMMANDS,
-    rdb::COMMANDS,
-    server::COMMANDS,
-    script::COMMANDS,
+/// The command groups. Each has the ACL category of all its rows, and the constant `COMMANDS` of its module.
+const FAMILIES: &[(&str, &[Spec])] = &[
+    ("@string", string::COMMANDS),
+    ("@bitmap", bitmap::COMMANDS),
+    ("@hyperloglog", hyperloglog::COMMANDS),
+    ("@geo", geo::COMMANDS),
+    ("@hash", hash::COMMANDS),
+    ("@hash", hash::expiry::COMMANDS),
+    ("@list", list::COMMANDS),
+    ("@set", set::COMMANDS),
+    ("@sortedset", zset::COMMANDS),
+    ("", blocking::COMMANDS),
+    ("@stream", stream::COMMANDS),
+    ("@keyspace", key::COMMANDS),
+    ("@keyspace", database::COMMANDS),
+    ("", watch::COMMANDS),
+    ("", sort::COMMANDS),
+    ("", object::COMMANDS),
+    ("@pubsub", pubsub::COMMANDS),
+    ("@keyspace", rdb::COMMANDS),
+    ("", server::COMMANDS),
+    ("@scripting", script::COMMANDS),
 ];
 
 /// The commands of a cluster version.
 pub fn table(version: u16) -> impl Iterator<Item = &'static Spec> {
-    let rows = FAMILIES.iter().copied().flatten();
-    rows.filter(move |spec| spec.is_in(version))
+    categorized(version).map(|(_, spec)| spec)
+}
+
+/// Like [`table`], with the ACL category of each command's group.
+pub fn categorized(version: u16) -> impl Iterator<Item = (&'static str, &'static Spec)> {
+    let rows = FAMILIES
+        .iter()
+        .flat_map(|&(category, rows)| rows.iter().map(move |row| (category, row)));
+    rows.filter(move |(_, spec)| spec.is_in(version))
 }

@@ -1,6 +1,6 @@
 //! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
 
-use super::stream::{Subcommand, dispatch, help, misused};
+use super::subcommand::{dispatch, help, misused};
 use super::{Args, CommandResult, Keys, ONE, Spec, read, write};
 use crate::glob;
 use crate::keyspace::Db;
@@ -9,9 +9,12 @@ use crate::reply::Reply;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("publish", 3, Keys::None, |db, argv| publish(db, argv, Channel)),
-    write("spublish", 3, ONE, |db, argv| publish(db, argv, ShardChannel)),
-    read("pubsub", -2, Keys::None, pubsub),
+    write("publish", 3, Keys::None, |db, argv| publish(db, argv, Channel)).with("pubsub loading stale fast"),
+    write("spublish", 3, ONE, |db, argv| publish(db, argv, ShardChannel))
+        .with("pubsub loading stale fast not_key"),
+    read("pubsub", -2, Keys::None, |db, argv| dispatch(db, argv, PUBSUB))
+        .with("pubsub loading stale")
+        .subcommands(PUBSUB),
 ];
 
 const HELP: &[&str] = &[
@@ -34,19 +37,20 @@ fn publish(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
     Ok(Reply::count(db.broker().publish(topic, argv[1], argv[2])))
 }
 
-fn pubsub(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let known: [Subcommand; 6] = [
-        ("CHANNELS", -2, |db, argv| channels(db, argv, Channel)),
-        ("NUMSUB", -2, |db, argv| counts(db, argv, Channel)),
-        ("NUMPAT", 2, |db, _| {
-            Ok(Reply::count(db.broker().name_count(Pattern)))
-        }),
-        ("SHARDCHANNELS", -2, |db, argv| channels(db, argv, ShardChannel)),
-        ("SHARDNUMSUB", -2, |db, argv| counts(db, argv, ShardChannel)),
-        ("HELP", 2, |_, _| help(HELP)),
-    ];
-    dispatch(db, argv, "PUBSUB", &known)
-}
+const PUBSUB: &[Spec] = &[
+    read("channels", -2, Keys::None, |db, argv| channels(db, argv, Channel)),
+    read("numsub", -2, Keys::None, |db, argv| counts(db, argv, Channel)),
+    read("shardchannels", -2, Keys::None, |db, argv| {
+        channels(db, argv, ShardChannel)
+    }),
+    read("shardnumsub", -2, Keys::None, |db, argv| {
+        counts(db, argv, ShardChannel)
+    }),
+    read("numpat", 2, Keys::None, |db, _| {
+        Ok(Reply::count(db.broker().name_count(Pattern)))
+    }),
+    read("help", 2, Keys::None, |_, _| help(HELP)),
+];
 
 fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
     let pattern = match argv[2..] {

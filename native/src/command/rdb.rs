@@ -2,20 +2,47 @@
 
 use super::args::{int, is_option};
 use super::{Args, CommandResult, ONE, Spec, grow, read};
-use crate::keyspace::{Class, Db, Expiry, Usage};
+use crate::keyspace::{Class, DATABASES, Db, Expiry, Keyspace, SEGMENTS, Usage};
 use crate::rdb::load::Built;
 use crate::rdb::payload::{self, PayloadError};
 use crate::reply::Reply;
 use crate::status::Status;
+use std::iter::repeat;
 
 /// The family.
-pub const COMMANDS: &[Spec] = &[read("dump", 2, ONE, dump), grow("restore", -4, ONE, restore)];
+pub const COMMANDS: &[Spec] = &[
+    read("dump", 2, ONE, dump).with("random"),
+    grow("restore", -4, ONE, restore).with("@dangerous OW+update"),
+];
 
 fn dump(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
     Ok(match db.view(args[1]) {
         Some(content) => Reply::Bulk(payload::dump(content, db.wall_offset())),
         None => Reply::Null,
     })
+}
+
+/// Replaces each collection with the result of saving and loading it. The keyspace must have no log.
+///
+/// # Errors
+/// If a value cannot be loaded. It is unchanged.
+pub fn reload(keyspace: &Keyspace) -> CommandResult {
+    for (database, segment) in (0..DATABASES).flat_map(|database| repeat(database).zip(0..SEGMENTS)) {
+        let mut keys = Vec::new();
+        keyspace.walk(database, segment, |key, _, _| keys.push(key.to_vec()));
+        for key in keys {
+            let mut db = keyspace.db_for(&key);
+            db.select(database);
+            let Some(saved) = db.view(&key).map(|view| payload::dump(view, db.wall_offset())) else {
+                continue;
+            };
+            let loaded = payload::restore(&saved, db.limits(), db.wall_offset());
+            if let Built::Value(value) = loaded.map_err(|_| Status::Text("ERR Bad data format"))? {
+                db.put(&key, value, Expiry::Keep);
+            }
+        }
+    }
+    Ok(Reply::OK)
 }
 
 #[derive(Default)]

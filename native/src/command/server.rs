@@ -8,18 +8,20 @@ use crate::status::Status;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    read("ping", -1, Keys::None, ping),
-    read("echo", 2, Keys::None, echo),
-    read("time", 1, Keys::None, time),
-    read("dbsize", 1, Keys::All, dbsize),
+    read("ping", -1, Keys::None, ping).with("@connection fast all_shards/all_succeeded"),
+    read("echo", 2, Keys::None, echo).with("@connection loading stale fast"),
+    read("time", 1, Keys::None, time).with("loading stale fast random"),
+    read("dbsize", 1, Keys::All, dbsize).with("fast @keyspace all_shards/agg_sum"),
     // The replicated part of `CONFIG SET`.
     write("holdfast.config", -3, Keys::All, |db, argv| {
         db.configure(&argv[1..]).map(|()| Reply::OK)
     }),
-    write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None)),
+    write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None))
+        .with("@keyspace @dangerous all_shards/all_succeeded"),
     write("flushdb", -1, Keys::All, |db, argv| {
         flush(db, argv, Some(db.database()))
-    }),
+    })
+    .with("@keyspace @dangerous all_shards/all_succeeded"),
 ];
 
 fn ping(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

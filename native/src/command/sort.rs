@@ -15,13 +15,15 @@ use std::cmp::Ordering;
 pub const COMMANDS: &[Spec] = &[
     grow("sort", -2, Keys::Found(|argv| keys(argv, true)), |db, argv| {
         sort(db, argv, true)
-    }),
+    })
+    .with("@set @sortedset @list @dangerous RO+access=1 OW+update=STORE:2"),
     read(
         "sort_ro",
         -2,
         Keys::Found(|argv| keys(argv, false)),
         |db, argv| sort(db, argv, false),
-    ),
+    )
+    .with("@set @sortedset @list @dangerous RO+access=1"),
 ];
 
 const NOT_A_WEIGHT: Status = Status::Text("ERR One or more scores can't be converted into double");
@@ -196,8 +198,8 @@ fn apply_limit<T>(elements: &[T], limit: Option<(i64, i64)>) -> &[T] {
 fn op_sort(db: &Db<'_>, key: &[u8], options: &Options<'_>) -> Result<Vec<Option<Vec<u8>>>, Status> {
     let is_set = matches!(db.view(key), Some(EntryView::Value(Value::Set(_))));
     let mut unsorted = options.by.is_some_and(|pattern| !has_star(pattern));
-    // A set that is stored needs an order that is the same on all peers.
-    let forced = unsorted && is_set && options.store.is_some();
+    // A set that is stored needs an order that is the same on all peers. Redis also sorts it for scripts.
+    let forced = unsorted && is_set && (options.store.is_some() || db.is_for_script());
     unsorted = unsorted && !forced;
     let mut elements = elements(db, key, unsorted && options.descending)?;
     if !unsorted {

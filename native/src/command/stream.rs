@@ -13,9 +13,8 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-pub(super) use group::{Subcommand, dispatch, help, misused};
-
 use super::args::{int, is_option};
+use super::subcommand::{self, dispatch};
 use super::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
 use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
@@ -24,31 +23,33 @@ use crate::status::Status;
 use crate::value::StreamValue;
 use crate::value::stream::StreamId;
 use args::{Options, entry_reply, id_reply, interval_end, interval_start};
+use group::XGROUP;
+use info::XINFO;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("xadd", -5, ONE, xadd),
-    read("xlen", 2, ONE, xlen),
+    grow("xadd", -5, ONE, xadd).with("fast random"),
+    read("xlen", 2, ONE, xlen).with("fast RO"),
     read("xrange", -4, ONE, |db, argv| {
         range(db, argv, argv[2], argv[3], false)
     }),
     read("xrevrange", -4, ONE, |db, argv| {
         range(db, argv, argv[3], argv[2], true)
     }),
-    write("xdel", -3, ONE, xdel),
-    write("xtrim", -4, ONE, xtrim),
-    grow("xsetid", -3, ONE, xsetid),
-    read("xread", -4, Keys::Found(read::keys), read::xread),
-    write("xreadgroup", -7, Keys::Found(read::keys), read::xreadgroup),
+    write("xdel", -3, ONE, xdel).with("fast RW+delete"),
+    write("xtrim", -4, ONE, xtrim).with("random RW+delete"),
+    grow("xsetid", -3, ONE, xsetid).with("fast"),
+    read("xread", -4, Keys::Found(read::keys), read::xread).with("blocking RO+access=STREAMS:1"),
+    write("xreadgroup", -7, Keys::Found(read::keys), read::xreadgroup).with("blocking RO+access=STREAMS:4"),
     Spec {
-        grows: Grows::Some(group::grows),
-        ..write("xgroup", -2, SECOND, group::xgroup)
+        grows: Grows::Some(|argv| subcommand::grows(argv, XGROUP)),
+        ..write("xgroup", -2, SECOND, |db, argv| dispatch(db, argv, XGROUP)).subcommands(XGROUP)
     },
-    write("xack", -4, ONE, group::xack),
-    read("xpending", -3, ONE, pending::xpending),
-    write("xclaim", -6, ONE, claim::xclaim),
-    write("xautoclaim", -6, ONE, claim::xautoclaim),
-    read("xinfo", -2, SECOND, info::xinfo),
+    write("xack", -4, ONE, group::xack).with("fast"),
+    read("xpending", -3, ONE, pending::xpending).with("random"),
+    write("xclaim", -6, ONE, claim::xclaim).with("fast random"),
+    write("xautoclaim", -6, ONE, claim::xautoclaim).with("fast random RW+delete"),
+    read("xinfo", -2, SECOND, |db, argv| dispatch(db, argv, XINFO)).subcommands(XINFO),
 ];
 
 /// Maximum size of the fields and values of an entry.

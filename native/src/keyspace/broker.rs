@@ -107,6 +107,7 @@ struct Table {
     /// Wakes the thread that sends the numbers of subscribers to other peers.
     reporter: Option<Arc<Inbox>>,
     unreported: HashSet<(Topic, Name)>,
+    tracked_items: usize,
 }
 
 impl Table {
@@ -120,6 +121,9 @@ impl Table {
         let before = subscribers.local.len();
         change(subscribers);
         let is_changed = subscribers.local.len() != before;
+        if topic == Topic::Key {
+            self.tracked_items = self.tracked_items + subscribers.local.len() - before;
+        }
         if subscribers.count() == 0 {
             names.remove(&name);
         }
@@ -269,6 +273,11 @@ impl Broker {
     /// Returns the number of names with a subscriber on any peer.
     pub fn name_count(&self, topic: Topic) -> usize {
         self.table.lock().of(topic).len()
+    }
+
+    /// Returns the number of keys in all client-side caches together.
+    pub fn tracked_items(&self) -> usize {
+        self.table.lock().tracked_items
     }
 
     /// Returns the names with a subscriber on any peer, in no particular order.

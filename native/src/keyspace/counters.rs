@@ -3,6 +3,7 @@
 use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS};
 use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
 /// The counters of a stripe. Its lock guards them, so commands need no atomic operations.
 #[derive(Debug, Default)]
@@ -13,6 +14,29 @@ pub struct Counters {
     pub misses: Cell<u64>,
     /// Changes of keys. Never reset, because saves compare it.
     pub changes: Cell<u64>,
+}
+
+/// The counters of the cron thread.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CronCounters {
+    /// The time of all searches for expired keys.
+    pub sweep_time: Duration,
+    /// The number of searches that ended before all expired keys were removed.
+    pub unfinished_sweeps: u64,
+    /// Since when the memory is above its limit.
+    pub exceeded_since: Option<Instant>,
+    /// The length of the earlier periods above the limit.
+    pub exceeded_time: Duration,
+}
+
+impl CronCounters {
+    pub(super) fn sample_limit(&mut self, is_exceeded: bool) {
+        if is_exceeded {
+            self.exceeded_since.get_or_insert_with(Instant::now);
+        } else if let Some(since) = self.exceeded_since.take() {
+            self.exceeded_time += since.elapsed();
+        }
+    }
 }
 
 impl Db<'_> {
@@ -63,6 +87,7 @@ impl Keyspace {
     /// Resets the numbers of hits, misses, expired keys and evicted keys.
     pub fn reset_counters(&self) {
         self.evicted.store(0, Relaxed);
+        *self.cron_counters.lock() = CronCounters::default();
         for segment in 0..SEGMENTS {
             let mut stripe = self.lock(segment);
             stripe.counters.hits.set(0);

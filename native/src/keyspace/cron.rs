@@ -111,7 +111,10 @@ impl Keyspace {
         self.access_s.store(seconds(self.reading_ms()), Ordering::Relaxed);
         self.skip_busy_threads();
         let evicts = self.evict_in_background();
-        (!self.skips_tick() && self.reclaim_for(slice)) || evicts
+        let is_exceeded = self.budget().is_some_and(|budget| budget.is_exceeded());
+        self.cron_counters.lock().sample_limit(is_exceeded);
+        let skips = self.keeps_expired.load(Ordering::Relaxed) || self.skips_tick();
+        (!skips && self.reclaim_for(slice)) || evicts
     }
 
     /// Must be called for each write, while the segment is locked. Ends the skipped ticks of an idle
@@ -163,6 +166,9 @@ impl Keyspace {
         } else {
             self.note_write();
         }
+        let mut counters = self.cron_counters.lock();
+        counters.sweep_time += started.elapsed();
+        counters.unfinished_sweeps += u64::from(drained < SEGMENTS);
         drained < SEGMENTS
     }
 }

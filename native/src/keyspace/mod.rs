@@ -196,6 +196,10 @@ pub struct Keyspace {
     /// Number of ticks for which the cron thread does not look for expired keys, because no key has an
     /// expiry.
     cron_skips: AtomicU32,
+    /// The statistics of the cron thread.
+    pub cron_counters: Mutex<counters::CronCounters>,
+    /// Whether the cron thread leaves expired keys in memory, after `DEBUG SET-ACTIVE-EXPIRE 0`.
+    pub keeps_expired: AtomicBool,
     /// Set by writes, because they may add an expiry. Reset when the cron thread has looked for expired keys.
     is_written: AtomicBool,
     /// Whether a snapshot is in progress. Only one is possible at a time.
@@ -245,6 +249,8 @@ impl Keyspace {
             peak_bytes: AtomicUsize::new(0),
             cron_segment: AtomicUsize::new(0),
             cron_skips: AtomicU32::new(0),
+            cron_counters: Mutex::default(),
+            keeps_expired: AtomicBool::new(false),
             is_written: AtomicBool::new(false),
             is_in_snapshot: AtomicBool::new(false),
             preimage_bytes: Arc::default(),

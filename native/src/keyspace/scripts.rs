@@ -82,6 +82,11 @@ impl<'k> Db<'k> {
         }
     }
 
+    /// Whether the command belongs to a script, or to a transaction with a script.
+    pub fn is_for_script(&self) -> bool {
+        self.gate.is_some()
+    }
+
     /// Whether the keyspace may only change by log entries.
     pub fn follows_log(&self) -> bool {
         self.keyspace.follows_log()

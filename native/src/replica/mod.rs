@@ -22,6 +22,7 @@ pub use session::{IDLE_MS, SessionId, Sessions};
 use std::sync::Arc;
 
 use crate::command;
+use crate::keyspace::broker::Inbox;
 use crate::keyspace::history::History;
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{SEGMENTS, WallOffset};
@@ -296,8 +297,10 @@ impl Replica {
             let run_request = |request: &Request<'_>| {
                 let writes = request.writes(payload.version);
                 let version = if writes { payload.version } else { LOCAL };
+                Inbox::mute(request.origin().filter(|_| own.is_some()));
                 let reply =
                     (writes || own.is_some()).then(|| self.execute(request, version, seed, payload.full));
+                Inbox::mute(None);
                 (writes, reply)
             };
             let (writes, reply) = match received.as_deref().and_then(Request::parse) {

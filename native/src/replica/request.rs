@@ -50,6 +50,15 @@ impl<'a> Part<'a> {
 }
 
 impl<'a> Request<'a> {
+    /// See [`command::origin_of`].
+    pub fn origin(&self) -> Option<u64> {
+        match self {
+            Request::Command(argv) => command::origin_of(argv),
+            Request::Transaction(requests) => command::origin_of(requests.last()?),
+            Request::Part(_) => None,
+        }
+    }
+
     /// Whether the request is valid and may change the keyspace, by the rules of a cluster version.
     pub fn writes(&self, version: u16) -> bool {
         match self {

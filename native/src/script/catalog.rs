@@ -50,6 +50,11 @@ impl Catalog {
         }
     }
 
+    /// The sizes of all scripts and of all libraries.
+    pub fn bytes(&self) -> (usize, usize) {
+        (self.script_bytes, self.libraries.bytes)
+    }
+
     /// Removes all scripts.
     pub fn flush_scripts(&mut self) {
         *self = Catalog {

@@ -118,6 +118,14 @@ impl std::fmt::Debug for Engine {
 }
 
 impl Engine {
+    /// The size of the shared state. 0 while a script runs.
+    pub fn bytes(&self) -> usize {
+        self.shared
+            .lock()
+            .as_ref()
+            .map_or(0, |shared| shared.state.bytes())
+    }
+
     /// Compiles a script.
     ///
     /// # Errors

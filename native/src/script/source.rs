@@ -155,6 +155,7 @@ impl Library {
             }
         }
         let name = name.ok_or(Status::Text("ERR Library name was not given"))?;
+        let ([b'"', name @ .., b'"'] | [b'\'', name @ .., b'\''] | name) = name;
         let name = valid_name(name).ok_or(Status::Text(INVALID_NAME))?;
         if !engine.eq_ignore_ascii_case(b"#!lua") {
             return Err(Status::Owned(format!(

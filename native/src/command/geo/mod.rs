@@ -25,10 +25,12 @@ pub const COMMANDS: &[Spec] = &[
     read("geodist", -4, ONE, geodist),
     read("geohash", -2, ONE, geohash),
     read("geosearch", -7, ONE, search::geosearch),
-    grow("geosearchstore", -8, TWO, search::geosearchstore),
-    grow("georadius", -6, STORING, search::georadius),
+    grow("geosearchstore", -8, TWO, search::geosearchstore).with("OW+update RO+access"),
+    grow("georadius", -6, STORING, search::georadius)
+        .with("RO+access=1 OW+update=STORE:6 OW+update=STOREDIST:6"),
     read("georadius_ro", -6, ONE, search::georadius_ro),
-    grow("georadiusbymember", -5, STORING, search::georadiusbymember),
+    grow("georadiusbymember", -5, STORING, search::georadiusbymember)
+        .with("RO+access=1 OW+update=STORE:5 OW+update=STOREDIST:5"),
     read("georadiusbymember_ro", -5, ONE, search::georadiusbymember_ro),
 ];
 

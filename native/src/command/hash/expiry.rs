@@ -14,15 +14,15 @@ use crate::value::HashValue;
 
 /// The rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("hexpire", -6, ONE, hexpire),
-    grow("hpexpire", -6, ONE, hpexpire),
-    grow("hexpireat", -6, ONE, hexpireat),
-    grow("hpexpireat", -6, ONE, hpexpireat),
-    read("httl", -5, ONE, httl),
-    read("hpttl", -5, ONE, hpttl),
-    read("hexpiretime", -5, ONE, hexpiretime),
-    read("hpexpiretime", -5, ONE, hpexpiretime),
-    write("hpersist", -5, ONE, hpersist),
+    grow("hexpire", -6, ONE, hexpire).with("fast"),
+    grow("hpexpire", -6, ONE, hpexpire).with("fast"),
+    grow("hexpireat", -6, ONE, hexpireat).with("fast"),
+    grow("hpexpireat", -6, ONE, hpexpireat).with("fast"),
+    read("httl", -5, ONE, httl).with("fast random"),
+    read("hpttl", -5, ONE, hpttl).with("fast random"),
+    read("hexpiretime", -5, ONE, hexpiretime).with("fast"),
+    read("hpexpiretime", -5, ONE, hpexpiretime).with("fast"),
+    write("hpersist", -5, ONE, hpersist).with("fast"),
 ];
 
 /// The latest expiry of a field. Redis stores it in 46 bits.

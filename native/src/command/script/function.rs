@@ -1,10 +1,10 @@
 //! `FCALL` and `FUNCTION`.
 
 use super::host::{self, Access};
-use super::{help, is_flush_mode, split_arguments, subcommand};
+use super::{is_flush_mode, split_arguments};
 use crate::command::args::{self, is_option};
-use crate::command::object::unknown_subcommand;
-use crate::command::{Args, CommandResult};
+use crate::command::subcommand::{help, misused};
+use crate::command::{Args, CommandResult, Keys, Spec, grow, read, write};
 use crate::glob;
 use crate::keyspace::Db;
 use crate::rdb::scripts::{dump_libraries, parse_libraries};
@@ -48,33 +48,41 @@ pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
     host::run(db, &call, Some(flags), access)
 }
 
-pub fn function(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let scripts = db.scripts();
-    match (&*subcommand(argv), &argv[2..]) {
-        ("load", [options @ .., source]) => load(db, options, source),
-        ("delete", [name]) => {
-            let existed = scripts.edit(|catalog| catalog.libraries.remove(&String::from_utf8_lossy(name)));
-            existed
-                .then_some(Reply::OK)
-                .ok_or(Status::Text("ERR Library not found"))
-        }
-        ("flush", mode) if is_flush_mode(mode) => {
-            scripts.edit(|catalog| catalog.libraries = Libraries::default());
-            Ok(Reply::OK)
-        }
-        ("flush", _) => Err(Status::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")),
-        ("list", options) => list(&scripts.catalog().libraries, options),
-        ("stats", []) => Ok(stats(&scripts.catalog().libraries)),
-        ("dump", []) => Ok(Reply::Bulk(dump_libraries(&scripts.catalog().libraries))),
-        ("restore", [payload]) => restore(db, payload, b"APPEND"),
-        ("restore", [payload, policy]) => restore(db, payload, policy),
-        ("kill", []) => host::kill(db),
-        ("help", []) => help(HELP),
-        (name @ ("load" | "delete" | "stats" | "dump" | "restore" | "kill" | "help"), _) => {
-            Err(Status::Arity(format!("function|{name}")))
-        }
-        _ => Err(unknown_subcommand(argv[1], "FUNCTION")),
+/// The subcommands of `FUNCTION`.
+pub const FUNCTION: &[Spec] = &[
+    grow("load", -3, Keys::None, load).with("write all_shards/all_succeeded"),
+    write("delete", 3, Keys::None, delete).with("write all_shards/all_succeeded"),
+    write("flush", -2, Keys::None, flush).with("write all_shards/all_succeeded"),
+    read("list", -2, Keys::None, list).with("unordered"),
+    read("stats", 2, Keys::None, stats).with("allow_busy random all_shards/special"),
+    read("dump", 2, Keys::None, dump),
+    grow("restore", -3, Keys::None, restore).with("write all_shards/all_succeeded"),
+    read("kill", 2, Keys::None, host::kill).with("allow_busy all_shards/one_succeeded"),
+    read("help", 2, Keys::None, |_, _| help(HELP)),
+];
+
+fn delete(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let name = String::from_utf8_lossy(argv[2]);
+    let existed = db.scripts().edit(|catalog| catalog.libraries.remove(&name));
+    existed
+        .then_some(Reply::OK)
+        .ok_or(Status::Text("ERR Library not found"))
+}
+
+fn flush(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    if argv.len() > 3 {
+        return Err(misused(argv, "FUNCTION"));
     }
+    if !is_flush_mode(&argv[2..]) {
+        return Err(Status::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
+    }
+    db.scripts()
+        .edit(|catalog| catalog.libraries = Libraries::default());
+    Ok(Reply::OK)
+}
+
+fn dump(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
+    Ok(Reply::Bulk(dump_libraries(&db.scripts().catalog().libraries)))
 }
 
 fn compile(db: &Db<'_>, source: &[u8]) -> Result<Library, Status> {
@@ -88,7 +96,8 @@ fn unknown(message: &str, option: &[u8]) -> CommandResult {
     )))
 }
 
-fn load(db: &Db<'_>, options: Args<'_>, source: &[u8]) -> CommandResult {
+fn load(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let (options, source) = (&argv[2..argv.len() - 1], argv[argv.len() - 1]);
     if let Some(option) = options.iter().find(|option| !is_option(option, "REPLACE")) {
         return unknown("Unknown option given:", option);
     }
@@ -100,14 +109,19 @@ fn load(db: &Db<'_>, options: Args<'_>, source: &[u8]) -> CommandResult {
 }
 
 /// Loads all libraries of the payload, or none.
-fn restore(db: &Db<'_>, payload: &[u8], policy: &[u8]) -> CommandResult {
+fn restore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let policy = match argv[3..] {
+        [] => b"APPEND",
+        [policy] => policy,
+        _ => return Err(misused(argv, "FUNCTION")),
+    };
     let [flush, append, replace] = ["FLUSH", "APPEND", "REPLACE"].map(|name| is_option(policy, name));
     if !(flush || append || replace) {
         return Err(Status::Text(
             "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
         ));
     }
-    let sources = parse_libraries(payload)?;
+    let sources = parse_libraries(argv[2])?;
     let restored: Vec<_> = sources
         .iter()
         .map(|source| compile(db, source))
@@ -147,23 +161,25 @@ fn map(fields: impl IntoIterator<Item = (&'static str, Reply)>) -> Reply {
     )
 }
 
-fn list(libraries: &Libraries, options: Args<'_>) -> CommandResult {
-    let (mut options, mut with_code, mut pattern) = (options.iter(), false, b"*".to_vec());
+fn list(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let libraries = &db.scripts().catalog().libraries;
+    let (mut options, mut with_code, mut pattern) = (argv[2..].iter(), false, None);
     while let Some(option) = options.next() {
-        if is_option(option, "WITHCODE") {
+        if is_option(option, "WITHCODE") && !with_code {
             with_code = true;
-        } else if is_option(option, "LIBRARYNAME") {
+        } else if is_option(option, "LIBRARYNAME") && pattern.is_none() {
             let given = options
                 .next()
                 .ok_or(Status::Text("ERR library name argument was not given"))?;
-            pattern = given.to_ascii_lowercase();
+            pattern = Some(given.to_ascii_lowercase());
         } else {
             return unknown("Unknown argument", option);
         }
     }
+    let pattern = pattern.as_deref().unwrap_or(b"*");
     let matching = libraries
         .iter()
-        .filter(|it| glob::matches(&pattern, &it.name.as_bytes().to_ascii_lowercase()));
+        .filter(|it| glob::matches(pattern, &it.name.as_bytes().to_ascii_lowercase()));
     let described = matching.map(|library| {
         let functions = Reply::Array(library.functions.iter().map(describe).collect());
         let code = with_code.then(|| ("library_code", Reply::bulk(&library.script.source)));
@@ -191,14 +207,15 @@ fn describe(function: &Function) -> Reply {
     ])
 }
 
-fn stats(libraries: &Libraries) -> Reply {
+fn stats(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
+    let libraries = &db.scripts().catalog().libraries;
     let functions = libraries.iter().map(|library| library.functions.len()).sum();
     let counts = map([
         ("libraries_count", Reply::count(libraries.iter().len())),
         ("functions_count", Reply::count(functions)),
     ]);
-    map([
+    Ok(map([
         ("running_script", Reply::Null),
         ("engines", map([("LUA", counts)])),
-    ])
+    ]))
 }

@@ -8,6 +8,7 @@ use crate::keyspace::{Db, Scope};
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY};
 use crate::status::Status;
+use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Whether a command may write: `EVAL` may, `EVAL_RO` may not.
@@ -25,7 +26,9 @@ const IDLE: u8 = 0;
 const KILLABLE: u8 = 1;
 const WRITING: u8 = 2;
 const KILLED: u8 = 3;
+const REPLICATED: u8 = 4;
 
+const NOT_BUSY: Status = Status::Text("NOTBUSY No scripts in execution right now.");
 const NOT_ALLOWED: Status = Status::Text("ERR This Redis command is not allowed from script");
 const OTHER_SHARD: Status = Status::Text(
     "CROSSSLOT Script attempted to access a key of another shard: pass a key in KEYS, and use a common {hash tag}",
@@ -53,7 +56,8 @@ pub fn run(db: &mut Db<'_>, call: &Call<'_>, flags: Option<Flags>, access: Acces
     }
     let may_write = access == Access::Write && !has(Flags::NO_WRITES);
     let seed = db.rng().next_u64();
-    scripts.phase.store(KILLABLE, Relaxed);
+    let phase = if db.is_replicated() { REPLICATED } else { KILLABLE };
+    scripts.phase.store(phase, Relaxed);
     let result = scripts.engine.call(
         call,
         seed,
@@ -76,15 +80,29 @@ pub fn agreed<T>(db: &Db<'_>, access: Access, result: Result<T, Status>) -> Resu
     result
 }
 
-/// `SCRIPT KILL`. In a log it follows the end of the script, because all peers must stop at the same step.
-pub fn kill(db: &Db<'_>) -> CommandResult {
-    let phase = &db.scripts().phase;
-    match (!db.follows_log()).then(|| phase.compare_exchange(KILLABLE, KILLED, Relaxed, Relaxed)) {
-        None | Some(Err(IDLE)) => Err(Status::Text("NOTBUSY No scripts in execution right now.")),
-        Some(Err(WRITING)) => Err(Status::Text(
+/// `SCRIPT KILL`. In a log it follows the end of the script.
+pub fn kill(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
+    if db.follows_log() {
+        Err(NOT_BUSY)
+    } else {
+        kill_script(&db.scripts().phase)
+    }
+}
+
+/// Stops the script of a keyspace in this process.
+///
+/// # Errors
+/// `NOTBUSY`, `UNKILLABLE`.
+pub fn kill_script(phase: &AtomicU8) -> CommandResult {
+    match phase.compare_exchange(KILLABLE, KILLED, Relaxed, Relaxed) {
+        Err(IDLE) => Err(NOT_BUSY),
+        Err(WRITING) => Err(Status::Text(
             "UNKILLABLE the script has written; it ends at its limit of steps at the latest",
         )),
-        Some(_) => Ok(Reply::OK),
+        Err(REPLICATED) => Err(Status::Text(
+            "UNKILLABLE the script is in the log, so every peer must finish it; it ends at its limit of steps at the latest",
+        )),
+        _ => Ok(Reply::OK),
     }
 }
 

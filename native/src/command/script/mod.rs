@@ -4,12 +4,16 @@ mod cost;
 mod function;
 mod host;
 
+pub use host::kill_script;
+
 use super::args::{self, is_option};
-use super::{Args, CommandResult, Handler, Keys, Locks, Spec, read, write};
+use super::subcommand::{self, dispatch, help};
+use super::{Args, CommandResult, Grows, Handler, Keys, Locks, Spec, read, write};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::script::{Call, Script, sha_of};
 use crate::status::Status;
+use function::FUNCTION;
 use host::Access::{self, Read, Write};
 use std::sync::Arc;
 
@@ -21,14 +25,25 @@ pub const COMMANDS: &[Spec] = &[
     runs_script("evalsha_ro", Read, |db, argv| evalsha(db, argv, Read)),
     runs_script("fcall", Write, |db, argv| function::fcall(db, argv, Write)),
     runs_script("fcall_ro", Read, |db, argv| function::fcall(db, argv, Read)),
-    manages_scripts("script", script),
-    manages_scripts("function", function::function),
+    manages_scripts("script", |db, argv| dispatch(db, argv, SCRIPT))
+        .with("noscript")
+        .subcommands(SCRIPT),
+    Spec {
+        grows: Grows::Some(|argv| subcommand::grows(argv, FUNCTION)),
+        ..manages_scripts("function", |db, argv| dispatch(db, argv, FUNCTION))
+            .with("noscript")
+            .subcommands(FUNCTION)
+    },
 ];
 
 const fn runs_script(name: &'static str, access: Access, handler: Handler) -> Spec {
     Spec {
         write: matches!(access, Write),
         locks: Locks::OnDemand,
+        traits: match access {
+            Read => "readonly noscript stale skip_monitor no_mandatory_keys",
+            Write => "noscript stale skip_monitor no_mandatory_keys RW+access+update",
+        },
         ..read(name, -3, Keys::Counted { at: 2 }, handler)
     }
 }
@@ -111,31 +126,38 @@ const SCRIPT_HELP: &[&str] = &[
     "    Print this text.",
 ];
 
-fn script(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    match (&*subcommand(argv), &argv[2..]) {
-        ("load", [source]) => Ok(Reply::bulk(&load(db, source, Write)?.sha)),
-        ("exists", shas @ [_, ..]) => {
-            let catalog = db.scripts().catalog();
-            Ok(Reply::Array(
-                shas.iter()
-                    .map(|sha| Reply::flag(catalog.script(sha).is_some()))
-                    .collect(),
-            ))
-        }
-        ("flush", mode) if is_flush_mode(mode) => {
-            db.scripts().edit(|catalog| catalog.flush_scripts());
-            Ok(Reply::OK)
-        }
-        ("flush", _) => Err(Status::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option")),
-        ("kill", []) => host::kill(db),
-        ("help", []) => help(SCRIPT_HELP),
-        (name @ ("load" | "exists" | "kill" | "help"), _) => Err(Status::Arity(format!("script|{name}"))),
-        _ => Err(super::object::unknown_subcommand(argv[1], "SCRIPT")),
-    }
+const SCRIPT: &[Spec] = &[
+    write("load", 3, Keys::None, |db, argv| {
+        Ok(Reply::bulk(&load(db, argv[2], Write)?.sha))
+    })
+    .with("stale all_nodes/all_succeeded"),
+    read("exists", -3, Keys::None, exists).with("all_shards/agg_logical_and"),
+    write("flush", -2, Keys::None, flush).with("all_nodes/all_succeeded"),
+    read("kill", 2, Keys::None, host::kill).with("allow_busy all_shards/one_succeeded"),
+    read("debug", 3, Keys::None, debug),
+    read("help", 2, Keys::None, |_, _| help(SCRIPT_HELP)),
+];
+
+fn exists(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let catalog = db.scripts().catalog();
+    let flags = argv[2..]
+        .iter()
+        .map(|sha| Reply::flag(catalog.script(sha).is_some()));
+    Ok(Reply::Array(flags.collect()))
 }
 
-fn subcommand(argv: Args<'_>) -> String {
-    args::quoted_start(argv[1], args::QUOTED_BYTES_MAX).to_ascii_lowercase()
+fn flush(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    if !is_flush_mode(&argv[2..]) {
+        return Err(Status::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
+    }
+    db.scripts().edit(|catalog| catalog.flush_scripts());
+    Ok(Reply::OK)
+}
+
+fn debug(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    is_option(argv[2], "NO").then_some(Reply::OK).ok_or(Status::Text(
+        "ERR only SCRIPT DEBUG NO is supported: a debugger would fork or stop the process; debug the script on a redis-server",
+    ))
 }
 
 fn is_flush_mode(options: Args<'_>) -> bool {
@@ -143,8 +165,4 @@ fn is_flush_mode(options: Args<'_>) -> bool {
         && options
             .iter()
             .all(|mode| is_option(mode, "SYNC") || is_option(mode, "ASYNC"))
-}
-
-fn help(lines: &[&'static str]) -> CommandResult {
-    Ok(Reply::Array(lines.iter().copied().map(Reply::Simple).collect()))
 }

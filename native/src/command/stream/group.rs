@@ -1,7 +1,8 @@
 //! `XGROUP` and `XACK`.
 
-use super::super::args::{self, int, is_option};
-use super::super::{Args, CommandResult};
+use super::super::args::{int, is_option};
+use super::super::subcommand::{help, misused};
+use super::super::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
 use super::args::{id, id_or_end, ids, no_group};
 use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
@@ -26,64 +27,15 @@ const HELP: [&str; 13] = [
     "    Print this text.",
 ];
 
-/// A subcommand of `XGROUP` or `XINFO`: its name, its arity and its function.
-pub type Subcommand = (&'static str, i64, fn(&mut Db<'_>, Args<'_>) -> CommandResult);
-
-/// Runs the subcommand in the second argument.
-///
-/// # Errors
-/// An error if the subcommand is unknown or has the wrong number of arguments, and the errors of the
-/// subcommand.
-pub fn dispatch(db: &mut Db<'_>, argv: Args<'_>, command: &str, known: &[Subcommand]) -> CommandResult {
-    let found = known.iter().find(|(name, ..)| is_option(argv[1], name));
-    let Some((name, arity, run)) = found else {
-        let arg = args::quoted_start(argv[1], args::QUOTED_BYTES_MAX);
-        let text = format!("ERR unknown subcommand '{arg}'. Try {command} HELP.");
-        return Err(Status::Owned(text));
-    };
-    let count = argv.len() as i64;
-    if (*arity >= 0 && count != *arity) || count < -arity {
-        let name = format!("{}|{}", command.to_lowercase(), name.to_lowercase());
-        return Err(Status::Arity(name));
-    }
-    run(db, argv)
-}
-
-/// The error for wrong options of a subcommand.
-pub fn misused(argv: Args<'_>, command: &str) -> Status {
-    let arg = args::quoted_start(argv[1], args::QUOTED_BYTES_MAX);
-    Status::Owned(format!(
-        "ERR unknown subcommand or wrong number of arguments for '{arg}'. Try {command} HELP."
-    ))
-}
-
-/// The reply of `HELP`.
-pub fn help(lines: &[&str]) -> CommandResult {
-    let lines = lines.iter().map(|line| Reply::bulk(line.as_bytes()));
-    Ok(Reply::Array(lines.collect()))
-}
-
-pub fn xgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let known: [Subcommand; 6] = [
-        ("CREATE", -5, create),
-        ("SETID", -5, set_id),
-        ("DESTROY", 4, destroy),
-        ("CREATECONSUMER", 5, create_consumer),
-        ("DELCONSUMER", 5, delete_consumer),
-        ("HELP", 2, |_, _| help(&HELP)),
-    ];
-    dispatch(db, argv, "XGROUP", &known)
-}
-
-/// Whether a request of `XGROUP` may need memory. False for a wrong number of arguments: these requests fail
-/// anyway.
-pub fn grows(argv: Args<'_>) -> bool {
-    match argv {
-        [_, arg, rest @ ..] if is_option(arg, "CREATE") => rest.len() >= 3,
-        [_, arg, rest @ ..] if is_option(arg, "CREATECONSUMER") => rest.len() == 3,
-        _ => false,
-    }
-}
+/// The subcommands of `XGROUP`.
+pub const XGROUP: &[Spec] = &[
+    grow("create", -5, SECOND, create).with("RW+insert"),
+    write("setid", -5, SECOND, set_id),
+    write("destroy", 4, SECOND, destroy).with("RW+delete"),
+    grow("createconsumer", 5, SECOND, create_consumer).with("RW+insert"),
+    write("delconsumer", 5, SECOND, delete_consumer).with("RW+delete"),
+    read("help", 2, Keys::None, |_, _| help(&HELP)),
+];
 
 const KEY_MISSING: Status = Status::Text(
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM \

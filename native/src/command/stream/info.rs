@@ -1,9 +1,9 @@
 //! `XINFO`.
 
 use super::super::args::{int, is_option};
-use super::super::{Args, CommandResult};
+use super::super::subcommand::{help, misused};
+use super::super::{Args, CommandResult, Keys, SECOND, Spec, read};
 use super::args::{elapsed_ms, entry_reply, id_reply, no_group};
-use super::group::{Subcommand, dispatch, help, misused};
 use crate::keyspace::{Db, WallOffset};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -39,15 +39,13 @@ fn optional(n: Option<i64>) -> Reply {
     n.map_or(Reply::Null, Reply::Int)
 }
 
-pub fn xinfo(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let known: [Subcommand; 4] = [
-        ("STREAM", -3, stream),
-        ("GROUPS", 3, groups),
-        ("CONSUMERS", 4, consumers),
-        ("HELP", 2, |_, _| help(&HELP)),
-    ];
-    dispatch(db, argv, "XINFO", &known)
-}
+/// The subcommands of `XINFO`.
+pub const XINFO: &[Spec] = &[
+    read("stream", -3, SECOND, stream),
+    read("groups", 3, SECOND, groups),
+    read("consumers", 4, SECOND, consumers).with("random"),
+    read("help", 2, Keys::None, |_, _| help(&HELP)),
+];
 
 fn find<'db>(db: &'db Db<'_>, key: &[u8]) -> Result<&'db StreamValue, Status> {
     db.get::<StreamValue>(key)?.ok_or(Status::NoSuchKey)

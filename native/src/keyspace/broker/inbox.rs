@@ -2,9 +2,9 @@
 
 use crate::keyspace::blocking::{WaiterId, WakeupSocket, next_waiter_id};
 use parking_lot::Mutex;
+use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::thread::{self, ThreadId};
 
 /// An inbox with more bytes overflows at the next message. This is the limit of Redis for subscribers.
 const BYTES_MAX: usize = 32 * 1024 * 1024;
@@ -34,7 +34,10 @@ struct Queue {
     messages: VecDeque<Message>,
     bytes: usize,
     has_overflowed: bool,
-    muted: Option<ThreadId>,
+}
+
+thread_local! {
+    static MUTED: Cell<Option<WaiterId>> = const { Cell::new(None) };
 }
 
 /// See the module.
@@ -65,16 +68,13 @@ impl Inbox {
         self.socket.wake(self.id);
     }
 
-    /// Sets whether writes of the calling thread cause no invalidations, for `CLIENT TRACKING NOLOOP`.
-    pub fn mute(&self, is_muted: bool) {
-        self.queue.lock().muted = is_muted.then(|| thread::current().id());
+    /// Sets the inbox that writes of the calling thread do not invalidate, for `CLIENT TRACKING NOLOOP`.
+    pub fn mute(id: Option<WaiterId>) {
+        MUTED.set(id);
     }
 
     pub(super) fn is_muted(&self) -> bool {
-        self.queue
-            .lock()
-            .muted
-            .is_some_and(|muted| muted == thread::current().id())
+        MUTED.get() == Some(self.id)
     }
 
     pub(super) fn push(&self, message: &Message) {

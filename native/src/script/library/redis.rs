@@ -176,6 +176,12 @@ fn register_function(lua: Lua<'_>) -> Result<i32> {
         );
     };
     let description = lua.string(-1).ok();
+    if description.is_none() && lua.value(-1) != Value::Nil {
+        return raise(
+            lua,
+            "ERR description argument given to redis.register_function must be a string",
+        );
+    }
     lua.charge(256 + name.len() + description.map_or(0, <[u8]>::len))?;
     let Some(name) = valid_name(name) else {
         return raise(lua, INVALID_NAME);

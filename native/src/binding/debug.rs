@@ -1,0 +1,48 @@
+//! Commands of Redis clients that apply to one process. `src/native/addon-activity.ts` describes the functions.
+
+use super::activity::find;
+use super::guard::Refused;
+use crate::command::{self, CommandResult};
+use crate::keyspace::DATABASES;
+use napi::bindgen_prelude::BufferSlice;
+use napi_derive::napi;
+use std::sync::atomic::Ordering::Relaxed;
+
+fn error_of(result: CommandResult) -> Option<String> {
+    result.err().map(|status| status.text().into_owned())
+}
+
+/// `SCRIPT KILL`. Returns the text of its error.
+#[napi(catch_unwind)]
+pub fn kill_script(id: u32) -> Result<Option<String>, Refused> {
+    Ok(error_of(command::kill_script(
+        &find(id)?.keyspace.scripts().phase,
+    )))
+}
+
+/// `DEBUG RELOAD`. Returns the text of its error.
+#[napi(catch_unwind)]
+pub fn reload_values(id: u32) -> Result<Option<String>, Refused> {
+    const HAS_LOG: &str =
+        "ERR only its log may change this store; run BGREWRITEAOF and restart the peer instead";
+    let keyspace = &find(id)?.keyspace;
+    Ok(if keyspace.follows_log() {
+        Some(HAS_LOG.into())
+    } else {
+        error_of(command::reload(keyspace))
+    })
+}
+
+/// `DEBUG SET-ACTIVE-EXPIRE`.
+#[napi(catch_unwind)]
+pub fn set_active_expire(id: u32, is_on: bool) -> Result<(), Refused> {
+    find(id)?.keyspace.keeps_expired.store(!is_on, Relaxed);
+    Ok(())
+}
+
+/// `DEBUG DIGEST-VALUE`.
+#[napi(catch_unwind)]
+pub fn value_digest(id: u32, database: u8, key: BufferSlice<'_>) -> Result<String, Refused> {
+    let digest = find(id)?.keyspace.value_digest(database % DATABASES, &key);
+    Ok(format!("{digest:x}"))
+}
