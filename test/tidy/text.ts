@@ -7,6 +7,7 @@ const FUNCTION_LINES_MAX = 60;
 
 /** The files that may ask for the time, and why. */
 const CLOCK_READERS: Readonly<Record<string, string>> = {
+  'src/histogram.ts': 'durations for metrics, which no result depends on',
   'src/net/link.ts': 'times round trips of the link',
   'src/net/connection.ts': 'closes silent connections',
   'src/cluster/clock.ts': 'defines the clocks of the shards',
