@@ -10,7 +10,7 @@ const SLOW = [
   'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/failover/blocking.test.ts',
   'test/failover/chaos.test.ts',
-  'test/failover/{directory,disk-full}.test.ts',
+  'test/failover/{directory,disk-full,fail-fast,network}.test.ts',
   'test/failover/durability.test.ts',
   'test/failover/guest.test.ts',
   'test/failover/kill.test.ts',

@@ -82,6 +82,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /** Time in milliseconds after which a call rejects with `NO_QUORUM` or `TIMEOUT`. Default: 10,000. */
   timeoutMs?: number;
   /**
+   * Rejects calls with `NO_QUORUM` as soon as this peer knows that it reaches neither a leader nor a majority,
+   * instead of after `timeoutMs`. Calls still wait during a failover. Default: false.
+   */
+  failFast?: boolean | undefined;
+  /**
    * Time in milliseconds after which `open` rejects with `NO_QUORUM` if the other peers cannot be reached.
    * Default: 60,000.
    */
@@ -160,6 +165,7 @@ export interface CheckedOptions {
   readonly replaceAfterMs: number | undefined;
   readonly fsync: FsyncMode;
   readonly timeoutMs: number;
+  readonly failFast: boolean;
   readonly openTimeoutMs: number;
   readonly timers: Timers;
   /** The timers that the application has set. */
@@ -189,6 +195,7 @@ const NAMES = [
   'shards',
   'fsync',
   'timeoutMs',
+  'failFast',
   'openTimeoutMs',
   'timers',
   'limits',
@@ -235,6 +242,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
       options.replaceAfterMs === undefined
         ? undefined
         : whole(options.replaceAfterMs, 'replaceAfterMs', 1_000, 2 ** 40),
+    failFast: checkFailFast(options),
     timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
     timers: checkTimers(options.timers ?? {}, defaultTimers),
@@ -255,6 +263,11 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
 /** A digest of a JSON value as 32 hex digits. */
 export function digestOf(value: unknown): string {
   return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
+}
+
+function checkFailFast({ failFast = false }: OpenOptions): boolean {
+  if (typeof failFast !== 'boolean') throw new TypeError('failFast must be true or false');
+  return failFast;
 }
 
 function checkRole(options: OpenOptions): PeerRole {

@@ -124,6 +124,7 @@ function withLog(command: Command): Command {
         .env('HOLDFAST_ROLLBACK_WINDOW_MS')
         .argParser(wholeNumber(0, 2 ** 40)),
     )
+    .addOption(new Option('--fail-fast', 'reject calls at once without a majority').env('HOLDFAST_FAIL_FAST'))
     .addOption(
       new Option('--replace-after-ms <n>', 'until a spare replaces a member that is away (default: never)')
         .env('HOLDFAST_REPLACE_AFTER_MS')

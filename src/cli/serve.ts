@@ -19,6 +19,7 @@ export interface ServeOptions extends MonitoringOptions, SecretSource {
   snapshotLogBytes?: number;
   rollbackWindowMs?: number;
   replaceAfterMs?: number;
+  failFast?: boolean;
   dir?: string;
   listen?: string;
   shards: number;
@@ -85,6 +86,7 @@ async function serve(
     ...(snapshotLogBytes && { snapshotLogBytes }),
     rollbackWindowMs: options.rollbackWindowMs,
     role,
+    failFast: options.failFast,
     replaceAfterMs: options.replaceAfterMs,
     maxMemory,
     maxMemoryPolicy,

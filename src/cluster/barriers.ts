@@ -34,10 +34,19 @@ export class Barriers {
     return this.#requested !== undefined;
   }
 
+  /** Whether barriers wait, and neither a request nor its reply exists. */
+  get needsRequest(): boolean {
+    return this.#deadlines.length > 0 && this.#requested === undefined && this.#index === undefined;
+  }
+
+  /** When the next barrier is overdue. Infinity if there is none. */
+  get deadlineMs(): number {
+    return this.#deadlines[0] ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Returns the id of a request to send now, or undefined if none is needed. */
   nextRequest(): number | undefined {
-    if (this.#deadlines.length === 0 || this.#requested !== undefined || this.#index !== undefined)
-      return undefined;
+    if (!this.needsRequest) return undefined;
     this.#covered = this.#deadlines.length;
     this.#requested = this.#nextId++;
     return this.#requested;

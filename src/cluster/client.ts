@@ -21,6 +21,8 @@ export const PENDING_BYTES_MAX = 256 * 1024 * 1024;
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
 /** With this size, a request chunk is sent before the turn of the event loop ends. */
 const TURN_BYTES_MAX = 128 * 1024;
+/** Up to this size, copying a request chunk to the worker is faster than transferring its memory. */
+const COPIED_BYTES_MAX = 4 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
 /** The command that contains a part, for `native/src/replica/mod.rs`. */
@@ -301,9 +303,11 @@ export class ShardClient {
   #postRequests(writer: RequestWriter, continues = false): void {
     const { count } = writer;
     const requests = writer.take();
-    this.#post({ type: 'requests', shard: this.shard, count, requests, ...(continues && { continues }) }, [
-      requests.buffer,
-    ]);
+    const transfer = requests.length > COPIED_BYTES_MAX ? [requests.buffer] : [];
+    this.#post(
+      { type: 'requests', shard: this.shard, count, requests, ...(continues && { continues }) },
+      transfer,
+    );
   }
 }
 

@@ -216,7 +216,7 @@ export interface SessionRunHeader {
 
 /** Encodes a session run from one or more request chunks. */
 export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Array[]): Buffer {
-  const run = withHeader(RUN_HEADER_BYTES, requests);
+  const run = withHeader(RUN_HEADER_BYTES, requests, Buffer.allocUnsafe);
   writeU64(run, header.session, 0);
   writeU64(run, header.firstSeq, 8);
   writeU64(run, header.lowestUnacked, 16);
@@ -224,9 +224,13 @@ export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Arra
   return run;
 }
 
-/** Returns a buffer with its own memory: space for a header, followed by `parts`. */
-function withHeader(headerBytes: number, parts: readonly Uint8Array[]): Buffer {
-  const buffer = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + part.byteLength, headerBytes));
+/** Returns space for a header, followed by `parts`. Data that the log keeps must not come from a pool. */
+function withHeader(
+  headerBytes: number,
+  parts: readonly Uint8Array[],
+  allocate = Buffer.allocUnsafeSlow,
+): Buffer {
+  const buffer = allocate(parts.reduce((sum, part) => sum + part.byteLength, headerBytes));
   let at = headerBytes;
   for (const part of parts) {
     buffer.set(part, at);

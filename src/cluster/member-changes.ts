@@ -16,8 +16,6 @@ import type { ConnectedPeer, Network } from './transport.js';
 import type { UpgradeRequest } from './version-changes.js';
 import { memberOf, witnessConflict } from './witness-members.js';
 
-const CHECK_EVERY_MS = 50;
-
 /** A request to the leader of shard 0. */
 export type MemberRequest = MemberChange | UpgradeRequest;
 
@@ -58,7 +56,6 @@ export interface MemberChangesDeps {
 /** See the comment at the top of the file. */
 export class MemberChanges {
   readonly #deps: MemberChangesDeps;
-  #checkedAtMs = 0;
   /** Since when this leader has had no connection to a process with the name of a member. */
   #awaySinceMs = new Map<string, number>();
 
@@ -70,8 +67,6 @@ export class MemberChanges {
   tick(): void {
     const { shard, host, network, clock } = this.#deps;
     const now = clock.now();
-    if (now - this.#checkedAtMs < CHECK_EVERY_MS) return;
-    this.#checkedAtMs = now;
     const { configuration, committed } = host.raft.members;
     if (!committed) return;
     // Before that, the members in the options can be newer.

@@ -166,7 +166,7 @@ export class MemberService {
 const waiting = (reason: string): MemberReply => ({ done: false, reason });
 const noLeader = waiting('shard 0 has no leader');
 
-/** What a process reports twice a second: how many others it reaches, and the shards that it leads. */
+/** What a process reports: how many others it reaches, and the shards that it leads. */
 export function encodeReport(reach: number, shards: readonly HostStatus[]): Buffer {
   const led = shards.filter(({ role }) => role === 'leader');
   const reports = led.map(({ shard, term, voters, current, matches, version }): ShardReport => {

@@ -2,8 +2,8 @@
 import type { MemberId, RaftStatus, Term } from '../raft/types.js';
 import type { HostEvent, ShardId } from './protocol.js';
 
-/** The host calls {@link Observer.tick} every 10 ms. After a longer gap, this process was suspended. */
-const SUSPENDED_MS = 500;
+/** The host calls {@link Observer.tick} with each maintenance. After a longer gap, this process was suspended. */
+const SUSPENDED_MS = 600;
 
 /** All times are from the lease clock. */
 export class Observer {

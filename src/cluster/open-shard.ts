@@ -2,6 +2,7 @@
 
 import { type FoundingRecord, shardDirectory } from '../log/identity.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../raft/types.js';
+import type { Alarm } from './alarm.js';
 import { encodeTime, newestTime } from './entry-payload.js';
 import { firstConfiguration } from './founding.js';
 import { GroupClock } from './group-clock.js';
@@ -36,6 +37,7 @@ export interface ShardDeps {
   readonly incomplete: boolean;
   readonly network: Network;
   readonly platform: Platform;
+  readonly alarm: Alarm;
   readonly post: (message: FromWorker) => void;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
@@ -94,7 +96,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const host = new ShardHost({
     ...{ shard, raft, machine, log, transport, clock, groupClock },
     session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
-    ...{ post, guard },
+    ...{ post, guard, alarm: deps.alarm, failFast: setup.failFast ?? false },
     freshness: setup.freshness,
     timeoutMs: setup.timeoutMs,
     sendSnapshot: (to) =>

@@ -49,6 +49,7 @@ export interface PeerOptions
     | 'givenTimers'
     | 'limits'
     | 'timeoutMs'
+    | 'failFast'
     | 'dir'
     | 'fsync'
     | 'snapshotLogBytes'
@@ -326,6 +327,7 @@ export class Peer {
         snapshotLogBytes,
       },
       ...{ shards, freshness, backlog, sockets, relay, timings: this.timings },
+      failFast: this.#options.failFast,
       replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
       rollbackWindowMs: this.#options.rollbackWindowMs,

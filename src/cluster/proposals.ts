@@ -25,6 +25,11 @@ export class Proposals {
     return this.#runs.size > 0;
   }
 
+  /** The members with runs that wait. */
+  get senders(): Iterable<MemberId> {
+    return this.#runs.keys();
+  }
+
   /** Whether further runs are refused. */
   get full(): boolean {
     return this.#bytes > GATHERED_BYTES_MAX;

@@ -221,6 +221,8 @@ export interface WorkerSetup {
   readonly limits: CollectionLimits;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: number;
+  /** Whether calls are rejected at once while this peer is isolated. */
+  readonly failFast?: boolean | undefined;
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
   readonly freshness: Float64Array;
   /** The shared memory of `net/backlog.ts`. */

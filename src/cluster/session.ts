@@ -127,6 +127,11 @@ export class Session {
     return this.#lastId - this.#settled;
   }
 
+  /** When the next request is overdue. Infinity if no caller waits. */
+  get deadlineMs(): number {
+    return this.#chunks[this.#abandonedChunks]?.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Size of all chunks. */
   get pendingBytes(): number {
     return this.#pendingBytes;

@@ -16,8 +16,8 @@ import type {
   Ready,
   SnapshotMark,
 } from '../raft/types.js';
+import type { Alarm } from './alarm.js';
 import { Applier } from './applier.js';
-import { Barriers } from './barriers.js';
 import type { Clock } from './clock.js';
 import { compactIndex, lowestWriteRate, type SentSnapshots } from './compaction.js';
 import {
@@ -27,25 +27,24 @@ import {
   DivergenceError,
   lostEntryError,
 } from './comparison.js';
-import { decodeOutcomes, encodeComparison, isComparison, newestTime, timeOf } from './entry-payload.js';
+import { encodeComparison, isComparison, newestTime, timeOf } from './entry-payload.js';
 import { Evictions } from './evictions.js';
 import { heirOf, votersStatus, withoutReplicas } from './followers.js';
 import type { GroupClock } from './group-clock.js';
 import { Observer } from './observer.js';
+import { OwnRequests } from './own-requests.js';
 import { Proposals } from './proposals.js';
 import type { FromWorker, HostStatus, ShardId } from './protocol.js';
-import { type Abandoned, Inquiries, type Session } from './session.js';
+import type { Session } from './session.js';
 import type { ShardLog } from './shard-log.js';
 import type { SnapshotState } from './snapshot-store.js';
 import type { StateMachine } from './state-machine.js';
 import type { ShardTransport } from './transport.js';
 
-/** After this time without a reply, a read barrier requests the index again. */
-const READ_STALL_MS = 1_000;
-/** How often an idle leader checks whether the group clock needs an entry (rule D3). */
-const CLOCK_EVERY_MS = 20;
-/** How often an idle session reports that it is in use, so that it does not expire. */
-const TOUCH_EVERY_MS = 120_000;
+/** The time between two checks whether the group clock needs an entry (rule D3). It depends on the next expiry. */
+const CLOCK_CHECK_MS = { min: 20, max: 400 } as const;
+/** How soon work is tried again that waits for a queue or a transfer. These can end without an event. */
+const RETRY_MS = 10;
 
 /** Dependencies of a {@link ShardHost}. */
 export interface ShardHostDeps {
@@ -56,6 +55,7 @@ export interface ShardHostDeps {
   readonly log: ShardLog;
   readonly transport: ShardTransport;
   readonly clock: Clock;
+  readonly alarm: Pick<Alarm, 'set' | 'changed'>;
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
   readonly post: (message: FromWorker) => void;
@@ -63,6 +63,8 @@ export interface ShardHostDeps {
   readonly freshness: Float64Array;
   /** How long a request may wait for its outcome. */
   readonly timeoutMs: Milliseconds;
+  /** Whether calls are rejected at once while this peer is isolated. */
+  readonly failFast: boolean;
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
@@ -77,8 +79,7 @@ export class ShardHost {
   readonly #clock: Clock;
   readonly #groupClock: GroupClock;
   readonly #proposals = new Proposals();
-  readonly #barriers: Barriers;
-  readonly #inquiries = new Inquiries();
+  readonly #own: OwnRequests;
   readonly #evictions: Evictions;
   readonly #observer: Observer;
   readonly #applier: Applier;
@@ -95,7 +96,8 @@ export class ShardHost {
   /** The newest entry at which peers compare digests. */
   #comparedIndex = 0;
   readonly #comparisons = new Comparisons();
-  #requestedAtMs = 0;
+  #retryAtMs = Number.POSITIVE_INFINITY;
+  /** When this leader checks the group clock. */
   #clockAtMs = 0;
   /** Bytes per millisecond that this leader may append, and when it may append the next entry. */
   #writeRate = Number.POSITIVE_INFINITY;
@@ -109,7 +111,7 @@ export class ShardHost {
     this.#deps = deps;
     this.#clock = deps.clock;
     this.#groupClock = deps.groupClock;
-    this.#barriers = new Barriers(deps.clock.random32() * 2 ** 16);
+    this.#own = new OwnRequests(deps, this.#proposals);
     this.#evictions = new Evictions(deps.machine);
     this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#applier = new Applier({
@@ -133,18 +135,25 @@ export class ShardHost {
     return this.#deps.machine.applied;
   }
 
-  /** Called every 10 ms. */
+  /** When {@link tick} has to be called. */
+  get wakeAt(): Milliseconds {
+    const clockAtMs = this.leads ? this.#clockAtMs : Number.POSITIVE_INFINITY;
+    return Math.min(this.raft.wakeAt, this.#own.deadlineMs, this.#retryAtMs, clockAtMs);
+  }
+
+  /** Called at {@link wakeAt}, and with each maintenance. */
   tick(): void {
     if (this.#stopped) return;
     const now = this.#clock.now();
     this.#observer.tick(now);
     this.raft.tick(now);
-    this.#tickRequests(now);
+    this.#retryAtMs = Number.POSITIVE_INFINITY;
+    this.#own.failIfIsolated();
+    this.#own.tick(now, this.#observer.silentMs(now));
     this.#tickClock(now);
     this.#reportLosses();
     // The other peers commit without this peer's disk, so one of them can lead.
     if (this.#deps.log.full && this.leads) this.transfer(undefined);
-    // Session runs may have waited for the disk queue or for a transfer, which can end without an event.
     if (this.#proposals.waiting) this.#scheduleFlush();
     this.#processReady();
   }
@@ -173,21 +182,20 @@ export class ShardHost {
   peerDown(peer: MemberId): void {
     if (this.#stopped) return;
     this.raft.peerDown(this.#clock.now(), peer);
+    this.#own.failIfIsolated();
     this.#processReady();
   }
 
   /** Accepts requests of this process. */
   requests(count: number, requests: Uint8Array): void {
     if (this.#stopped) return;
-    const now = this.#clock.now();
-    if (this.#deps.session.pending === 0) this.#inquiries.restart(now);
-    this.#deps.session.add(count, requests, now + this.#deps.timeoutMs);
-    this.#sendRequests(now);
+    this.#own.add(count, requests);
+    this.#flushNew();
   }
 
   /** Callers in this process cancelled these requests. */
   withdraw(ids: readonly number[]): void {
-    if (!this.#stopped) this.#abandoned(this.#deps.session.withdraw(ids));
+    if (!this.#stopped) this.#own.withdraw(ids);
   }
 
   /** Accepts session runs of another process. */
@@ -197,19 +205,19 @@ export class ShardHost {
       this.#deps.transport.refuse(from);
       return;
     }
-    this.#scheduleFlush();
+    this.#flushNew();
   }
 
   /** A leader refused the runs of this process. They are sent again at the next tick. */
   refused(from: MemberId): void {
     if (from === this.raft.status().leader) this.#deps.session.resend();
+    this.#setAlarm();
   }
 
   /** Starts a read barrier for the application. */
   barrier(): void {
     if (this.#stopped) return;
-    this.#barriers.add(this.#clock.now() + this.#deps.timeoutMs);
-    this.#requestBarrier();
+    this.#own.addBarrier();
     this.#processReady();
   }
 
@@ -288,9 +296,10 @@ export class ShardHost {
     this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
     const { machine, session } = this.#deps;
     session.entriesSkipped();
-    if (session.pending > 0) this.#outcomes(machine.remembered(session.id, session.firstPendingSeq));
+    if (session.pending > 0) this.#own.outcomes(machine.remembered(session.id, session.firstPendingSeq));
     this.#observeReady();
-    this.#endBarriers();
+    this.#own.endBarriers();
+    this.#setAlarm();
   }
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
@@ -343,9 +352,18 @@ export class ShardHost {
         this.#handleReady(ready);
       }
       this.#publishFreshness();
+      this.#setAlarm();
     } finally {
       this.#processing = false;
     }
+  }
+
+  #setAlarm(): void {
+    const retries = this.#proposals.waiting || this.#own.needsRetry;
+    this.#retryAtMs = retries
+      ? Math.min(this.#retryAtMs, this.#clock.now() + RETRY_MS)
+      : Number.POSITIVE_INFINITY;
+    this.#deps.alarm.set(this.wakeAt);
   }
 
   #handleReady(ready: Ready): void {
@@ -362,8 +380,7 @@ export class ShardHost {
       this.#deps.log.append(ready.persist);
     }
     if (ready.committed.length > 0) this.#applier.add(ready.committed);
-    for (const { id, index } of ready.reads) this.#barriers.onReply(id, index);
-    if (ready.reads.length > 0) this.#endBarriers();
+    if (ready.reads.length > 0) this.#own.onReads(ready.reads);
     for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
   }
 
@@ -392,52 +409,25 @@ export class ShardHost {
   /** Rule R6: the Raft core reports a commit only after this peer has applied it. */
   #applied(outcomes: readonly Buffer[]): void {
     if (this.#stopped) return;
-    this.raft.applied(this.#clock.now(), this.applied);
-    if (outcomes.length > 0) this.#outcomes(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
+    const now = this.#clock.now();
+    this.raft.applied(now, this.applied);
+    this.#clockAtMs = Math.min(this.#clockAtMs, now + CLOCK_CHECK_MS.min);
+    this.#deps.alarm.changed();
+    if (outcomes.length > 0)
+      this.#own.outcomes(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
     this.#observeReady();
-    this.#endBarriers();
+    this.#own.endBarriers();
     if (this.#proposals.waiting) this.#scheduleFlush();
     this.#processReady();
   }
 
-  /** Request ids depend on the current session, and an outcome can start a new one. */
-  #outcomes(outcomes: Buffer | undefined): void {
-    if (outcomes === undefined || outcomes.length === 0) return;
-    const { session, post } = this.#deps;
-    const base = session.requestIdOf(0);
-    const { id, pending } = session;
-    const abandoned: Abandoned[] = [];
-    for (const outcome of decodeOutcomes(outcomes)) {
-      // The remaining sequence numbers belong to the previous session.
-      if (session.id !== id) break;
-      abandoned.push(...session.settle(outcome));
+  /** Appends new session runs at once if no entry is in progress. */
+  #flushNew(): void {
+    if (this.#proposals.waiting) {
+      if (this.#flushing || this.#proposedIndex > this.applied) this.#scheduleFlush();
+      else this.#flush();
     }
-    if (session.pending < pending) this.#inquiries.restart(this.#clock.now());
-    post({ type: 'outcomes', shard: this.shard, base, outcomes });
-    this.#abandoned(abandoned);
-    if (session.unsent) this.#sendRequests(this.#clock.now());
-  }
-
-  #abandoned(abandoned: readonly Abandoned[]): void {
-    if (abandoned.length > 0) this.#deps.post({ type: 'abandoned', shard: this.shard, abandoned });
-  }
-
-  #sendRequests(now: Milliseconds): void {
-    const { session, transport } = this.#deps;
-    const { role, leader, id } = this.raft.status();
-    this.#abandoned(session.renew(now));
-    if (role !== 'leader' && (leader === 0 || !transport.isUp(leader))) return;
-    while (session.unsent) {
-      const hasCapacity = role === 'leader' ? !this.#proposals.full : transport.hasCapacity(leader);
-      if (!hasCapacity) break;
-      const runs = session.takeRuns(now);
-      const taken = role === 'leader' ? this.#proposals.add(id, runs) : transport.propose(leader, runs);
-      if (!taken) {
-        session.unsend();
-        break;
-      }
-    }
-    if (role === 'leader') this.#scheduleFlush();
+    this.#setAlarm();
   }
 
   /** Runs after the I/O of the turn, so that all session runs of the turn share an entry. */
@@ -470,11 +460,11 @@ export class ShardHost {
     const now = this.#clock.now();
     const seed = [this.#clock.random32(), this.#clock.random32()] as const;
     const { data, taken } = this.#evictions.encode(this.raft.version, this.#groupClock.read(), seed, runs);
-    const index = this.raft.propose(now, data);
+    const index = this.raft.propose(now, data, this.#proposals.senders);
     if (typeof index !== 'number') return undefined;
     this.#evictions.proposed(index);
     this.#proposedIndex = index;
-    this.#clockAtMs = now;
+    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
     this.#writeAtMs = now + data.byteLength / this.#writeRate;
     return taken;
   }
@@ -496,48 +486,11 @@ export class ShardHost {
 
   /** The leader or the connection to it changed: resends requests, and refuses queued runs of other peers. */
   #leaderChanged(): void {
-    const { session, transport } = this.#deps;
+    const { transport } = this.#deps;
     const { id } = this.raft.status();
     for (const sender of this.#proposals.drop()) if (sender !== id) transport.refuse(sender);
-    session.resend();
-    this.#inquiries.restart(this.#clock.now());
-    this.#sendRequests(this.#clock.now());
-    this.#barriers.reset();
-    this.#requestBarrier();
-  }
-
-  #requestBarrier(): void {
-    const { role, leader } = this.raft.status();
-    if (role !== 'leader' && leader === 0) return;
-    const id = this.#barriers.nextRequest();
-    if (id === undefined) return;
-    this.#requestedAtMs = this.#clock.now();
-    this.raft.readIndex(this.#requestedAtMs, id);
-  }
-
-  #endBarriers(): void {
-    const count = this.#barriers.takePassed(this.applied);
-    if (count === 0) return;
-    this.#deps.post({ type: 'barriers', shard: this.shard, count, failure: undefined });
-    this.#requestBarrier();
-  }
-
-  #tickRequests(now: Milliseconds): void {
-    const { session, post, timeoutMs } = this.#deps;
-    const leaderless = this.raft.status().leader === 0 || this.#observer.silentMs(now) > timeoutMs / 2;
-    const code = leaderless ? 'NO_QUORUM' : 'TIMEOUT';
-    this.#abandoned(session.expire(now, code));
-    const count = this.#barriers.takeExpired(now);
-    if (count > 0) {
-      const message = `no leader confirmed the read within ${timeoutMs} ms`;
-      post({ type: 'barriers', shard: this.shard, count, failure: { code, message } });
-    }
-    // Each inquiry is a log entry. A leader needs none, because its own requests cannot be lost.
-    if (!this.leads && session.awaited && this.#inquiries.due(now)) this.#sendControl(session.inquiry());
-    if (this.#barriers.isRequested && now - this.#requestedAtMs > READ_STALL_MS) this.#barriers.reset();
-    if (session.unsent) this.#sendRequests(now);
-    else if (session.needsTouch(now, TOUCH_EVERY_MS)) this.#sendControl(session.touch(now));
-    this.#requestBarrier();
+    this.#own.resend();
+    if (this.#proposals.waiting) this.#scheduleFlush();
   }
 
   /** Informs peers that have lost acknowledged entries. The leader no longer counts them (rule I4). */
@@ -547,25 +500,17 @@ export class ShardHost {
     }
   }
 
-  /** Sends a run that needs no outcome. */
-  #sendControl(run: Uint8Array): void {
-    const { role, leader, id } = this.raft.status();
-    if (role === 'leader') {
-      this.#proposals.add(id, [run]);
-      this.#scheduleFlush();
-    } else if (leader !== 0 && this.#deps.transport.isUp(leader)) {
-      this.#deps.transport.propose(leader, [run]);
-    }
-  }
-
   /** An idle leader appends an entry when the clocks must change, because keys expire by them (rule D3). */
   #tickClock(now: Milliseconds): void {
     if (this.#leaseUntilMs > now) this.#observer.heard(this.raft.status().term, now);
-    if (this.raft.status().role !== 'leader' || now - this.#clockAtMs < CLOCK_EVERY_MS) return;
+    if (now < this.#clockAtMs || !this.leads) return;
+    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
     // Pending entries update the clock as well.
     if (this.#deps.log.full || this.#proposedIndex > this.applied) return;
-    this.#clockAtMs = now;
-    if (this.#groupClock.needsEntry(this.#deps.machine.nextExpiryMs())) this.#propose([]);
+    const dueMs = this.#deps.machine.nextExpiryMs();
+    const leftMs = (dueMs ?? Number.POSITIVE_INFINITY) - this.#groupClock.read().groupMs;
+    if (this.#groupClock.needsEntry(dueMs)) this.#propose([]);
+    else this.#clockAtMs = now + Math.min(leftMs, CLOCK_CHECK_MS.max);
   }
 
   #observeLeader(message: Message, now: Milliseconds): void {
@@ -582,6 +527,7 @@ export class ShardHost {
     const caughtUp = this.#catchUpIndex !== undefined && this.applied >= this.#catchUpIndex;
     if (!caughtUp && this.#leaseUntilMs === 0) return;
     this.#caughtUp = true;
+    this.#deps.alarm.changed();
     this.#deps.machine.publishReady(true);
     this.#deps.post({ type: 'ready', shard: this.shard });
   }

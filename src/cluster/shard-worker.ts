@@ -9,6 +9,7 @@ import { FrameKind } from '../net/frame.js';
 import { copiesOf, electorateOf, type Member } from '../raft/configuration.js';
 import { LostCommitError } from '../raft/invariant.js';
 import type { MemberId, Message } from '../raft/types.js';
+import { Alarm } from './alarm.js';
 import { decodeDigestReport } from './comparison.js';
 import { decodeProposal } from './entry-payload.js';
 import { heirOf } from './followers.js';
@@ -31,8 +32,6 @@ import type { ShardHost } from './shard-host.js';
 import { Snapshots } from './snapshots.js';
 import type { Network } from './transport.js';
 
-/** Time between two ticks. */
-const TICK_MS = 10;
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */
 const SUSPENDED_MS = 500;
 /** How often {@link ShardWorker.drain} checks whether it is done. */
@@ -40,6 +39,7 @@ const DRAIN_POLL_MS = 5;
 
 /** The shards of one worker. */
 export class ShardWorker {
+  readonly alarm: Alarm;
   readonly #setup: WorkerSetup;
   readonly #network: Network;
   readonly #post: (message: FromWorker) => void;
@@ -49,7 +49,6 @@ export class ShardWorker {
   /** Messages that arrived before all shards were open. Undefined afterwards. */
   #earlyMessages: (() => void)[] | undefined = [];
   #starting: Promise<void> = Promise.resolve();
-  #stopTicking: () => void = () => {};
   #stopping = false;
   #faulted = false;
   /**
@@ -71,6 +70,7 @@ export class ShardWorker {
     this.#post = post;
     this.#onFault = onFault;
     this.#platform = platform;
+    this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.#clockGapMs = this.#clockGap();
   }
 
@@ -90,6 +90,7 @@ export class ShardWorker {
         network: this.#network,
         platform: this.#platform,
         post: this.#post,
+        alarm: this.alarm,
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),
       });
@@ -105,16 +106,7 @@ export class ShardWorker {
     const early = this.#earlyMessages ?? [];
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
-    this.#scheduleTick();
-  }
-
-  /** Ticks run after the I/O of their turn, so that waiting heartbeats are read first (rule G4). */
-  #scheduleTick(): void {
-    const { clock } = this.#platform;
-    this.#stopTicking = clock.after(TICK_MS, () => {
-      this.#scheduleTick();
-      clock.defer(() => this.#tick());
-    });
+    this.alarm.start();
   }
 
   /**
@@ -139,7 +131,8 @@ export class ShardWorker {
 
   /** Handles a Raft message. */
   message(shard: ShardId, message: Message): void {
-    this.#guard(() => this.host(shard)?.message(message));
+    if (message.type !== 'heartbeat' && message.type !== 'heartbeatReply') this.alarm.changed();
+    this.#try(() => this.host(shard)?.message(message));
   }
 
   /**
@@ -189,6 +182,7 @@ export class ShardWorker {
   change(request: MemberRequest): MemberReply {
     const first = this.#shards.get(0);
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+    this.alarm.changed();
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);
@@ -236,7 +230,7 @@ export class ShardWorker {
   async stop(): Promise<boolean> {
     this.#stopping = true;
     await this.#starting;
-    this.#stopTicking();
+    this.alarm.stop();
     for (const { host } of this.#shards.values()) host.stop();
     await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
     return !this.#faulted;
@@ -246,23 +240,22 @@ export class ShardWorker {
   fault(failure: Failure): void {
     if (this.#faulted) return;
     this.#faulted = true;
-    this.#stopTicking();
+    this.alarm.stop();
     for (const { host } of this.#shards.values()) host.stop();
     this.#post({ type: 'fault', failure });
     this.#onFault(failure);
   }
 
-  #tick(): void {
-    this.#guard(() => {
-      if (this.#wasSuspended())
-        for (const { host } of this.#shards.values()) host.stepDown('the host was suspended');
-      for (const { host, snapshots, members, versions } of this.#shards.values()) {
-        host.tick();
-        snapshots.tick();
-        members.tick();
-        versions.tick();
-      }
-    });
+  #tick(maintains: boolean): void {
+    const wasSuspended = this.#wasSuspended();
+    const now = this.#platform.clock.now();
+    for (const { host, snapshots, members, versions } of this.#shards.values()) {
+      if (wasSuspended) host.stepDown('the host was suspended');
+      if (maintains) for (const part of [snapshots, members, versions]) part.tick();
+      const { wakeAt } = host;
+      if (maintains || now >= wakeAt) host.tick();
+      else this.alarm.set(wakeAt);
+    }
   }
 
   /** Whether the system was suspended since the last tick (rule E10). */
@@ -297,6 +290,11 @@ export class ShardWorker {
   }
 
   #guard(work: () => void): void {
+    this.alarm.changed();
+    this.#try(work);
+  }
+
+  #try(work: () => void): void {
     if (this.#faulted) return;
     try {
       work();

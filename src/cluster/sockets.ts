@@ -83,6 +83,8 @@ export class Sockets implements Network {
   #members: Configuration | undefined;
   #announced = '';
   #leaving = false;
+  /** What all connected processes have received. */
+  #reportedReach: number | undefined;
   #placementTimer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -229,18 +231,25 @@ export class Sockets implements Network {
     this.#report();
   }
 
-  #report(): void {
-    const mayLead = !this.#leaving && !this.#self.isWitness;
-    const frame = encodeReport(mayLead ? this.#placement.reach : 0, this.#statuses());
-    for (const peer of this.connected.keys()) this.send(peer, 'control', frame);
-    this.service.reported(this.#statuses().filter(({ role }) => role === 'leader'));
+  /** The report of a leader expires. That of another process is sent only when it changes. */
+  #report(statuses = this.#statuses()): void {
+    const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
+    const led = statuses.filter(({ role }) => role === 'leader');
+    if (led.length === 0 && reach === this.#reportedReach) return;
+    const frame = encodeReport(reach, led);
+    this.#reportedReach = reach;
+    for (const peer of this.connected.keys())
+      if (!this.send(peer, 'control', frame)) this.#reportedReach = undefined;
+    this.service.reported(led);
   }
 
   #transferShards(): void {
-    this.#report();
-    this.announce();
+    const statuses = this.#statuses();
+    this.#report(statuses);
+    // Only the errors of connection attempts change without an event.
+    if (!this.#known?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
-    for (const move of this.#placement.moves(this.#self.id, this.#statuses(), native.boottimeMs())) {
+    for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
       const relay = this.#relayOf.get(move.shard);
       if (relay === undefined) this.#owner.transfer(move);
       else relay.postMessage({ type: 'transfer', ...move } satisfies ToRelay);
@@ -294,6 +303,7 @@ export class Sockets implements Network {
 
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
+    this.#reportedReach = undefined;
     if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
     this.announce();
     this.#toRelays({ type: 'up', peer });

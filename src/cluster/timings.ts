@@ -24,8 +24,9 @@ export class TimedRaft extends Raft {
     this.#durations = durations;
   }
 
-  override propose(now: Milliseconds, data: Uint8Array): ReturnType<Raft['propose']> {
-    const index = super.propose(now, data);
+  override propose(...args: Parameters<Raft['propose']>): ReturnType<Raft['propose']> {
+    const [now] = args;
+    const index = super.propose(...args);
     if (typeof index === 'number') this.#proposals.push({ index, atMs: now });
     return index;
   }

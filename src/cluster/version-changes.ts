@@ -15,8 +15,6 @@ import type { ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
 import type { ConnectedPeer, Network } from './transport.js';
 
-const CHECK_EVERY_MS = 50;
-
 /** The cluster version as one peer sees it. See docs/compatibility.md. */
 export interface VersionStatus {
   /** The version in use. Releases without it cannot join the cluster. */
@@ -51,7 +49,6 @@ export interface VersionChangesDeps {
 /** See the comment at the top of the file. */
 export class VersionChanges {
   readonly #deps: VersionChangesDeps;
-  #checkedAtMs = 0;
 
   constructor(deps: VersionChangesDeps) {
     this.#deps = deps;
@@ -59,10 +56,7 @@ export class VersionChanges {
 
   /** Makes the next step, if there is one. */
   tick(): void {
-    const { shard, host, network, clock, versions } = this.#deps;
-    const now = clock.now();
-    if (now - this.#checkedAtMs < CHECK_EVERY_MS) return;
-    this.#checkedAtMs = now;
+    const { shard, host, network, versions } = this.#deps;
     const current = host.raft.version;
     // The keys of a snapshot can have an older version than its configuration.
     if (current > versions.newest) throw versionError(current, versions, `shard ${shard}`);

@@ -22,7 +22,7 @@ import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
 import type { ConnectedPeer } from './transport.js';
 
 /** How often a thread without sockets reports the state of its shards. */
-const STATUS_EVERY_MS = 100;
+const STATUS_EVERY_MS = 250;
 
 /** The parts of one worker thread. */
 interface WorkerThread {
@@ -254,8 +254,10 @@ function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToR
   else if (message.type === 'reports') worker.reported(message.shards);
   else if (message.type === 'transfer') worker.transfer(message);
   else if (message.type === 'frame') receiveFrame(worker, network, message);
-  else if (message.type === 'members') network.setMembers(message.members);
-  else if (message.type === 'up') {
+  else if (message.type === 'members') {
+    network.setMembers(message.members);
+    worker.alarm.changed();
+  } else if (message.type === 'up') {
     network.connected.set(message.peer.id, message.peer);
     worker.up(message.peer.id);
   } else {

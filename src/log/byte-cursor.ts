@@ -2,16 +2,14 @@ import { protocolError } from '../errors.js';
 
 const HIGH_WORD = 2 ** 32;
 
-/**
- * Writes little-endian fields to a buffer of a fixed size. The buffer has its own memory, not from a pool, so
- * it can be transferred to another thread.
- */
+/** Writes little-endian fields to a buffer of a fixed size. */
 export class ByteWriter {
   readonly #bytes: Buffer;
   #offset = 0;
 
-  constructor(sizeBytes: number) {
-    this.#bytes = Buffer.allocUnsafeSlow(sizeBytes);
+  /** @param allocate - By default the buffer has its own memory, so it can be transferred to another thread. */
+  constructor(sizeBytes: number, allocate = Buffer.allocUnsafeSlow) {
+    this.#bytes = allocate(sizeBytes);
   }
 
   u8(value: number): this {
@@ -61,7 +59,9 @@ export class ByteReader {
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = Buffer.isBuffer(bytes)
+      ? bytes
+      : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   get remaining(): number {

@@ -89,13 +89,14 @@ const SEALED_OFFSET = 5;
 
 /**
  * Starts a frame with a body of exactly `bodyBytes`. The caller writes the body, then calls {@link endFrame}.
+ * Small frames share the pool of `Buffer`.
  */
 export function beginFrame(kind: FrameKind, shard: number, bodyBytes: number): ByteWriter {
   const frameBytes = frameHeaderBytes + bodyBytes;
   if (frameBytes > limits.frameBytesMax) {
     throw new RangeError(`a frame of ${frameBytes} bytes exceeds the limit of ${limits.frameBytesMax}`);
   }
-  return new ByteWriter(frameBytes)
+  return new ByteWriter(frameBytes, Buffer.allocUnsafe)
     .u32(frameBytes - LENGTH_BYTES)
     .u8(frameVersion)
     .u8(kind)

@@ -1,6 +1,7 @@
 /**
  * Encodes the messages of `raft/types.ts`. Each message type has a layout, and the compiler compares it with
  * the type. A new field does not compile until the layout contains it.
+ * Each write needs `append` and `appendReply`, so their fields are accessed directly instead of by name.
  */
 
 import { protocolError } from '../errors.js';
@@ -38,7 +39,14 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
     time: 'bytes',
   },
   heartbeatReply: { sentAt: 'time', readRound: 'count', repliedAt: 'time' },
-  append: { prevIndex: 'count', prevTerm: 'count', commit: 'count', sentAt: 'time', entries: 'entries' },
+  append: {
+    prevIndex: 'count',
+    prevTerm: 'count',
+    commit: 'count',
+    sentAt: 'time',
+    quiet: 'flag',
+    entries: 'entries',
+  },
   appendReply: { ok: 'flag', index: 'count', hintIndex: 'count', hintTerm: 'count', sentAt: 'time' },
   snapshotChunk: { mark: 'mark', sentAt: 'time' },
   snapshotReply: { ok: 'flag', index: 'count', sentAt: 'time' },
@@ -116,8 +124,16 @@ function writeMessage(writer: ByteWriter, message: Message): void {
   writer.u8(typeCodes[message.type]);
   writeMemberId(writer, message.from);
   writeMemberId(writer, message.to).count(message.term);
-  const fields = message as Message & Fields;
-  for (const [name, codec] of layoutOf(message).fields) writeField(writer, codec, fields[name]);
+  if (message.type === 'append') {
+    writer.count(message.prevIndex).count(message.prevTerm).count(message.commit).f64(message.sentAt);
+    writeEntries(writer.u8(Number(message.quiet)), message.entries);
+  } else if (message.type === 'appendReply') {
+    writer.u8(Number(message.ok)).count(message.index);
+    writer.count(message.hintIndex).count(message.hintTerm).f64(message.sentAt);
+  } else {
+    const fields = message as Message & Fields;
+    for (const [name, codec] of layoutOf(message).fields) writeField(writer, codec, fields[name]);
+  }
 }
 
 function writeField(writer: ByteWriter, codec: AnyCodec, value: unknown): void {
@@ -156,6 +172,8 @@ function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
 
 function readMessage(reader: ByteReader): Message {
   const code = reader.u8();
+  if (code === typeCodes.append) return readAppend(reader);
+  if (code === typeCodes.appendReply) return readAppendReply(reader);
   const layout = layoutsByCode.get(code);
   if (layout === undefined) throw protocolError(`message type ${code} is unknown`);
   const message: Fields = { type: layout.type };
@@ -164,6 +182,35 @@ function readMessage(reader: ByteReader): Message {
   message.term = reader.count();
   for (const [name, codec] of layout.fields) message[name] = readField(reader, codec);
   return message as Fields & Message;
+}
+
+function readAppend(reader: ByteReader): Message {
+  return {
+    type: 'append',
+    from: readMemberId(reader),
+    to: readMemberId(reader),
+    term: reader.count(),
+    prevIndex: reader.count(),
+    prevTerm: reader.count(),
+    commit: reader.count(),
+    sentAt: reader.f64(),
+    quiet: reader.flag(),
+    entries: readEntries(reader),
+  };
+}
+
+function readAppendReply(reader: ByteReader): Message {
+  return {
+    type: 'appendReply',
+    from: readMemberId(reader),
+    to: readMemberId(reader),
+    term: reader.count(),
+    ok: reader.flag(),
+    index: reader.count(),
+    hintIndex: reader.count(),
+    hintTerm: reader.count(),
+    sentAt: reader.f64(),
+  };
 }
 
 function readField(reader: ByteReader, codec: AnyCodec): unknown {

@@ -1,4 +1,5 @@
 import { type Configuration, electorateOf, witnessOf } from './configuration.js';
+import { Contacts } from './contacts.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
 import { Log } from './log.js';
@@ -49,6 +50,7 @@ export class Core {
   applied: LogIndex;
   /** Processes with an open connection. They are voters and replicas. */
   readonly connected: Set<MemberId>;
+  readonly contacts: Contacts = new Contacts(this);
   /** The snapshot that the host is loading. */
   installing: SnapshotMark | undefined;
   readonly reads: ReadState[] = [];

@@ -18,6 +18,8 @@ export type VoteResult = 'pending' | 'won' | 'lost';
 
 /** The state of a vote, in an order in which the lowest one of a quorum decides. */
 const [REFUSED, PENDING, GRANTED] = [0, 1, 2];
+/** A timer that is later than this was delayed by a pause of the process. */
+const LATE_MS = 10;
 
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
 export class Election {
@@ -37,6 +39,7 @@ export class Election {
   /** Lost campaigns since the last message of a leader. Each one doubles the delay before the next. */
   #attempts = 0;
   #deadline: Milliseconds;
+  #isExtended = false;
 
   constructor(core: Core, promises: Promises, recovery: Recovery) {
     this.#core = core;
@@ -74,6 +77,7 @@ export class Election {
   /** Called for each accepted message of this term's leader. */
   leaderHeard(): void {
     this.#heardAt = this.#core.now;
+    this.#isExtended = false;
     this.#attempts = 0;
     this.#deadline = this.#timeout();
   }
@@ -90,10 +94,14 @@ export class Election {
   }
 
   /**
-   * G4: after a pause of the process, messages that wait in its sockets are read before an election starts.
+   * G4: a late timer shows a pause, which may have stopped the leader or the thread with the sockets as well. The
+   * leader gets the time for another heartbeat, but only once.
    */
-  stalled(): void {
-    this.#deadline = Math.max(this.#deadline, this.#core.now + this.#core.timers.heartbeatMs);
+  extendAfterPause(): void {
+    const { now, timers, connected, leader } = this.#core;
+    if (this.#isExtended || now - this.#deadline <= LATE_MS || !connected.has(leader)) return;
+    this.#isExtended = true;
+    this.#deadline = now + timers.heartbeatMs;
   }
 
   /** E1: all connections to the leader are closed, so the campaign does not wait for the election timeout. */
@@ -133,6 +141,7 @@ export class Election {
     this.#round++;
     const { index, term } = core.log.last;
     for (const to of core.peers) {
+      core.contacts.asked(to);
       core.output.sendNow({
         type: 'preVote',
         from: core.id,

@@ -61,6 +61,7 @@ export class Follower {
     const last = Math.max(message.prevIndex + message.entries.length, unsynced ? 0 : log.base.index);
     this.#matched = Math.max(this.#matched, last);
     this.#raiseCommit(message.commit);
+    if (message.quiet) return;
     output.sendWhenDurable(last, this.#reply(message, true, last, { index: 0, term: 0 }));
   }
 

@@ -23,6 +23,7 @@ export class Leadership {
   /** When the commit index last changed, or when no entry was waiting for a commit. */
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
+  #tickedAt: Milliseconds;
   /** The transfer in progress: the target, and when its current step began. */
   #transfer: { readonly to: MemberId; since: Milliseconds } | undefined;
 
@@ -33,12 +34,13 @@ export class Leadership {
   constructor(core: Core, reads: Reads, barrierUntil: Milliseconds) {
     this.#core = core;
     this.#reads = reads;
-    this.replication = new Replication(core);
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
     for (let index = core.commit + 1; index <= core.log.lastIndex; index++) {
       this.#uncommittedBytes += core.log.entry(index)?.data.length ?? 0;
     }
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
+    this.replication = new Replication(core, this.lease);
+    this.#tickedAt = core.now;
     // W2: without an entry of its term, a witness commits nothing, has no lease and changes no members.
     if (core.isWitness) return;
     this.#append('noop', core.time());
@@ -57,13 +59,15 @@ export class Leadership {
     return index;
   }
 
-  propose(data: Uint8Array): LogIndex | ProposalRefusal {
+  propose(data: Uint8Array, senders: Iterable<MemberId>): LogIndex | ProposalRefusal {
     if (this.#core.isWitness) return 'notLeader';
     if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
     const { uncommittedBytesMax } = this.#core.limits;
     const bytes = this.#uncommittedBytes;
     if (bytes > 0 && bytes + data.length > uncommittedBytesMax) return 'busy';
-    return this.#append('normal', data);
+    const index = this.#append('normal', data);
+    for (const id of senders) this.replication.awaits(id, index);
+    return index;
   }
 
   /**
@@ -121,8 +125,20 @@ export class Leadership {
     this.#reads.confirm(this.replication.quorumRound);
   }
 
+  /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
+  get wakeAt(): Milliseconds {
+    const { barrierUntil } = this.lease;
+    const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
+    return Math.min(this.#heartbeatAt, barrierAt, this.replication.wakeAt, this.#transferEndsAt);
+  }
+
+  get #transferEndsAt(): Milliseconds {
+    return (this.#transfer?.since ?? Number.POSITIVE_INFINITY) + this.#core.timers.electionTimeoutMs;
+  }
+
   tick(): TickResult {
     const { now, log, commit } = this.#core;
+    this.#tickedAt = now;
     this.extendLease();
     this.#abortChange();
     this.commit();
@@ -162,13 +178,14 @@ export class Leadership {
   }
 
   #heartbeat(): void {
-    const { output, id, term, announced, now, connected } = this.#core;
+    const { output, id, term, announced, now, contacts } = this.#core;
     this.#reads.startRound(this.#canServeReads);
     this.#heartbeatAt = this.#nextHeartbeat();
     const leased = this.lease.until > now;
     const time = this.#core.time();
     for (const progress of this.replication.all) {
-      if (!connected.has(progress.id)) continue;
+      if (!this.replication.maySendTo(progress.id)) continue;
+      contacts.asked(progress.id);
       output.send({
         type: 'heartbeat',
         from: id,
@@ -217,10 +234,10 @@ export class Leadership {
    * `timeoutNow`. If the target does not win in time, the old leader campaigns without a commit barrier, too.
    */
   #tickTransfer(): TickResult {
-    const { log, now, timers, output, id, term } = this.#core;
+    const { log, now, output, id, term } = this.#core;
     const transfer = this.#transfer;
     if (transfer === undefined) return 'lead';
-    const late = now - transfer.since > timers.electionTimeoutMs;
+    const late = now >= this.#transferEndsAt;
     if (late && this.#core.isWitness) return 'stepDown';
     if (this.lease.relinquished) return late ? 'reelect' : 'lead';
     if (this.replication.progress(transfer.to)?.match === log.lastIndex) {
@@ -241,6 +258,7 @@ export class Leadership {
   onAcknowledged(): void {
     this.extendLease();
     this.commit();
+    if (this.#core.isWitness) this.#transferToCopy();
     this.#tickTransfer();
   }
 }

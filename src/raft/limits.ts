@@ -35,6 +35,9 @@ export const MIN_BYTES_PER_MS = 16 * 1024;
  */
 export const CAMPAIGN_DELAY_MS = { min: 5, max: 60 } as const;
 
+/** R10: how long a commit index waits for the next entry, if the previous commit was at most this long ago. */
+export const COMMIT_DELAY_MS = 2;
+
 /** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
 export const RECOVERY_TIMEOUTS = { vote: 5, campaign: 10 } as const;
 

@@ -69,6 +69,8 @@ export class Progress {
   repliedAt: Milliseconds = 0;
   /** The highest commit index sent to the follower. */
   sentCommit: LogIndex = 0;
+  /** R10: the highest index for which a caller on the follower waits. */
+  awaited: LogIndex = 0;
   lostState = false;
   /** The follower may be loading a snapshot until this time, so no other one is sent. */
   loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;

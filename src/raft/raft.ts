@@ -57,7 +57,6 @@ export class Raft {
   readonly #reads: Reads;
   /** undefined unless this peer is the leader. */
   #leadership: Leadership | undefined;
-  #tickedAt: Milliseconds;
   /** The last lease end and status returned by `ready()`. */
   #reportedLeaseUntil: Milliseconds = 0;
   #reportedStatus: { role: string; term: Term; leader: MemberId } | undefined;
@@ -73,16 +72,25 @@ export class Raft {
     this.#election = new Election(this.#core, this.#promises, this.#recovery);
     this.#follower = new Follower(this.#core);
     this.#reads = new Reads(this.#core);
-    this.#tickedAt = options.now;
   }
 
-  /** Called every 10 ms. G4: messages that wait in sockets are passed to `step` before. */
+  /** When `tick` has to be called. Each input and each `ready()` can change it. */
+  get wakeAt(): Milliseconds {
+    return Math.min(this.#leadership?.wakeAt ?? this.#election.deadline, this.#core.contacts.wakeAt);
+  }
+
+  /** Section 2.17: whether this peer reaches neither a leader nor a quorum that could elect one. */
+  get isolated(): boolean {
+    return this.#core.contacts.isolated;
+  }
+
+  /** Does nothing before `wakeAt`. G4: messages that wait in sockets are passed to `step` before. */
   tick(now: Milliseconds): void {
     this.#advance(now);
-    const { timers } = this.#core;
-    if (this.#core.now - this.#tickedAt > 2 * timers.heartbeatMs) this.#election.stalled();
-    this.#tickedAt = this.#core.now;
-    this.#recovery.tick();
+    if (this.#core.now < this.wakeAt) return;
+    this.#core.contacts.tick();
+    this.#election.extendAfterPause();
+    this.#recovery.update();
     const result = this.#leadership?.tick();
     if (result === 'stepDown') this.#becomeFollower(this.#core.term, 0);
     else if (result === 'reelect') this.#campaign(true);
@@ -95,17 +103,18 @@ export class Raft {
     const { id } = this.#core;
     // C3: the configuration of this peer may be outdated, so messages of unknown peers count as well.
     if (message.to !== id || message.from === id) return;
+    this.#core.contacts.reset(message.from);
     if (message.term > this.#core.term && adoptsTerm(message)) this.#becomeFollower(message.term, 0);
     this.#dispatch(message);
   }
 
   /**
    * Appends an entry if this peer is the leader. Another leader may replace it: the caller must compare the
-   * entry that commits at the returned index.
+   * entry that commits at the returned index. R10: `senders` are the peers with callers that wait for it.
    */
-  propose(now: Milliseconds, data: Uint8Array): LogIndex | ProposalRefusal {
+  propose(now: Milliseconds, data: Uint8Array, senders: Iterable<MemberId> = []): LogIndex | ProposalRefusal {
     this.#advance(now);
-    return this.#leadership?.propose(data) ?? 'notLeader';
+    return this.#leadership?.propose(data, senders) ?? 'notLeader';
   }
 
   /** C1: changes the members if this peer is the leader. See {@link Leadership.change}. */
@@ -178,6 +187,7 @@ export class Raft {
     this.#advance(now);
     const core = this.#core;
     if (!core.connected.delete(id)) return;
+    core.contacts.reset(id);
     this.#leadership?.peerDown(id);
     this.#onVoteResult(this.#election.peerDown());
     if (core.leader !== id) return;
@@ -308,6 +318,7 @@ export class Raft {
   /** Returns the work that results from the inputs since the last call, or undefined if there is none. */
   ready(now: Milliseconds): Ready | undefined {
     this.#advance(now);
+    this.#recovery.update();
     this.#leadership?.flush();
     const { output, reads } = this.#core;
     const leaseUntil = this.#leaseChange();
@@ -343,6 +354,7 @@ export class Raft {
         return;
       case 'readIndex':
         this.#reads.onReadIndex(message, this.#leased);
+        this.#leadership?.replication.awaits(message.from, this.#core.commit);
         return;
       case 'readIndexReply':
         this.#reads.onReadIndexReply(message);
@@ -463,6 +475,7 @@ export class Raft {
     core.role = 'follower';
     if (core.leader !== leader) this.#reads.fail();
     core.leader = leader;
+    if (leader !== 0) core.contacts.clear();
     this.#election.reset();
   }
 
@@ -470,6 +483,7 @@ export class Raft {
     const core = this.#core;
     core.role = 'leader';
     core.leader = core.id;
+    core.contacts.clear();
     this.#leadership = new Leadership(core, this.#reads, this.#election.barrierUntil);
     this.#leadership.extendLease();
   }

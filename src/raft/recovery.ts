@@ -1,14 +1,14 @@
 /** Elections after a power failure, if entries are acknowledged before they are synced (rules P1 to P4). */
 import type { Core } from './core.js';
 import { RECOVERY_TIMEOUTS } from './limits.js';
-import type { Milliseconds } from './types.js';
+import type { MemberId, Milliseconds } from './types.js';
 
 /** Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them. */
 export class Recovery {
   readonly #core: Core;
   #incomplete: boolean;
-  /** Since when a quorum has been connected without a leader. */
-  #leaderlessSince: Milliseconds;
+  /** Since when a quorum has been connected without a leader, or undefined. */
+  #leaderlessSince: Milliseconds | undefined;
 
   constructor(core: Core, incomplete: boolean) {
     this.#core = core;
@@ -26,19 +26,21 @@ export class Recovery {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.campaign);
   }
 
-  tick(): void {
+  /** Called after each input. */
+  update(): void {
     const core = this.#core;
     if (!core.unsynced) return;
     const { id, servingLeader: leader, log, commit, term, rules, configuration, connected } = core;
     if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;
-    const hasQuorum =
-      rules.quorum(configuration, (voter) => Number(voter === id || connected.has(voter))) > 0;
-    if (leader !== 0 || !hasQuorum) this.#leaderlessSince = core.now;
+    const isConnected = (voter: MemberId) => Number(voter === id || connected.has(voter));
+    const isLeaderless = leader === 0 && rules.quorum(configuration, isConnected) > 0;
+    this.#leaderlessSince = isLeaderless ? (this.#leaderlessSince ?? core.now) : undefined;
     // I4 would wait for ever for entries that all other peers have lost.
-    else if (this.#waited(RECOVERY_TIMEOUTS.vote)) core.reportedCommit = 0;
+    if (this.#waited(RECOVERY_TIMEOUTS.vote)) core.reportedCommit = 0;
   }
 
   #waited(timeouts: number): boolean {
-    return this.#core.now - this.#leaderlessSince >= timeouts * this.#core.timers.electionTimeoutMs;
+    const { now, timers } = this.#core;
+    return now - (this.#leaderlessSince ?? now) >= timeouts * timers.electionTimeoutMs;
   }
 }

@@ -1,4 +1,6 @@
 import type { Core } from './core.js';
+import type { Lease } from './lease.js';
+import { COMMIT_DELAY_MS } from './limits.js';
 import { Progress } from './progress.js';
 import type {
   AppendReply,
@@ -17,10 +19,35 @@ export class Replication {
   readonly #progress = new Map<MemberId, Progress>();
   /** Followers that need a snapshot and are not reported to the host yet. */
   #snapshots: MemberId[] = [];
+  readonly #lease: Lease;
+  /** R10: the newest commit index, when it was reached, and when it is sent without an entry. */
+  #commit: { index: LogIndex; at: Milliseconds; sendAt: Milliseconds };
+  #isCommitDelayed = false;
 
-  constructor(core: Core) {
+  constructor(core: Core, lease: Lease) {
     this.#core = core;
+    this.#lease = lease;
+    this.#commit = { index: core.announced, at: Number.NEGATIVE_INFINITY, sendAt: 0 };
     this.update();
+  }
+
+  /** When a delayed commit index has to be sent. */
+  get wakeAt(): Milliseconds {
+    return this.#isCommitDelayed ? this.#commit.sendAt : Number.POSITIVE_INFINITY;
+  }
+
+  /** R10: a caller on the peer `id` waits until `index` is committed. */
+  awaits(id: MemberId, index: LogIndex): void {
+    const progress = this.#progress.get(id);
+    if (progress !== undefined) progress.awaited = Math.max(progress.awaited, index);
+  }
+
+  /** E12: without a lease, a follower that does not reply gets no messages. They would keep it from campaigning. */
+  maySendTo(id: MemberId): boolean {
+    const { connected, contacts, timers, now } = this.#core;
+    return (
+      connected.has(id) && (contacts.silentMs(id) < timers.leaseMs / 2 || this.#lease.supportedUntil > now)
+    );
   }
 
   /** The followers are all voters, connected or not, and the connected replicas (rule C9). */
@@ -85,8 +112,14 @@ export class Replication {
    * share messages.
    */
   sendEntries(): void {
+    const { announced, now } = this.#core;
+    if (announced > this.#commit.index) {
+      const isSeries = now - this.#commit.at <= COMMIT_DELAY_MS;
+      this.#commit = { index: announced, at: now, sendAt: isSeries ? now + COMMIT_DELAY_MS : now };
+    }
+    this.#isCommitDelayed = false;
     for (const progress of this.all) {
-      if (progress.lostState || !this.#core.connected.has(progress.id)) continue;
+      if (progress.lostState || !this.maySendTo(progress.id)) continue;
       if (progress.state === 'probe') this.#probe(progress);
       else if (progress.state === 'replicate') this.#replicate(progress);
     }
@@ -96,7 +129,7 @@ export class Replication {
   #probe(progress: Progress): void {
     const { now, timers } = this.#core;
     if (now < progress.probeAt) return;
-    if (this.#send(progress, !progress.probed)) {
+    if (this.#send(progress, progress.probed ? 'probe' : 'entries')) {
       progress.probed = true;
       progress.probeAt = now + 2 * timers.heartbeatMs;
     }
@@ -112,15 +145,15 @@ export class Replication {
       inflights.bytes < limits.inflightBytesMax
     ) {
       const first = progress.next;
-      if (!this.#send(progress, true) || progress.next === first) return;
+      if (!this.#send(progress, 'entries') || progress.next === first) return;
     }
-    // Without new entries, an empty message reports the commit index: followers reply to callers when they
-    // apply.
-    if (progress.sentCommit < announced) this.#send(progress, false);
+    if (progress.sentCommit >= announced) return;
+    if (progress.awaited > progress.sentCommit || now >= this.#commit.sendAt) this.#send(progress, 'commit');
+    else this.#isCommitDelayed = true;
   }
 
   /** Returns false if the follower needs a snapshot. */
-  #send(progress: Progress, withEntries: boolean): boolean {
+  #send(progress: Progress, purpose: 'entries' | 'probe' | 'commit'): boolean {
     const { log, output, limits, id, term, announced, now } = this.#core;
     const prevIndex = progress.next - 1;
     const prevTerm = log.term(prevIndex);
@@ -131,7 +164,8 @@ export class Replication {
       this.#snapshots.push(progress.id);
       return false;
     }
-    const entries = withEntries ? log.slice(progress.next, log.lastIndex, limits.appendBytesMax) : [];
+    const entries =
+      purpose === 'entries' ? log.slice(progress.next, log.lastIndex, limits.appendBytesMax) : [];
     output.send({
       type: 'append',
       from: id,
@@ -141,6 +175,7 @@ export class Replication {
       prevTerm,
       commit: announced,
       sentAt: now,
+      quiet: purpose === 'commit',
       entries,
     });
     progress.sentCommit = announced;
@@ -164,7 +199,7 @@ export class Replication {
     for (const progress of this.all) {
       if (progress.inflights.count === 0 || now - progress.waitingSince <= timers.electionTimeoutMs) continue;
       progress.waitingSince = now;
-      this.#send(progress, false);
+      if (this.maySendTo(progress.id)) this.#send(progress, 'probe');
     }
   }
 

@@ -106,6 +106,8 @@ export interface Append extends Envelope {
   readonly prevTerm: Term;
   readonly commit: LogIndex;
   readonly sentAt: Milliseconds;
+  /** R10: the message only reports the commit index. The follower replies only to refuse it. */
+  readonly quiet: boolean;
   readonly entries: readonly Entry[];
 }
 export interface AppendReply extends Envelope {

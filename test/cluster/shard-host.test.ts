@@ -1,5 +1,6 @@
 /** A shard's host on the real core and the real keyspace; time, peers and disk are the test's. */
 import { afterEach, describe, expect, it } from 'vitest';
+import { Alarm } from '../../src/cluster/alarm.js';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import {
   decodeProposal,
@@ -106,7 +107,8 @@ const open = (voters: readonly MemberId[], random32 = () => 1) => {
     time: () => encodeTime(1, groupClock.read()),
   });
   const host = new ShardHost({
-    ...{ shard: 0, raft, machine, log, timeoutMs: 10_000 },
+    ...{ shard: 0, raft, machine, log, timeoutMs: 10_000, failFast: false },
+    alarm: new Alarm(clock, () => {}),
     session: new Session(() => ++sessions),
     transport: new ShardTransport(0, network),
     ...{ clock, groupClock },
@@ -220,7 +222,7 @@ describe('a host', () => {
     host.holdApply();
     const noop = (index: number) => ({ index, term: 1, kind: 'noop', data: time }) as const;
     const append = { ...envelope, prevIndex: 0, prevTerm: 0, commit: 2, sentAt: now() };
-    host.message({ type: 'append', ...append, entries: [noop(1), noop(2)] });
+    host.message({ type: 'append', quiet: false, ...append, entries: [noop(1), noop(2)] });
     const mark = { index: 10, term: 1 };
     expect(raft.installSnapshot(now(), mark)).toBe('dropLog');
     machine.restore(mark, machine.save());
@@ -283,7 +285,7 @@ describe('a host', () => {
     const data = encodePayload(1, TIME, [0, 0], [open, inquiry], false);
     const entries = [{ index: 1, term: 1, kind: 'normal', data } as const];
     const append = { ...envelope, prevIndex: 0, prevTerm: 0, commit: 1, sentAt: now(), entries };
-    host.message({ type: 'append', ...append });
+    host.message({ type: 'append', quiet: false, ...append });
     expect(sizes()).toEqual([5, 0, 0, 5]);
     pass(60_000);
     expect(sizes()).toEqual([5, 0, 0, 5, 0, 0, 0, 0]);
@@ -294,7 +296,7 @@ describe('a host', () => {
     const data = encodePayload(native.clusterVersions.newest + 1, TIME, [0, 0], []);
     const entries = [{ index: 1, term: 1, kind: 'normal', data } as const];
     const append = { ...envelope, prevIndex: 0, prevTerm: 0, commit: 1, sentAt: now(), entries };
-    expect(() => host.message({ type: 'append', ...append })).toThrow(
+    expect(() => host.message({ type: 'append', quiet: false, ...append })).toThrow(
       expect.objectContaining({
         code: 'VERSION',
         message: expect.stringContaining('entry 1 has cluster version'),
@@ -407,7 +409,7 @@ describe('a host', () => {
     };
     machine.slow = true;
     const append = { ...envelope, prevIndex: 0, prevTerm: 0, commit: 3, sentAt: now() };
-    host.message({ type: 'append', ...append, entries: [entry(1), entry(2), entry(3)] });
+    host.message({ type: 'append', quiet: false, ...append, entries: [entry(1), entry(2), entry(3)] });
     expect(host.applying).toBe(true);
     tick(1_000);
     const vote = { from: 3, to: 1, term: 2, lastIndex: 3, lastTerm: 1, transfer: false };

@@ -103,6 +103,7 @@ describe('messages', () => {
     const entry = { term: 1, kind: 'normal', data: Buffer.from('x') } as const;
     const append = {
       type: 'append',
+      quiet: false,
       from: 1,
       to: 2,
       term: 1,

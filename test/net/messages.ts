@@ -65,6 +65,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
   }),
   fc.record({
     type: fc.constant('append' as const),
+    quiet: fc.boolean(),
     ...envelope,
     prevIndex: count,
     prevTerm: count,

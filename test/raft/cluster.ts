@@ -1,5 +1,5 @@
 import type { Configuration } from '../../src/raft/configuration.js';
-import { TIMERS } from '../../src/raft/limits.js';
+import { COMMIT_DELAY_MS, TIMERS } from '../../src/raft/limits.js';
 import { Raft } from '../../src/raft/raft.js';
 import type {
   Entry,
@@ -217,6 +217,13 @@ export class Cluster {
       delivered.push(message);
       this.give(message);
     }
+  }
+
+  /** Like {@link deliver}, and waits for a delayed commit index (R10). */
+  settle(filter?: Filter): void {
+    this.deliver(filter);
+    this.pass(COMMIT_DELAY_MS);
+    this.deliver(filter);
   }
 
   /** A frame arrives, once more perhaps. */

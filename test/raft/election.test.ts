@@ -113,6 +113,7 @@ describe('voting', () => {
     cluster.drop();
     const late = {
       type: 'append',
+      quiet: false,
       from: 2,
       to: 3,
       term: 3,

@@ -21,7 +21,7 @@ describe('a replica', () => {
     const cluster = new Cluster({ peers: 3, replicas: 2 });
     cluster.elect(1);
     cluster.propose(1, 'seen by all');
-    cluster.deliver();
+    cluster.settle();
     expect(cluster.members.map(({ applied }) => applied)).toEqual(Array(5).fill(['seen by all']));
 
     for (const id of [2, 3]) cluster.disconnect(id);

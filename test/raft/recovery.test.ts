@@ -17,7 +17,7 @@ function written(late: MemberId = 0): Cluster {
   cluster.propose(1, 'old');
   cluster.deliver();
   cluster.propose(1, 'new');
-  cluster.deliver(without(late));
+  cluster.settle(without(late));
   cluster.drop();
   return cluster;
 }
@@ -82,7 +82,7 @@ describe('after a power failure', () => {
     const property = fc.property(count, count, fc.boolean(), (lost, later, hasSnapshot) => {
       const cluster = written();
       for (let i = 0; i < lost; i++) cluster.propose(1, 'lost');
-      cluster.deliver();
+      cluster.settle();
       if (hasSnapshot) cluster.compact(3);
       for (const id of [1, 2]) cluster.losePower(id, SYNCED + 1);
       cluster.member(3).alive = false;

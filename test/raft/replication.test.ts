@@ -19,6 +19,7 @@ function append(term: number, prev: Entry | undefined, tail: readonly Entry[]): 
   const prevIndex = prev?.index ?? 0;
   return {
     type: 'append',
+    quiet: false,
     from: 1,
     to: 2,
     term,
@@ -207,7 +208,7 @@ describe('followers that lag', () => {
   it('take a place that a snapshot covers for a match, with the commit index unknown (R1; TR2)', () => {
     const cluster = led();
     for (let write = 0; write < 5; write++) cluster.propose(1, `w${write}`);
-    cluster.deliver();
+    cluster.settle();
     cluster.compact(2);
     cluster.propose(1, 'last');
     cluster.deliver();
@@ -223,8 +224,7 @@ describe('followers that lag', () => {
   it('refuse a snapshot without new entries, and report their index (S3; TR14)', () => {
     const cluster = led();
     for (let write = 0; write < 3; write++) cluster.propose(1, `w${write}`);
-    cluster.deliver();
-    cluster.drop();
+    cluster.settle();
     expect(cluster.install(2, { index: 2, term: 1 })).toBe('refused');
     expect(cluster.wire).toMatchObject([{ type: 'snapshotReply', ok: false, index: 4 }]);
     expect(cluster.install(1, { index: 99, term: 1 })).toBe('refused');

@@ -145,7 +145,8 @@ function describe(message: Message): string {
       return `${head} round=${message.readRound}`;
     case 'append': {
       const entries = message.entries.map((entry) => `${mark(entry)}${entry.kind === 'noop' ? ' noop' : ''}`);
-      return `${head} prev=${message.prevIndex}/${message.prevTerm} commit=${message.commit} [${entries.join(', ')}]`;
+      const content = message.quiet ? 'quiet' : `[${entries.join(', ')}]`;
+      return `${head} prev=${message.prevIndex}/${message.prevTerm} commit=${message.commit} ${content}`;
     }
     case 'appendReply':
       return message.ok

@@ -9,7 +9,7 @@ function afterFailure(): Cluster {
   cluster.elect(LEADER);
   cluster.disconnect(COPY);
   cluster.propose(LEADER, 'acknowledged');
-  cluster.deliver();
+  cluster.settle();
   expect(cluster.member(LEADER).applied).toEqual(['acknowledged']);
   cluster.connect(COPY);
   cluster.crash(LEADER);

@@ -1,3 +1,4 @@
+import { Alarm } from '../../src/cluster/alarm.js';
 import { encodeControl } from '../../src/cluster/entry-payload.js';
 import { ShardHost } from '../../src/cluster/shard-host.js';
 import { Replica } from '../../src/cluster/state-machine.js';
@@ -383,6 +384,16 @@ const defects = {
         };
       }),
     flavour: 'deployments',
+  },
+  'missed-wake-up': {
+    text: '2.5: a sleeping thread ignores an earlier timer',
+    seed: 1,
+    install: () =>
+      replace(Alarm.prototype, 'set', (original) => {
+        return function (this: Alarm, atMs) {
+          if (this.atMs === Number.POSITIVE_INFINITY) original.call(this, atMs);
+        };
+      }),
   },
 } as const satisfies Readonly<Record<string, Defect>>;
 

@@ -10,6 +10,7 @@ import { backlogBytes } from '../../src/net/backlog.js';
 import { frameHeaderBytes } from '../../src/net/frame.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
+import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import type { Peer } from './peer.js';
 import { VirtualReplica, VirtualWitness } from './replica.js';
@@ -37,6 +38,7 @@ export class Process {
   readonly startedAt: number;
   readonly #disk: DiskThread;
   readonly #files: VirtualSnapshotFiles;
+  #hasBegun = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
 
@@ -85,7 +87,9 @@ export class Process {
   }
 
   start(founded: Founded): void {
-    void this.worker.begin(founded);
+    void this.worker.begin(founded).then(() => {
+      this.#hasBegun = true;
+    });
   }
 
   /** Runs `work` in this process after `ms`. After its end nothing runs; in a pause, callbacks wait. */
@@ -96,8 +100,20 @@ export class Process {
   /** Runs `work` in this process now, or after its pause. */
   enter(phase: Phase, work: () => void): void {
     if (this.#hasEnded) return;
-    if (this.#waiting === undefined) work();
-    else this.#waiting[phase].push(work);
+    if (this.#waiting === undefined) {
+      work();
+      this.#checkAlarm();
+    } else this.#waiting[phase].push(work);
+  }
+
+  /** No shard sleeps beyond one of its timers. */
+  #checkAlarm(): void {
+    if (this.#hasEnded || !this.#hasBegun || this.#world.violation !== undefined) return;
+    const { atMs } = this.worker.alarm;
+    for (const shard of this.clients.keys()) {
+      const wakeAt = this.worker.host(shard)?.wakeAt ?? atMs;
+      check(atMs <= wakeAt, 'wake-up', () => `${this.#peer.id}/${shard} sleeps ${atMs - wakeAt} ms too long`);
+    }
   }
 
   pause(): void {
@@ -181,6 +197,7 @@ export class Process {
       })),
       ...{ timeoutMs: TIMEOUT_MS, freshness: this.freshness, fsync: 'always' },
       ...{ dir: this.#peer.disk.dir, snapshotLogBytes: swarm.snapshotLogBytes },
+      failFast: swarm.failFast,
       rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       ...{ backlog: backlogBytes(), sockets: undefined, relay: undefined },
     };

@@ -4,6 +4,8 @@ import type { Random } from './random.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
+  /** Whether isolated peers reject calls at once. */
+  readonly failFast?: boolean;
   readonly peers: number;
   /** Whether the second peer is a witness. */
   readonly hasWitness?: boolean;

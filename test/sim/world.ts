@@ -93,7 +93,11 @@ export class World {
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, flavour === undefined ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
-    this.swarm = { ...(isPlain ? drawn : vary(drawn, new Random(~seed))), ...swarm };
+    this.swarm = {
+      failFast: !isPlain && seed % 4 === 0,
+      ...(isPlain ? drawn : vary(drawn, new Random(~seed))),
+      ...swarm,
+    };
     this.rules = defect?.rules ?? new Rules();
     this.#restore = defect?.install?.();
     this.#trace = trace;

@@ -1,0 +1,67 @@
+import type { Core } from './core.js';
+import type { MemberId, Milliseconds } from './types.js';
+
+/** The oldest heartbeat or pre-vote after which a peer has sent nothing. */
+interface Unanswered {
+  readonly sentAt: Milliseconds;
+  /** When the peer becomes unreachable. Infinity if it already is. */
+  dueAt: Milliseconds;
+}
+
+/**
+ * Tracks the peers that do not reply (E12, section 2.17). Silence counts from a request, so a pause of this
+ * process is not taken for the silence of another one.
+ */
+export class Contacts {
+  readonly #core: Core;
+  readonly #unanswered = new Map<MemberId, Unanswered>();
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
+
+  /** A message that needs a reply was sent to `id`. The reply may wait for two syncs (E2). */
+  asked(id: MemberId): void {
+    const { now, timers, output, connected } = this.#core;
+    if (this.#unanswered.has(id) || !connected.has(id)) return;
+    this.#unanswered.set(id, { sentAt: now, dueAt: now + timers.electionTimeoutMs + 2 * output.syncMs(now) });
+  }
+
+  /** A message of `id` arrived, or its connection closed. */
+  reset(id: MemberId): void {
+    this.#unanswered.delete(id);
+  }
+
+  /** An election is over, so its requests need no reply. */
+  clear(): void {
+    this.#unanswered.clear();
+  }
+
+  /** Returns for how long a reply of `id` has been missing. */
+  silentMs(id: MemberId): Milliseconds {
+    const { now } = this.#core;
+    return now - (this.#unanswered.get(id)?.sentAt ?? now);
+  }
+
+  get wakeAt(): Milliseconds {
+    let at = Number.POSITIVE_INFINITY;
+    for (const { dueAt } of this.#unanswered.values()) at = Math.min(at, dueAt);
+    return at;
+  }
+
+  /** G4: peers become unreachable only in a tick, when waiting messages have been read. */
+  tick(): void {
+    for (const request of this.#unanswered.values()) {
+      if (this.#core.now >= request.dueAt) request.dueAt = Number.POSITIVE_INFINITY;
+    }
+  }
+
+  /** Whether this peer reaches neither a leader nor a quorum. */
+  get isolated(): boolean {
+    const { id, leader, connected, rules, configuration } = this.#core;
+    const reaches = (peer: MemberId) =>
+      connected.has(peer) && this.#unanswered.get(peer)?.dueAt !== Number.POSITIVE_INFINITY;
+    if (reaches(leader)) return false;
+    return rules.quorum(configuration, (voter) => Number(voter === id || reaches(voter))) === 0;
+  }
+}
