@@ -6,10 +6,19 @@ import { Worker } from 'node:worker_threads';
 
 const LOADER = pathToFileURL(createRequire(import.meta.url).resolve('tsx')).href;
 
-/** Starts a process. Its standard output is ignored. Messages use {@link ChildProcess.send}. */
-export function forkScript(script: URL, args: readonly string[] = []): ChildProcess {
+/**
+ * Starts a process. Its standard output is ignored. Messages use {@link ChildProcess.send}.
+ * `prefix` is a command that runs the process.
+ */
+export function forkScript(
+  script: URL,
+  args: readonly string[] = [],
+  prefix: readonly string[] = [],
+): ChildProcess {
+  const [execPath = '', ...execArgv] = [...prefix, process.execPath, '--import', LOADER];
   return fork(fileURLToPath(script), args, {
-    execArgv: ['--import', LOADER],
+    execPath,
+    execArgv,
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     serialization: 'advanced',
   });

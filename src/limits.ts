@@ -64,11 +64,13 @@ export const limits = {
    */
   linkRetryMsMin: 25,
   /** Longest delay before a reconnect, and so the longest time to notice that a peer is back. */
-  linkRetryMsMax: 500,
+  linkRetryMsMax: 150,
   /** Delay before a reconnect after a peer was refused. The reason seldom disappears quickly. */
   linkRefusedRetryMs: 3_000,
   /** Interval of pings on an idle connection. */
   linkPingMs: 1_000,
+  /** Time without heartbeats or their replies after which the network is probed. At least three heartbeats. */
+  linkStallMs: 150,
   /** Time without received data after which a connection is closed. */
   linkSilenceMs: 4_000,
   /** How long `close()` waits for queued frames to be sent. */

@@ -3,12 +3,14 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Machines } from '../../test/chaos/machines.js';
 import { freePeers } from '../../test/support/cluster.js';
 import { forkScript } from '../fork.js';
 import type { Driver } from '../trial.js';
 import type { PeerAnswer, PeerCalls, PeerQuestion } from './peer-process.js';
 
-const NAMES = ['a', 'b', 'c'] as const;
+/** The names of the peers. */
+export const NAMES = ['a', 'b', 'c'] as const;
 const POLL_MS = 5;
 
 /** The peer that creates the load. */
@@ -39,9 +41,9 @@ export class PeerProcess {
   readonly #waiting = new Map<number, { resolve(value: unknown): void; reject(error: Error): void }>();
   #questions = 0;
 
-  constructor(name: string) {
+  constructor(name: string, prefix?: readonly string[]) {
     this.name = name;
-    this.#child = forkScript(new URL('./peer-process.ts', import.meta.url));
+    this.#child = forkScript(new URL('./peer-process.ts', import.meta.url), [], prefix);
     this.#child.on('message', ({ id, value, error }: PeerAnswer) => {
       if (error === undefined) this.#waiting.get(id)?.resolve(value);
       else this.#waiting.get(id)?.reject(new Error(`peer ${name}: ${error}`));
@@ -51,7 +53,13 @@ export class PeerProcess {
       const ended = new Error(`peer ${name} ended (${signal ?? `exit code ${code}`})`);
       for (const { reject } of this.#waiting.values()) reject(ended);
     });
-    process.on('exit', () => this.#child.kill('SIGKILL'));
+    const kill = () => this.#child.kill('SIGKILL');
+    process.on('exit', kill);
+    this.#child.on('exit', () => process.off('exit', kill));
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0;
   }
 
   /** Calls a method of `peer-process.ts`. */
@@ -85,9 +93,9 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Starts all peers. Their directories are in `directory`. Without it, they use memory only. */
-  static async open(directory: string | undefined): Promise<Cluster> {
-    const peers = await freePeers(NAMES);
-    const cluster = new Cluster(NAMES.map((name) => new PeerProcess(name)));
+  static async open(directory: string | undefined, machines?: Machines): Promise<Cluster> {
+    const peers = machines?.peers ?? (await freePeers(NAMES));
+    const cluster = new Cluster(NAMES.map((name) => new PeerProcess(name, machines?.plainPrefix(name))));
     const open = (peer: PeerProcess): Promise<void> => {
       const durable =
         directory === undefined ? {} : { dir: join(directory, peer.name), fsync: 'always' as const };

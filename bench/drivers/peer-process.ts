@@ -1,5 +1,7 @@
-/** A peer in its own process. It runs load on its store when the parent requests it. */
+/** A peer in its own process. It runs load on its store, or on a Redis, when the parent requests it. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type OpenOptions, open, type Store } from 'holdfast';
+import type { RedisOptions } from 'ioredis';
 import { quantile } from '../statistics.js';
 import { timeBlocks } from '../stopwatch.js';
 import { keyOf, taken, ValueMaker } from '../workload.js';
@@ -26,9 +28,18 @@ export interface Counted {
   readonly longestGapMs: number;
 }
 
+/** The calls that holdfast and Redis have in common. */
+interface Target {
+  /** Resolves when two of the three copies have the value. */
+  set(key: string, value: string): Promise<unknown>;
+  incr(key: string): Promise<number>;
+  /** Reads the copy on this machine. */
+  readonly local: { get(key: string): string | null | Promise<string | null> };
+}
+
 /** Increments a counter until it is stopped. */
 class Counting {
-  readonly #store: Store;
+  readonly #store: Target;
   readonly #key: string;
   readonly #lanes: Promise<void>[];
   #acknowledged = 0;
@@ -37,7 +48,7 @@ class Counting {
   #stopped = false;
   #waiting: { readonly until: number; readonly done: () => void } | undefined;
 
-  constructor(store: Store, key: string, inFlight: number) {
+  constructor(store: Target, key: string, inFlight: number) {
     this.#store = store;
     this.#key = key;
     this.#lanes = Array.from({ length: inFlight }, () => this.#lane());
@@ -97,10 +108,35 @@ async function run({ calls, inFlight }: Load, call: (i: number) => Promise<numbe
 class BenchPeer {
   readonly #values = new ValueMaker();
   #opened: Store | undefined;
+  #redis: Target | undefined;
   #counting: Counting | undefined;
 
   async open(options: OpenOptions): Promise<void> {
     this.#opened = await open(options);
+  }
+
+  /** Writes to a Redis instead of a store. */
+  async connectRedis(options: Pick<RedisOptions, 'sentinels' | 'name'>): Promise<void> {
+    const { Redis } = await import('ioredis');
+    const retries = { maxRetriesPerRequest: null, retryStrategy: () => 20, sentinelRetryStrategy: () => 20 };
+    const primary = new Redis({ ...options, ...retries, failoverDetector: true, disconnectTimeout: 1 });
+    const local = new Redis(retries);
+    for (const client of [primary, local]) client.on('error', () => {}); // They connect again.
+    await primary.ping();
+    this.#redis = {
+      set: async (key, value) => (await primary.pipeline().set(key, value).wait(1, 0).exec())?.length,
+      incr: (key) => primary.incr(key),
+      local,
+    };
+  }
+
+  increment(key: string): Promise<number> {
+    return this.#target.incr(key);
+  }
+
+  /** Resolves when the copy on this machine has the value. */
+  async untilLocal(key: string, value: string): Promise<void> {
+    while ((await this.#target.local.get(key)) !== value) await sleep(2);
   }
 
   /** Returns the name of the leader, or undefined if this peer knows none with a lease. */
@@ -113,7 +149,7 @@ class BenchPeer {
 
   /** Sets keys to 100-byte values. */
   write(load: Load): Promise<LoadResult> {
-    const store = this.#store;
+    const store = this.#target;
     return run(load, async (i) => Number(await store.set(keyOf(i), this.#values.make(i, load.inFlight))));
   }
 
@@ -136,7 +172,7 @@ class BenchPeer {
 
   /** Starts to increment `key` continuously. */
   startCounting(key: string, inFlight: number): void {
-    this.#counting = new Counting(this.#store, key, inFlight);
+    this.#counting = new Counting(this.#target, key, inFlight);
   }
 
   watchGaps(): void {
@@ -169,6 +205,10 @@ class BenchPeer {
   async reached(): Promise<readonly [number, number]> {
     const { shards } = await this.#store.status();
     return [shards[0]?.applied ?? 0, shards[0]?.lastIndex ?? 0];
+  }
+
+  get #target(): Target {
+    return this.#redis ?? this.#store;
   }
 
   get #store(): Store {

@@ -13,7 +13,7 @@ const START_MS = 30_000;
 const POLL_MS = 50;
 const GROUP = 'main';
 /** After this silence, sentinels regard the primary as down. The `sentinel.conf` of Redis has 30,000. */
-const DOWN_AFTER_MS = 1_000;
+export const DOWN_AFTER_MS = 1_000;
 
 /** A running system, and a client that finds its way to it after a failover. */
 export interface System extends AsyncDisposable {
@@ -25,7 +25,8 @@ export interface System extends AsyncDisposable {
 
 const CLIENT = { maxRetriesPerRequest: null, retryStrategy: () => 20, sentinelRetryStrategy: () => 20 };
 
-class Processes implements AsyncDisposable {
+/** Processes that end together. */
+export class Processes implements AsyncDisposable {
   readonly #children: ChildProcess[] = [];
 
   start(command: string, args: readonly string[], cwd: string): ChildProcess {
@@ -43,7 +44,7 @@ class Processes implements AsyncDisposable {
 }
 
 /** Polls until `probe` returns true. Errors count as false. */
-async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
+export async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
   const deadlineMs = performance.now() + START_MS;
   while (!(await probe().catch(() => false))) {
     if (performance.now() > deadlineMs) throw new Error(`timeout: ${what}`);

@@ -278,9 +278,10 @@ export class Sockets implements Network {
       backlog: setup.backlog,
       listen: sockets.listen,
       ...(sockets.secret === undefined ? {} : { secret: sockets.secret }),
-      ...(sockets.relays.length === 0
-        ? {}
-        : { limits: { linkHeartbeatGatherMs: limits.linkHeartbeatGatherThreadsMs } }),
+      limits: {
+        linkStallMs: Math.max(limits.linkStallMs, 3 * setup.timers.heartbeatMs),
+        ...(sockets.relays.length > 0 && { linkHeartbeatGatherMs: limits.linkHeartbeatGatherThreadsMs }),
+      },
       random: Math.random,
       hello: () => this.#membership.hello(),
       checkPeer: (hello) => this.#membership.checkPeer(hello),

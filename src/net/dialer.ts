@@ -3,6 +3,7 @@ import { HoldfastError } from '../errors.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';
+import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
 
@@ -24,6 +25,7 @@ export class Dialer {
   readonly #name: string;
   readonly #host: PeerLinkHost;
   readonly #owner: DialerOwner;
+  readonly #probe = new PathProbe();
   #attempt: Connection | undefined;
   #hasSentProof = false;
   #retry: NodeJS.Timeout | undefined;
@@ -62,6 +64,7 @@ export class Dialer {
 
   /** Cancels the attempt or the delay without informing the owner. */
   stop(): void {
+    this.#probe.stop();
     clearTimeout(this.#retry);
     const attempt = this.#attempt;
     this.#attempt = undefined;
@@ -72,7 +75,8 @@ export class Dialer {
     const { limits, secret } = this.#host;
     const keepAlive = { keepAlive: true, keepAliveInitialDelay: limits.linkPingMs };
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
-    const attempt: Connection = performHandshake(connect({ ...address, noDelay: true, ...keepAlive }), {
+    const socket = connect({ ...address, noDelay: true, ...keepAlive });
+    const attempt: Connection = performHandshake(socket, {
       ...{ secret, hello: this.#host.hello(), dial: role, label },
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
@@ -96,6 +100,12 @@ export class Dialer {
     });
     this.#attempt = attempt;
     this.#hasSentProof = false;
+    const isWaiting = () => socket.connecting;
+    this.#probe.start(address, isWaiting, () => {
+      if (!isWaiting()) return;
+      this.reset();
+      attempt.destroy(new HoldfastError('IO', `${label}: the network was cut`));
+    });
   }
 
   #backoffMs(): number {

@@ -22,6 +22,7 @@ export type LinkLimits = { readonly linkPeersMax: number } & Pick<
   | 'linkRetryMsMax'
   | 'linkRefusedRetryMs'
   | 'linkPingMs'
+  | 'linkStallMs'
   | 'linkSilenceMs'
   | 'linkCloseMs'
 >;

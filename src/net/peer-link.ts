@@ -11,6 +11,7 @@ import { HeartbeatCollector } from './heartbeat-collector.js';
 import { decodeBye } from './json-body.js';
 import type { LinkLimits } from './limits.js';
 import { memberIdOf } from './member-id.js';
+import { PathProbe } from './path-probe.js';
 import { RoundRobinQueue } from './round-robin-queue.js';
 
 /** The roles of the two connections to a peer. */
@@ -80,6 +81,9 @@ export class PeerLink {
   readonly #waiting = new RoundRobinQueue();
   /** Connections that have refused a frame since they were last empty. */
   readonly #refusing = new Set<PeerConnection>();
+  readonly #probe = new PathProbe();
+  /** Expires when heartbeats and their replies have stopped. */
+  #stallTimer: NodeJS.Timeout | undefined;
   #up = false;
   #lastError: string | undefined;
   readonly #supersededRuns: string[] = [];
@@ -167,6 +171,25 @@ export class PeerLink {
 
   sendHeartbeat(shard: number, message: Heartbeat | HeartbeatReply): void {
     this.#heartbeats.add(shard, message);
+    const { linkStallMs } = this.#host.limits;
+    this.#stallTimer =
+      this.#stallTimer?.refresh() ?? setTimeout(() => this.#checkPath(linkStallMs / 2), linkStallMs);
+    this.#checkPath(linkStallMs);
+  }
+
+  /** G8: if the peer has been silent for `silentMs` because the network is cut, reconnects as soon as it is back. */
+  #checkPath(silentMs: number): void {
+    const control = this.#control;
+    const { address } = this.#dialer;
+    if (control === undefined || address === undefined || this.#probe.isRunning) return;
+    if (control.silentMs < silentMs) return;
+    const startedAtBytes = control.traffic.bytesReceived;
+    // One connection can recover long before the other one, so one more attempt follows.
+    let attemptsLeft = 1;
+    const isNeeded = () => control.traffic.bytesReceived === startedAtBytes || attemptsLeft-- > 0;
+    this.#probe.start(address, isNeeded, (wasCut) => {
+      if (wasCut) control.destroy(new HoldfastError('IO', `${this.#label}: the network was cut`));
+    });
   }
 
   /**
@@ -306,6 +329,9 @@ export class PeerLink {
     this.#control = control;
     this.#bulk = undefined;
     this.#dialer.stop();
+    this.#probe.stop();
+    clearTimeout(this.#stallTimer);
+    this.#stallTimer = undefined;
     this.#earlyFrames = [];
     this.#refusing.clear();
     this.#waiting.clear();
@@ -326,6 +352,7 @@ export class PeerLink {
   /** Called every `linkPingMs`. `late`: this process was stopped meanwhile, so silence proves nothing. */
   tick(late: boolean): void {
     const { linkPingMs, linkSilenceMs } = this.#host.limits;
+    if (!late) this.#checkPath(1.5 * linkPingMs);
     for (const connection of this.#connections()) {
       connection.pingIfIdle(linkPingMs / 2);
       if (late || connection.silentMs < linkSilenceMs) continue;

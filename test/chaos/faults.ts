@@ -1,6 +1,7 @@
 /** What happens to the peers of a chaos run. Each fault ends by itself. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { TIMERS } from '../../src/raft/limits.js';
 import type { ProcessCluster } from '../support/processes.js';
 import type { SeededRandom } from '../support/random.js';
 import type { Machines } from './machines.js';
@@ -13,6 +14,8 @@ export interface Target {
   readonly durable: boolean;
   /** Whether the only fault is the replacement of one peer after another. */
   readonly rolling: boolean;
+  /** Whether no fault justifies an election. */
+  readonly harmless: boolean;
   /** Ends with the last replacement that has begun. */
   replaced: Promise<void>;
   /** Starts a peer and its clients again. */
@@ -151,8 +154,19 @@ const KINDS: Readonly<Record<string, Kind>> = {
   'wrong clock': { fault: wrongClock, weight: 2, machine: true },
 };
 
+/** Faults after which the leader must still lead. */
+const HARMLESS: readonly [string, Fault][] = [
+  ['short pause', (target, name, ms) => pause(target, name, ms % (TIMERS.electionTimeoutMs / 2))],
+  ['slow disk', long(slowDisk)],
+  ['wrong clock', wrongClock],
+];
+
 /** Picks a fault that is possible for `target`. Returns its name and the fault. */
-export function pickFault({ durable, rolling, machines }: Target, random: SeededRandom): [string, Fault] {
+export function pickFault(
+  { durable, rolling, harmless, machines }: Target,
+  random: SeededRandom,
+): [string, Fault] {
+  if (harmless) return random.pick(HARMLESS);
   if (rolling) return ['replace', replace];
   const possible = Object.entries(KINDS).filter(
     ([, kind]) => (durable || !kind.durable) && (machines !== undefined || !kind.machine),

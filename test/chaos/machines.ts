@@ -77,7 +77,7 @@ export class Machines implements AsyncDisposable {
 
   /** Addresses of the peers. */
   get peers(): Record<string, string> {
-    return Object.fromEntries(this.#names.map((name) => [name, `${this.#subnet(name)}.2:${PORT}`]));
+    return Object.fromEntries(this.#names.map((name) => [name, `${this.host(name)}:${PORT}`]));
   }
 
   /** Directory of a peer, on its own disk. */
@@ -88,7 +88,31 @@ export class Machines implements AsyncDisposable {
   /** The command that runs a program on a machine, without the program. */
   prefix(name: string): string[] {
     const env = [`LD_PRELOAD=${this.#library}`, `FAULTS=${this.#faults(name)}`];
-    return [...this.#enter, 'nsenter', `--net=/run/netns/${name}`, 'env', ...env];
+    return [...this.plainPrefix(name), 'env', ...env];
+  }
+
+  /** Like {@link prefix}, without the library that disturbs disks and clocks. */
+  plainPrefix(name: string): string[] {
+    return [...this.#enter, 'nsenter', `--net=/run/netns/${name}`];
+  }
+
+  /** IP address of a machine. */
+  host(name: string): string {
+    return `${this.#subnet(name)}.2`;
+  }
+
+  /** Drops all packets from and to a machine, until {@link heal}. */
+  async isolate(name: string): Promise<void> {
+    const own = this.host(name);
+    for (const other of this.#names)
+      this.#cuts.push(`${own} . ${this.host(other)}`, `${this.host(other)} . ${own}`);
+    await this.#drop();
+  }
+
+  /** Ends all cuts at once. */
+  async heal(): Promise<void> {
+    this.#cuts.length = 0;
+    await this.#drop();
   }
 
   /** Drops all packets from one machine to another, until {@link restore} was called as often. */

@@ -16,18 +16,26 @@ const options = new Command('chaos')
   )
   .option('--seconds <n>', 'duration', whole, RUN_SECONDS)
   .option('--seed <n>', 'first seed (default: random)', whole)
+  .option('--harmless', 'only short pauses, slow disks and wrong clocks: each election is needless', false)
   .parse()
-  .opts<{ seconds: number; seed?: number }>();
-const { seconds, seed: first = randomInt(1_000_000) } = options;
+  .opts<{ seconds: number; seed?: number; harmless: boolean }>();
+const { seconds, harmless, seed: first = randomInt(1_000_000) } = options;
 
 for (let left = seconds, seed = first; left > 0; left -= RUN_SECONDS, seed++) {
-  const run = { seed, seconds: Math.min(left, RUN_SECONDS), log: (line: string) => console.log(`  ${line}`) };
+  const run = {
+    seed,
+    harmless,
+    seconds: Math.min(left, RUN_SECONDS),
+    log: (line: string) => console.log(`  ${line}`),
+  };
   console.log(`seed ${seed}, ${run.seconds} s`);
   const { violations, ...numbers } = await runChaos(run);
   console.log(JSON.stringify(numbers));
   if (violations.length === 0) continue;
   for (const violation of violations.slice(0, 20)) console.error(violation);
-  console.error(`${violations.length} violations; npm run chaos -- --seed ${seed} --seconds ${run.seconds}`);
+  console.error(
+    `${violations.length} violations; npm run chaos -- --seed ${seed} --seconds ${run.seconds}${harmless ? ' --harmless' : ''}`,
+  );
   process.exitCode = 1;
   break;
 }

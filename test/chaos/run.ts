@@ -10,6 +10,8 @@ import { Machines } from './machines.js';
 export interface ChaosOptions {
   readonly seed: number;
   readonly seconds: number;
+  /** Causes only faults that justify no election. */
+  readonly harmless?: boolean;
   /** Receives a line for each fault. */
   readonly log?: (line: string) => void;
 }
@@ -27,6 +29,8 @@ export interface ChaosResult {
   readonly unknown: number;
   readonly refused: number;
   readonly faults: number;
+  /** New terms in all shards. With `harmless`, each one is needless. */
+  readonly elections: number;
   /** From the end of the last fault until every peer wrote and read every key again. */
   readonly healMs: number;
   /** Empty if all is well. */
@@ -148,18 +152,30 @@ async function listsOf(peer: PeerProcess): Promise<Map<string, string[]>> {
   return lists;
 }
 
+async function termsOf(peer: PeerProcess): Promise<number> {
+  const { shards } = await peer.ask<{ shards: { term: number }[] }>('status');
+  return shards.reduce((sum, { term }) => sum + term, 0);
+}
+
 /** Runs a cluster for `seconds` and checks everything that its clients saw. */
-export async function runChaos({ seed, seconds, log = () => {} }: ChaosOptions): Promise<ChaosResult> {
+export async function runChaos({
+  seed,
+  seconds,
+  harmless = false,
+  log = () => {},
+}: ChaosOptions): Promise<ChaosResult> {
   const random = new SeededRandom(seed);
-  const shards = random.pick([1, 1, 3]);
+  // With several shards, transfers for balance would count as elections.
+  const shards = harmless ? 1 : random.pick([1, 1, 3]);
   const durable = !random.once(3);
-  const kind = { shards, durable, rolling: !durable && random.once(2) };
+  const kind = { shards, durable, harmless, rolling: !harmless && !durable && random.once(2) };
   await using machines = Machines.areSupported() ? await Machines.open(NAMES) : undefined;
   const options = { shards, durable, snapshotLogBytes: SNAPSHOT_LOG_BYTES };
   await using cluster = await ProcessCluster.open(options, machines);
   const chaos = new Chaos({ ...kind, cluster, machines }, random, log);
   await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
   await Promise.all(cluster.names.map((name) => chaos.begin(name)));
+  const firstTerms = await termsOf(cluster.peer('a'));
   await chaos.disturb(seconds);
   const healMs = await chaos.heal();
   const expiry = await chaos.expiry();
@@ -173,6 +189,7 @@ export async function runChaos({ seed, seconds, log = () => {} }: ChaosOptions):
     of.filter(({ kind }) => kinds.includes(kind)).length;
   return {
     ...{ ...kind, machines: machines !== undefined, faults, healMs, violations },
+    elections: (await termsOf(cluster.peer('a'))) - firstTerms,
     writes: count(['write'], history.seen),
     reads: count(['read', 'leased'], history.seen),
     unknown: count(['unknown'], history.failed),

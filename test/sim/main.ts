@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError } from 'commander';
 import { BREAKS, type Break, isBreak } from './breaks.js';
+import { runHarmless } from './harmless.js';
 import { type Report, runSchedule } from './schedule.js';
 import { FLAVOUR_NAMES, type Flavour, isFlavour } from './swarm.js';
 
@@ -25,6 +26,7 @@ interface Options {
   readonly seed?: number;
   readonly break?: Break;
   readonly flavour?: Flavour;
+  readonly harmless?: true;
   readonly trace?: true;
 }
 
@@ -35,6 +37,7 @@ const options = new Command('sim')
   .option('--seed <n>', 'the first seed (default: random)', whole)
   .option('--break <name>', `break one rule on purpose: ${Object.keys(BREAKS).join(', ')}`, breakName)
   .option('--flavour <name>', `run only schedules of one kind: ${FLAVOUR_NAMES.join(', ')}`, flavourName)
+  .option('--harmless', 'only short pauses and cut-off followers: fails at a needless election')
   .option('--trace', 'print every step; meant for one schedule')
   .parse()
   .opts<Options>();
@@ -79,14 +82,19 @@ console.log(
 while (total.schedules < schedulesMax && performance.now() - began < secondsMax * 1_000) {
   const seed = first + total.schedules;
   const trace = options.trace === undefined ? undefined : (line: string) => console.log(line);
-  const report = await runSchedule(seed, { broken: options.break, flavour, trace });
+  const report = await (options.harmless ? runHarmless : runSchedule)(seed, {
+    broken: options.break,
+    flavour,
+    trace,
+  });
   add(report);
   if (report.failure !== undefined) {
     const broken = options.break === undefined ? '' : ` --break ${options.break}`;
     const only = flavour === undefined ? '' : ` --flavour ${flavour}`;
+    const harmless = options.harmless ? ' --harmless' : '';
     console.log(`seed ${seed}: ${report.failure.name}: ${report.failure.message}`);
     if (report.failure.name !== 'Violation') console.log(report.failure.stack);
-    console.log(`replay: npm run sim -- --seed ${seed} --schedules 1${broken}${only} --trace`);
+    console.log(`replay: npm run sim -- --seed ${seed} --schedules 1${broken}${only}${harmless} --trace`);
     console.log(`sim: failed after ${status()}`);
     process.exit(1);
   }

@@ -22,18 +22,25 @@ export interface Report {
 }
 
 /** Runs one cluster from its first start, through faults, to the state that it must reach after them. */
-export async function runSchedule(seed: number, options: WorldOptions = {}): Promise<Report> {
+export function runSchedule(seed: number, options: WorldOptions = {}): Promise<Report> {
   const world = new World(seed, options);
   const faults = new Faults(world);
-  let failure: Error | undefined;
-  world.trace(() => JSON.stringify(world.swarm));
-  try {
+  return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     faults.start();
     await world.run(world.swarm.faultsMs);
     const healthy = heal(world, faults);
     await settle(world, healthy);
     await checkLists(world, healthy);
+  });
+}
+
+/** Runs `schedule`, and closes the world. */
+export async function reportOf(seed: number, world: World, schedule: () => Promise<void>): Promise<Report> {
+  let failure: Error | undefined;
+  world.trace(() => JSON.stringify(world.swarm));
+  try {
+    await schedule();
   } catch (error) {
     failure = error instanceof Error ? error : new Error(String(error));
   } finally {

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { BREAKS, type Break } from './breaks.js';
+import { runHarmless } from './harmless.js';
 import { type Report, runSchedule } from './schedule.js';
 import { FAULTS, type FaultKind, type Flavour, type Swarm } from './swarm.js';
 import { World, type WorldOptions } from './world.js';
@@ -59,6 +60,10 @@ describe('simulated clusters', () => {
 
   it('lose nothing while two releases alternate (V4)', { timeout: 120_000 }, async () => {
     expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
+  });
+
+  it('keep their leader through short pauses and cut-off followers', { timeout: 120_000 }, async () => {
+    for (const seed of [1, 2, 3]) expect((await runHarmless(seed)).failure).toBeUndefined();
   });
 
   it('have a witness in some schedules without a flavour', () => {

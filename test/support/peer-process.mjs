@@ -15,6 +15,7 @@ let pushing;
 let overwriting;
 const lines = new Map();
 const waits = new Map();
+const disconnects = [];
 const failovers = [];
 const diskEvents = [];
 
@@ -33,6 +34,7 @@ async function standInLine(line, keys) {
 const answers = {
   async open(options) {
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
+    on.peer = ({ name, up }) => up || disconnects.push(name);
     openedFromMs = nowMs();
     store = await open({ ...options, on });
   },
@@ -54,6 +56,7 @@ const answers = {
   // Of the first shard, whose replica is the first keyspace of the process.
   parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(1, part)),
   failovers: () => failovers,
+  disconnects: () => disconnects,
   diskEvents: () => diskEvents,
   close: () => store.close(),
   // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.

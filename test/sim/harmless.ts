@@ -1,0 +1,55 @@
+/** Schedules with default timers in which no fault justifies an election. */
+import { TIMERS } from '../../src/raft/limits.js';
+import { check } from './checkers/violation.js';
+import { Random } from './random.js';
+import { type Report, reportOf } from './schedule.js';
+import type { Swarm } from './swarm.js';
+import { World, type WorldOptions } from './world.js';
+
+const FAULTS = 20;
+/** With the time since the last heartbeat and the drift of clocks, this is just below the election timeout. */
+const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
+
+function drawSwarm(random: Random): Partial<Swarm> {
+  return {
+    ...{ peers: random.pick([3, 3, 5]), shards: 1, timers: TIMERS, limits: {}, hasWitness: false },
+    ...{ clients: 1, pendingMax: 1, thinkMs: random.pick([50, 5_000]), valueBytes: 0 },
+    network: {
+      ...{ loss: 0, duplication: 0, delayMs: random.pick([0.2, 1, 3]), bytesPerMs: 100_000, reorder: false },
+      ...{ queueBytesMax: 1e7, reconnectMs: 20, noticeMs: random.pick([5, 4_000]), resets: true },
+    },
+    disk: { syncMs: random.pick([1, 10, 50]), bytesPerMs: 100_000 },
+  };
+}
+
+/** Pauses any peers for a short time, or cuts a follower off for a long one. */
+async function disturb(world: World): Promise<void> {
+  const { random, peers, network, scheduler } = world;
+  if (random.chance(0.7)) {
+    for (const { process } of peers) if (random.chance(0.5)) process?.pause();
+    await world.run(scheduler.now + random.between(0, PAUSE_MS_MAX));
+    for (const { process } of peers) process?.resume();
+  } else {
+    const { id } = random.pick(peers.filter((peer) => peer !== world.leader(0)));
+    for (const other of world.ids) {
+      network.cut(id, other);
+      network.cut(other, id);
+    }
+    await world.run(scheduler.now + random.between(0, 2_000));
+    network.heal();
+  }
+  await world.run(scheduler.now + random.between(300, 1_000));
+}
+
+/** Runs one cluster. Each election after its start is a failure. */
+export function runHarmless(seed: number, options: WorldOptions = {}): Promise<Report> {
+  const world = new World(seed, { ...options, swarm: drawSwarm(new Random(~seed)) });
+  const term = () => world.leader(0)?.host(0)?.raft.status().term ?? Number.NaN;
+  return reportOf(seed, world, async () => {
+    for (const peer of world.peers) world.start(peer);
+    await world.run(5_000);
+    const first = term();
+    for (let i = 0; i < FAULTS; i++) await disturb(world);
+    check(term() === first, 'needless elections', () => `the term rose from ${first} to ${term()}`);
+  });
+}
