@@ -32,7 +32,7 @@ const SLOW = [
   'test/log/{directory-lock,power}.test.ts',
   'test/resp/{administration,clients}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
-  'test/resp/{config-set,databases}.test.ts',
+  'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',
 ];
 

@@ -11,6 +11,7 @@ export type { BackupOptions } from './backups/schedule.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
 export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
+export type { SnapshotCounts } from './cluster/snapshot-statistics.js';
 export type { VersionStatus } from './cluster/version-changes.js';
 export { AsyncCommands } from './commands/async.js';
 export type {

@@ -106,7 +106,7 @@ export const limits = {
   respLineBytesMax: 64 * KiB,
   /** Requests of a connection without a reply. Above this, no more are read. */
   respPendingMax: 2_048,
-  /** Size of these requests. */
+  /** Size of these requests, and estimated size of their replies. */
   respPendingBytesMax: 32 * MiB,
   /**
    * Bytes that a blocked client can send in advance. Above this, nothing is read, and a disconnect is not

@@ -16,6 +16,7 @@ import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { ClusterMetrics } from './metrics.js';
+import type { SnapshotCounts } from './snapshot-statistics.js';
 import type { VersionStatus } from './version-changes.js';
 
 /** The state of a shard on one peer. */
@@ -46,6 +47,8 @@ export interface ShardStatus {
   readonly snapshotIndex: number;
   /** Whether this peer is writing a snapshot that shortens its log. Missing in a store without a log. */
   readonly isCompacting?: boolean;
+  /** The snapshots that this peer has taken. Missing in a store without a log. */
+  readonly snapshots?: SnapshotCounts | undefined;
   /**
    * Index of the last entry that each follower has stored, by name. The leader reports it to the other peers twice a
    * second. Missing in a store without a log.

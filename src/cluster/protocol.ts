@@ -11,6 +11,7 @@ import type { LinkPeer } from '../net/link.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { Abandoned } from './session.js';
+import type { SnapshotCounts } from './snapshot-statistics.js';
 import type { ShardTimings } from './timings.js';
 import type { VersionStatus } from './version-changes.js';
 
@@ -110,6 +111,7 @@ export interface HostStatus extends RaftStatus {
   /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
   readonly isCompacting?: boolean;
+  readonly snapshots?: SnapshotCounts | undefined;
 }
 
 /** The voters and the version of a shard, as its leader reports them. */

@@ -195,8 +195,8 @@ export class ShardWorker {
       const report = this.#reports.get(status.shard);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       const matches = report?.term === status.term ? report.matches : own;
-      const isCompacting = this.#snapshotsOf(status.shard)?.isCompacting ?? false;
-      return { ...status, version: versions.status(), matches, isCompacting };
+      const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
+      return { ...status, version: versions.status(), matches, isCompacting, snapshots: statistics?.counts };
     });
   }
 

@@ -27,6 +27,7 @@ import type { OpenFile, SnapshotIo } from './platform.js';
 import type { Failure, ShardId } from './protocol.js';
 import type { ShardHost } from './shard-host.js';
 import type { ShardLog } from './shard-log.js';
+import { SnapshotStatistics } from './snapshot-statistics.js';
 import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
 import type { Replica } from './state-machine.js';
 import type { ShardTransport } from './transport.js';
@@ -113,6 +114,7 @@ interface IncomingTransfer {
 
 /** The snapshots of one shard. */
 export class Snapshots {
+  readonly statistics: SnapshotStatistics;
   readonly #deps: SnapshotsDeps;
   readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
   /** For each follower, the index of the last snapshot that was sent over its current connection. */
@@ -136,6 +138,7 @@ export class Snapshots {
 
   constructor(deps: SnapshotsDeps) {
     this.#deps = deps;
+    this.statistics = new SnapshotStatistics(deps.clock);
     this.#logBytesMax = this.#randomLogBytesMax();
   }
 
@@ -248,7 +251,7 @@ export class Snapshots {
 
   /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path. */
   #take(): Promise<string> {
-    this.#taking ??= this.#takeNow().finally(() => {
+    this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
       this.#taking = undefined;
     });
     return this.#taking;

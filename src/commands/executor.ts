@@ -35,13 +35,16 @@ export interface Request {
   readonly command: CommandFact;
   /** The database that a Redis client has selected. Default: 0. */
   readonly database?: number | undefined;
+  /** The id of a subscriber in this process that receives no invalidations for this request. */
+  readonly origin?: number | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
 }
 
-/** Returns `argv` as native code and the log need it: a prefix names any database other than 0. */
-export function addressedArgv({ argv, database }: Request): readonly Argument[] {
-  return database ? ['HOLDFAST.DB', database, ...argv] : argv;
+/** Returns `argv` as native code and the log need it: prefixes name the origin, and any database other than 0. */
+export function addressedArgv({ argv, database, origin }: Request): readonly Argument[] {
+  const addressed = database ? ['HOLDFAST.DB', database, ...argv] : argv;
+  return origin === undefined ? addressed : ['HOLDFAST.FROM', origin, ...addressed];
 }
 
 /**

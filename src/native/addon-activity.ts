@@ -28,6 +28,9 @@ interface ActivityReport {
   readonly perSecond: Traffic;
   readonly errors: readonly (readonly [code: string, count: number])[];
   readonly errorReplies: number;
+  /** The numbers of reads from connections, and of writes to them. */
+  readonly reads: number;
+  readonly writes: number;
   readonly slowLogLength: number;
   /** The samples of the latency monitor, with the oldest first. */
   readonly spikes: readonly (readonly [atSeconds: number, ms: number])[];
@@ -64,6 +67,18 @@ export interface KeyspaceCounters {
   readonly peakBytes: number;
   readonly scripts: number;
   readonly libraries: number;
+  readonly functions: number;
+  readonly scriptBytes: number;
+  readonly libraryBytes: number;
+  readonly luaBytes: number;
+  /** The time of the searches for expired keys, and the number of those that have left some. */
+  readonly sweepMs: number;
+  readonly unfinishedSweeps: number;
+  /** The time above the memory limit: in the present period, and in all periods. */
+  readonly exceededMs: number;
+  readonly totalExceededMs: number;
+  /** The keys in all client-side caches of the store. */
+  readonly trackedItems: number;
 }
 
 /** `id` is the first keyspace of the store. The functions that record do nothing if it no longer exists. */
@@ -90,6 +105,14 @@ export interface NativeActivity {
   setNoTouch(isOn: boolean): void;
   /** Returns the numbers of large values that are freed in the background, for the whole process. */
   lazyFreeCounts(): [pending: number, freed: number];
+  /** Stops the running script of a shard. Returns the text of an error, or `null`. */
+  killScript(id: number): string | null;
+  /** Converts each value of a shard to the RDB format and back. Returns the text of an error, or `null`. */
+  reloadValues(id: number): string | null;
+  /** Sets whether the cron thread removes the expired keys of a shard. */
+  setActiveExpire(id: number, isOn: boolean): void;
+  /** Returns hexadecimal digits, or `0` if the shard does not have the key. */
+  valueDigest(id: number, database: number, key: Buffer): string;
   /** Whether a text matches a pattern as in `KEYS`. */
   matchesGlob(pattern: string, text: string): boolean;
 }

@@ -169,6 +169,9 @@ export interface CommandFact {
    * `none`: it has no keys. `found`: they depend on the arguments, use {@link Native.slotsOf}.
    */
   keys: { first: number; last: number; step: number } | { counted: number } | 'all' | 'none' | 'found';
+  /** The words that `resp/reference/traits.ts` describes, separated by spaces. */
+  traits: string;
+  subcommands: readonly CommandFact[];
 }
 
 /** Which keys are evicted at the limit. See {@link MemoryOptions.maxMemoryPolicy}. */

@@ -1,5 +1,5 @@
 /** The native functions for pipelines. See `native/src/binding/pipeline.rs`. */
-import type { Encoded } from './addon.js';
+import type { Argument, Encoded } from './addon.js';
 
 /** The indexes in the Int32Array `state`. It holds the numeric arguments and results, so that a call creates no object. */
 export const PipelineState = {
@@ -26,6 +26,8 @@ export interface PipelineFunctions {
    * request is a write.
    */
   encodePipeline(input: Buffer, state: Int32Array, pending: number): Encoded;
+  /** Returns the present size of the values that a request reads completely. */
+  expectedBytes(argv: readonly Argument[]): number;
   /** Adds `count` requests to the statistics. `errors`: empty, or the start of each reply. */
   recordPipeline(
     input: Buffer,

@@ -16,6 +16,8 @@ export interface ClientConnection {
   readonly outputBytes: number;
   /** Bytes of received requests that have not started yet. */
   readonly inputBytes: number;
+  /** Whether the connection accepts no further requests and messages. */
+  readonly isEnded: boolean;
   /** The file descriptor of the socket, or -1 for an in-process client. */
   readonly descriptor: number;
   /**
@@ -68,6 +70,8 @@ export class Client {
   stopMonitor: (() => void) | undefined;
   /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */
   unblock: ((kind: UnblockKind) => void) | undefined;
+  /** Whether the client waits for a key, with a timeout. */
+  hasTimeout = false;
   /** `undefined` if the client has none. */
   subscriptions: Subscriptions | undefined;
   /** `undefined` without `CLIENT TRACKING ON`. */

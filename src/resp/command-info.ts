@@ -12,6 +12,7 @@ import {
 } from './command.js';
 import { array, bulk, error, integer, map, nil, record, set, status } from './encode.js';
 import { CATALOG, COMMAND_LIST, type Description } from './reference/catalog.js';
+import { historyOf, sinceOf } from './reference/history.js';
 import { findKeys, type KeySpec, keyRange } from './reference/key-specs.js';
 import type { Parameter } from './reference/syntax.js';
 
@@ -79,9 +80,13 @@ function parametersReply(
 
 function docsReply(commands: readonly Description[], protocol: ReplyEncoding): string {
   const pairs = commands.map(({ name, summary, group, parameters, subcommands }) => {
+    const since = sinceOf(name);
+    const history = historyOf(name).map(({ version, text }) => array([bulk(version), bulk(text)]));
     const fields = {
       summary: bulk(summary),
+      since: since && bulk(since),
       group: bulk(group),
+      history: history.length > 0 ? set(history, protocol) : undefined,
       arguments: parametersReply(parameters, protocol),
       subcommands: subcommands.length > 0 ? docsReply(subcommands, protocol) : undefined,
     };
@@ -120,6 +125,15 @@ function list(argv: readonly Buffer[]): string {
   );
 }
 
+/** The options of `SET` and `BITFIELD` determine how they use their key. */
+function keyFlagsOf({ flags }: KeySpec, argv: readonly Buffer[]): readonly string[] {
+  if (!flags.includes('variable_flags')) return flags;
+  const [name, , ...rest] = argv.map(nameOf);
+  if (name === 'SET' && !rest.includes('GET', 1)) return ['OW', 'update'];
+  if (name === 'BITFIELD' && !rest.includes('SET') && !rest.includes('INCRBY')) return ['RO', 'access'];
+  return flags.filter((flag) => flag !== 'variable_flags');
+}
+
 function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client): string {
   const command = descriptionOf(argv);
   if (command === undefined) return error('ERR Invalid command specified');
@@ -129,7 +143,7 @@ function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client):
     return error('ERR Invalid number of arguments specified for command');
   const withFlags = nameOf(subcommand) === 'GETKEYSANDFLAGS';
   const found = specs.flatMap((spec) => {
-    const flags = set(spec.flags.filter((flag) => flag !== 'variable_flags').map(status), protocol);
+    const flags = set(keyFlagsOf(spec, argv).map(status), protocol);
     return findKeys(spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
   });
   if (found.length > 0 && found.every((key) => key !== undefined)) return array(found);

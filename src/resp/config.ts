@@ -30,12 +30,20 @@ const OLD_NAMES: ReadonlyMap<string, string> = new Map([
   ['zset-max-ziplist-value', 'zset-max-listpack-value'],
   ['list-max-ziplist-size', 'list-max-listpack-size'],
 ]);
+/** Features of Redis that are always off. Their settings are 0, for these reasons. */
+const ALWAYS_OFF: ReadonlyMap<string, string> = new Map([
+  ['busy-reply-threshold', 'a limit of steps ends long scripts'],
+  ['lua-time-limit', 'a limit of steps ends long scripts'],
+  ['list-compress-depth', 'lists are not compressed'],
+  ['min-replicas-to-write', 'each write needs a majority of the peers'],
+]);
 /** Longer patterns match nothing: no name is half as long. */
 const PATTERN_BYTES_MAX = 128;
 
 /** Returns the fixed settings of a store. Settings without a counterpart are missing, like unknown names in Redis. */
 export function settingsOf({ dir, fsync }: StoreConfig): Settings {
   return new Map([
+    ...Array.from(ALWAYS_OFF.keys(), (name) => [name, '0'] as const),
     // Snapshots depend on the size of the log, not on time.
     ['save', ''],
     ['appendonly', dir === undefined ? 'no' : 'yes'],
@@ -77,6 +85,7 @@ export function configGet(argv: readonly Buffer[], { protocol }: Client, server:
 
 /** Returns why a fixed or local setting cannot have this value, or `undefined` if it can. */
 function refusalOf(name: string, value: string, { settings }: ServerContext): string | undefined {
+  if (ALWAYS_OFF.has(name) && value !== '0') return `only 0 is supported, because ${ALWAYS_OFF.get(name)}`;
   // Tools set values such as `save ""` without reading them first.
   if (settings.has(name)) return settings.get(name) === value ? undefined : "can't set immutable config";
   const local = LOCAL_SETTINGS.get(name);

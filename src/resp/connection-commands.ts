@@ -15,7 +15,7 @@ import {
 } from './command.js';
 import { COMMAND } from './command-info.js';
 import { configGet, configRewrite, configSet } from './config.js';
-import { DEBUG, lolwut } from './debug.js';
+import { DEBUG, killScript, lolwut } from './debug.js';
 import * as encode from './encode.js';
 import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
@@ -81,6 +81,8 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['CONFIG', family(CONFIG)],
   ['COMMAND', COMMAND],
   ['DEBUG', family(DEBUG)],
+  ['SCRIPT', family({ KILL: { arity: 2, run: killScript } })],
+  ['FUNCTION', family({ KILL: { arity: 2, run: killScript } })],
   ['LATENCY', family(LATENCY)],
   ['SLOWLOG', family(SLOWLOG)],
   ['MEMORY', family(MEMORY)],
@@ -132,7 +134,8 @@ export function connectionCommand(name: string, argv: readonly Buffer[]): BoundC
     if (command === undefined) {
       // The store has other subcommands, such as MEMORY USAGE.
       if (factOf(name) !== undefined) return undefined;
-      return encode.error(`ERR unknown subcommand '${excerpt(argv[1])}'. Try ${name} HELP.`);
+      const reason = name === 'DEBUG' ? ' Hooks into the internals of Redis do not exist in holdfast.' : '';
+      return encode.error(`ERR unknown subcommand '${excerpt(argv[1])}'. Try ${name} HELP.${reason}`);
     }
     if (!fitsArity(command.arity, argv.length)) return wrongArity(`${name}|${subcommand}`);
   }

@@ -90,6 +90,10 @@ export class Connection implements ClientConnection {
     return this.#parser.bufferedBytes;
   }
 
+  get isEnded(): boolean {
+    return this.#ended;
+  }
+
   get descriptor(): number {
     return descriptorOf(this.#socket);
   }

@@ -1,4 +1,4 @@
-/** `LOLWUT`, and the subcommands of `DEBUG` that do not change the process. */
+/** `LOLWUT`, `DEBUG` and `SCRIPT KILL`. */
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { requestOf } from '../commands/client-api.js';
 import { limits } from '../limits.js';
@@ -7,7 +7,7 @@ import { withoutTouch } from '../native/no-touch.js';
 import { decodeReply } from '../native/reply.js';
 import { digest } from '../rdb/index.js';
 import type { Client, ServerContext } from './client.js';
-import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from './command.js';
+import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from './command.js';
 import * as encode from './encode.js';
 import { REDIS_VERSION } from './info.js';
 
@@ -52,6 +52,36 @@ async function digestOfShards(
   let total = 0n;
   for (const id of keyspaces) total += BigInt(`0x${await digest(id)}`);
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
+}
+
+function digestsOfValues(
+  [, , ...keys]: readonly Buffer[],
+  { database }: Client,
+  { keyspaces }: ServerContext,
+): string {
+  const digests = keys.map((key) =>
+    keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0'),
+  );
+  return encode.array(digests.map((hex = '') => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
+}
+
+function reload(_: readonly Buffer[], __: Client, { keyspaces }: ServerContext): string {
+  const error = keyspaces.map((id) => native.reloadValues(id)).find(Boolean);
+  return error ? encode.error(error) : encode.OK;
+}
+
+function setActiveExpire([, , flag]: readonly Buffer[], _: Client, { keyspaces }: ServerContext): string {
+  const number = integerOf(flag);
+  if (number === undefined) return encode.error(NOT_INTEGER);
+  for (const id of keyspaces) native.setActiveExpire(id, number !== 0n);
+  return encode.OK;
+}
+
+/** Runs `SCRIPT KILL` and `FUNCTION KILL`. In the log they would wait for the script. */
+export function killScript(_: readonly Buffer[], __: Client, { keyspaces }: ServerContext): string {
+  const errors = keyspaces.map((id) => native.killScript(id));
+  if (errors.includes(null)) return encode.OK;
+  return encode.error(errors.find((text) => text?.startsWith('UNKILLABLE')) ?? String(errors[0]));
 }
 
 /** Clients parse all of these fields. The address of the value stays secret. */
@@ -139,9 +169,12 @@ function sampleReply([, , type]: readonly Buffer[], { protocol }: Client): strin
 /** The subcommands of `DEBUG`. */
 export const DEBUG: CommandTable = {
   DIGEST: { arity: 2, run: digestOfShards },
+  'DIGEST-VALUE': { arity: -2, run: digestsOfValues },
   ERROR: { arity: 3, run: ([, , text]) => encode.error(String(text)) },
   OBJECT: { arity: 3, run: describeValue },
   POPULATE: { arity: -3, run: populate },
   PROTOCOL: { arity: 3, run: sampleReply },
+  RELOAD: { arity: 2, run: reload },
+  'SET-ACTIVE-EXPIRE': { arity: 3, run: setActiveExpire },
   SLEEP: { arity: 3, run: delay },
 };

@@ -4,7 +4,12 @@
  */
 
 import { parseBlocking } from '../commands/blocking-request.js';
-import type { EncodedExecutor, ReadStrategy, Request } from '../commands/executor.js';
+import {
+  addressedArgv,
+  type EncodedExecutor,
+  type ReadStrategy,
+  type Request,
+} from '../commands/executor.js';
 import { factOf } from '../commands/table.js';
 import type { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
@@ -74,6 +79,8 @@ export class Dispatcher {
   /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
   #logRequests = 0;
   #barrierReads = 0;
+  /** The estimated size of the replies to reads since no request was pending. */
+  #reservedBytes = 0;
   #blocked: Blocked | undefined;
   /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
@@ -202,7 +209,7 @@ export class Dispatcher {
     switch (name) {
       case 'MULTI':
         if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
-        this.#setQueue(new TransactionQueue(this.#client.database));
+        this.#setQueue(new TransactionQueue(this.#client));
         return encode.OK;
       case 'EXEC':
         return this.#exec();
@@ -307,8 +314,17 @@ export class Dispatcher {
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const request = { argv, command, database };
+    const request = { argv, command, database, origin: this.#client.tracking?.origin };
+    if (!command.write && !this.#reserveReply(request)) return undefined;
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
+  }
+
+  /** Returns whether a read may start. Pending reads run even if the client reads no replies. */
+  #reserveReply(request: Request): boolean {
+    if (this.#logRequests === 0 && this.#barrierReads === 0) this.#reservedBytes = 0;
+    else if (this.#reservedBytes >= limits.respPendingBytesMax) return false;
+    else this.#reservedBytes += this.#executor.handle.expectedBytes(addressedArgv(request));
+    return true;
   }
 
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
@@ -321,7 +337,9 @@ export class Dispatcher {
   /** Runs a blocking command. All earlier requests must have ended. */
   #block(request: Request, timeoutMs: number | undefined): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
-    return this.#waitFor(new BlockedRequest(this.#executor, request, timeoutMs, this.#client));
+    const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
+    this.#client.hasTimeout = timeoutMs !== undefined;
+    return this.#waitFor(blocked);
   }
 
   #waitFor(blocked: Blocked): Promise<Encoded> {
@@ -330,6 +348,7 @@ export class Dispatcher {
     return blocked.reply.finally(() => {
       this.#blocked = undefined;
       this.#client.unblock = undefined;
+      this.#client.hasTimeout = false;
     });
   }
 

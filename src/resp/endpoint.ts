@@ -105,6 +105,11 @@ export class Endpoint {
     return this.#counters;
   }
 
+  /** Records the event `disk` for `INFO`. */
+  setDiskFull(isFull: boolean): void {
+    this.#counters.set('isDiskFull', Number(isFull));
+  }
+
   /** Opens an in-process connection, and returns the end of the client. */
   connect(): Duplex {
     const [client, server] = MemorySocket.pair();

@@ -1,18 +1,22 @@
 /** `INFO` and `ROLE`. They use the words of Redis, because clients and monitoring tools parse them. */
 
 import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { hostname, machine, release, type } from 'node:os';
 import type { StoreStatus } from '../cluster/engine.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { ServerContext } from './client.js';
 import { array, bulk, integer } from './encode.js';
+import { withDefaults } from './info-defaults.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
 import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
 
 /** The implemented version of Redis. */
 export const REDIS_VERSION = '7.2.0';
+/** The runs of the cron thread in a second. */
+const CRON_HZ = 10;
 
 type Section = (server: ServerContext, status: StoreStatus) => readonly Field[];
 
@@ -95,16 +99,33 @@ function serverFields(server: ServerContext, { name }: StoreStatus): Field[] {
     node_version: process.versions.node,
     os: `${type()} ${release()} ${machine()}`,
     arch_bits: 64,
+    monotonic_clock: 'POSIX clock_gettime',
     multiplexing_api: 'libuv',
+    atomicvar_api: 'rust-std',
     process_id: process.pid,
     run_id: runId(server),
     tcp_port: server.port,
     server_time_usec: Math.floor(native.wallMs() * 1000),
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / 86_400),
+    hz: CRON_HZ,
+    configured_hz: CRON_HZ,
+    lru_clock: Math.floor(native.wallMs() / 1000) % 2 ** 24,
     executable: process.execPath,
     config_file: '',
   });
+}
+
+/** Returns the CPU time of the application's thread. As in Redis, only Linux has these fields. */
+function mainThreadCpu(): Field[] {
+  try {
+    const stat = readFileSync(`/proc/self/task/${process.pid}/stat`, 'latin1');
+    const columns = stat.slice(stat.lastIndexOf(')')).split(' ');
+    const seconds = (at: number) => (Number(columns[at]) / 100).toFixed(6);
+    return Object.entries({ used_cpu_sys_main_thread: seconds(13), used_cpu_user_main_thread: seconds(12) });
+  } catch {
+    return [];
+  }
 }
 
 function cpu(): Field[] {
@@ -112,6 +133,7 @@ function cpu(): Field[] {
   return [
     ['used_cpu_sys', (system / 1e6).toFixed(6)],
     ['used_cpu_user', (user / 1e6).toFixed(6)],
+    ...mainThreadCpu(),
   ];
 }
 
@@ -159,10 +181,18 @@ function keyspace({ keyspaces }: ServerContext): Field[] {
   });
 }
 
-function clientCounts({ counters }: ServerContext): readonly Field[] {
+/** Buffers and timeouts are those of this thread, so that `INFO` does not wait for the other one. */
+function clientCounts({ counters, clients }: ServerContext, { name, peers }: StoreStatus): readonly Field[] {
+  const own = [...clients.values()];
+  const largest = (buffer: 'inputBytes' | 'outputBytes') =>
+    Math.max(0, ...own.map(({ connection }) => connection[buffer]));
   return [
     ['connected_clients', counters.get('connectedClients')],
     ['maxclients', limits.respConnectionsMax],
+    ['cluster_connections', peers.filter((peer) => peer.up && peer.name !== name).length],
+    ['client_recent_max_input_buffer', largest('inputBytes')],
+    ['client_recent_max_output_buffer', largest('outputBytes')],
+    ['clients_in_timeout_table', own.filter(({ hasTimeout }) => hasTimeout).length],
     ['blocked_clients', counters.get('blockedClients')],
     ['tracking_clients', counters.get('trackingClients')],
   ];
@@ -196,7 +226,7 @@ export async function infoText(server: ServerContext, wanted: readonly string[])
       : ['all', 'everything', title.toLowerCase()].includes(name);
   const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
   const texts = chosen.map(([title, section]) => {
-    const lines = section(server, status).map(([name, value]) => `${name}:${value}\r\n`);
+    const lines = withDefaults(title, section(server, status)).map(([name, value]) => `${name}:${value}\r\n`);
     return `# ${title}\r\n${lines.join('')}`;
   });
   return texts.join('\r\n');

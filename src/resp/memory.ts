@@ -1,6 +1,7 @@
 /** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. */
 import { totalmem } from 'node:os';
 import { native } from '../native/addon.js';
+import type { KeyspaceCounters } from '../native/addon-activity.js';
 import type { Client, ServerContext } from './client.js';
 import type { CommandTable } from './command.js';
 import * as encode from './encode.js';
@@ -21,7 +22,7 @@ function measure(server: ServerContext) {
     used,
     peak: Math.max(used, sum(counters.map(({ peakBytes }) => peakBytes))),
     scripts: Math.max(...counters.map(({ scripts }) => scripts)),
-    libraries: counters[0]?.libraries ?? 0,
+    counters,
     dataset: sum(shards.flatMap(({ memoryByType }) => Object.values(memoryByType))),
     resident: process.memoryUsage.rss(),
     maxMemory,
@@ -37,8 +38,13 @@ function human(bytes: number): string {
 
 /** Returns the section `Memory`. */
 export function memoryFields(server: ServerContext): Field[] {
-  const { used, peak, scripts, libraries, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
+  const { used, peak, scripts, counters, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
   const [pending, freed] = native.lazyFreeCounts();
+  const total = (name: keyof KeyspaceCounters) => sum(counters.map((shard) => shard[name]));
+  const buffers = Array.from(
+    server.clients.values(),
+    ({ connection, queuedBytes }) => connection.inputBytes + connection.outputBytes + queuedBytes,
+  );
   const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
   return Object.entries({
     ...size('used_memory', used),
@@ -50,11 +56,25 @@ export function memoryFields(server: ServerContext): Field[] {
     used_memory_dataset_perc: `${((100 * dataset) / used).toFixed(2)}%`,
     ...size('total_system_memory', totalmem()),
     number_of_cached_scripts: scripts,
-    number_of_libraries: libraries,
+    number_of_libraries: counters[0]?.libraries ?? 0,
+    number_of_functions: counters[0]?.functions ?? 0,
+    ...size('used_memory_lua', total('luaBytes')),
+    used_memory_vm_eval: total('luaBytes'),
+    ...size('used_memory_vm_total', total('luaBytes')),
+    used_memory_scripts_eval: total('scriptBytes'),
+    used_memory_functions: total('libraryBytes'),
+    ...size('used_memory_scripts', total('scriptBytes') + total('libraryBytes')),
     ...size('maxmemory', maxMemory),
     maxmemory_policy: maxMemoryPolicy,
     mem_fragmentation_ratio: (resident / used).toFixed(2),
     mem_fragmentation_bytes: resident - used,
+    // As in a Redis without statistics of the allocator.
+    allocator_allocated: used,
+    allocator_active: resident,
+    allocator_resident: resident,
+    allocator_frag_ratio: (resident / used).toFixed(2),
+    allocator_frag_bytes: resident - used,
+    mem_clients_normal: sum(buffers),
     mem_allocator: 'mimalloc',
     lazyfree_pending_objects: pending,
     lazyfreed_objects: freed,

@@ -99,6 +99,10 @@ export function persistenceFields(server: ServerContext, { shards }: StoreStatus
   const { counters, nowMs } = server;
   const isSaving = counters.get('runningSaves') > 0;
   const totals = shardTotals(server);
+  const snapshots = shards.flatMap((shard) => shard.snapshots ?? []);
+  const longest = (time: 'lastMs' | 'runningMs') =>
+    seconds(Math.max(-1, ...snapshots.map((one) => one[time])));
+  const failures = sum(snapshots.map((one) => one.failures));
   return Object.entries({
     loading: Number(shards.some(({ ready }) => !ready)),
     current_cow_size: totals('snapshotBytes'),
@@ -111,6 +115,12 @@ export function persistenceFields(server: ServerContext, { shards }: StoreStatus
     rdb_saves: counters.get('saves'),
     aof_enabled: server.settings.get('dir') ? 1 : 0,
     aof_rewrite_in_progress: Number(shards.some(({ isCompacting }) => isCompacting)),
+    aof_last_rewrite_time_sec: longest('lastMs'),
+    aof_current_rewrite_time_sec: longest('runningMs'),
+    aof_last_bgrewrite_status: failures > 0 ? 'err' : 'ok',
+    aof_rewrites: sum(snapshots.map(({ count }) => count)),
+    aof_rewrites_consecutive_failures: failures,
+    aof_last_write_status: counters.get('isDiskFull') ? 'err' : 'ok',
     aof_current_size: sum(shards.map(({ logBytes }) => logBytes)),
   });
 }

@@ -17,6 +17,7 @@ const NAMES = [
   'saveStartedAtMs',
   'lastSaveAtMs',
   'lastSaveMs',
+  'isDiskFull',
   'lastSaveFailed',
 ] as const;
 

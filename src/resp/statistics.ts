@@ -27,8 +27,9 @@ export function shardTotals({ keyspaces }: ServerContext): (name: Amount) => num
 
 /** Returns the section `Stats`. */
 export function totalFields(server: ServerContext): Field[] {
-  const { total, perSecond, errorReplies } = native.activity(activityId(server));
+  const { total, perSecond, errorReplies, reads, writes } = native.activity(activityId(server));
   const shards = shardTotals(server);
+  const { exceededMs, totalExceededMs, trackedItems } = native.keyspaceCounters(activityId(server));
   const names = (topic: Topic) => native.subscribedNames(activityId(server), topic);
   return Object.entries({
     total_connections_received: server.counters.get('connectionsReceived'),
@@ -40,15 +41,23 @@ export function totalFields(server: ServerContext): Field[] {
     instantaneous_output_kbps: (perSecond.outputBytes / 1024).toFixed(2),
     rejected_connections: server.counters.get('connectionsRejected'),
     expired_keys: shards('expiredKeys'),
+    expired_time_cap_reached_count: shards('unfinishedSweeps'),
+    expire_cycle_cpu_milliseconds: shards('sweepMs'),
     evicted_keys: shards('evictedKeys'),
+    total_eviction_exceeded_time: totalExceededMs,
+    current_eviction_exceeded_time: exceededMs,
     pubsub_channels: names(Topic.channel),
     pubsub_patterns: names(Topic.pattern),
     pubsubshard_channels: names(Topic.shardChannel),
     tracking_total_keys: names(Topic.key),
+    tracking_total_items: trackedItems,
     tracking_total_prefixes: names(Topic.prefix),
     keyspace_hits: shards('hits'),
     keyspace_misses: shards('misses'),
     total_error_replies: errorReplies,
+    dump_payload_sanitizations: commandStatistics(server).find(({ name }) => name === 'restore')?.calls ?? 0,
+    total_reads_processed: reads,
+    total_writes_processed: writes,
   });
 }
 

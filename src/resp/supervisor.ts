@@ -62,7 +62,7 @@ export class Supervisor {
     if (
       refuse === undefined &&
       this.#pause.isActive &&
-      command?.name !== 'client|unpause' &&
+      mayPause(name, argv, command) &&
       this.#pause.defers(this.#writes(name))
     ) {
       return undefined;
@@ -156,6 +156,12 @@ export class Supervisor {
     if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
     feedMonitors(this.#server, `${call.database} ${this.#client.address}`, withoutPasswords(call));
   }
+}
+
+/** As in Redis, a request that cannot run receives its error at once. Internal commands have no description. */
+function mayPause(name: string, argv: readonly Buffer[], command: Description | undefined): boolean {
+  if (command === undefined) return name.startsWith('HOLDFAST.');
+  return command.name !== 'client|unpause' && fitsArity(command.arity, argv.length);
 }
 
 function startOf(reply: Encoded): string {

@@ -37,7 +37,7 @@ const sendOnThreads = onEveryThread(
   ({ clients }, id: number, invalidations: readonly Invalidation[]) => {
     const client = clients.get(id);
     client?.connection.push(encodeFor(client, invalidations));
-    return client !== undefined;
+    return client?.connection.isEnded === false;
   },
 );
 
@@ -73,6 +73,11 @@ export class Tracking {
     this.#server = server;
     this.#inbox = this.#open();
     server.counters.add('trackingClients', 1);
+  }
+
+  /** With `NOLOOP`, the id that marks the requests of this client in the log. */
+  get origin(): number | undefined {
+    return this.options.flags.has('noloop') ? this.#inbox.subscriber.id : undefined;
   }
 
   /** Adds the prefixes, and replaces the other options. Returns false if the prefixes need too much memory. */
@@ -116,13 +121,26 @@ export class Tracking {
     const inbox = new Inbox(this.#server.keyspaces, {
       asPush: () => false,
       onMessages: (messages) => {
-        const changes = decodeReplies(messages, true) as Buffer[][];
+        const changes = this.#combine(decodeReplies(messages, true) as Buffer[][]);
         this.#send(changes.map((keys) => (keys.length === 0 ? null : encode.array(keys.map(encode.bulk)))));
       },
       onLoss: () => this.#client.connection.destroy(),
     });
     inbox.subscriber.subscribe(Topic.flush, Buffer.alloc(0));
     return inbox;
+  }
+
+  /** `BCAST` sends one message for each prefix. A change without keys invalidates all keys. */
+  #combine(changes: readonly Buffer[][]): readonly Buffer[][] {
+    const { flags, prefixes } = this.options;
+    if (!flags.has('bcast')) return changes;
+    if (changes.some((keys) => keys.length === 0)) return [[]];
+    const byPrefix = new Map<Buffer | undefined, Buffer[]>();
+    for (const key of changes.flat()) {
+      const prefix = prefixes.find((start) => start.equals(key.subarray(0, start.length)));
+      if (!byPrefix.get(prefix)?.push(key)) byPrefix.set(prefix, [key]);
+    }
+    return [...byPrefix.values()];
   }
 
   #track(requests: readonly (readonly Buffer[])[]): void {

@@ -25,8 +25,10 @@ export class TransactionQueue {
   #bytes = 0;
   /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
   #database: number;
+  readonly #origin: number | undefined;
 
-  constructor(database: number) {
+  constructor({ database, tracking }: Client) {
+    this.#origin = tracking?.origin;
     this.#database = database;
   }
 
@@ -43,7 +45,8 @@ export class TransactionQueue {
   add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): boolean {
     this.#bytes += argv.reduce((sum, argument) => sum + argument.length + limits.respArgumentBytes, 0);
     if (this.#bytes > limits.respTransactionBytesMax) return false;
-    if (typeof step !== 'function') this.requests.push({ argv, command: step, database: this.#database });
+    if (typeof step !== 'function')
+      this.requests.push({ argv, command: step, database: this.#database, origin: this.#origin });
     else if (nameOf(argv[0]) === 'SELECT') {
       const database = databaseOf(argv[1]);
       if (typeof database === 'number') this.#database = database;

@@ -58,7 +58,8 @@ const TRACKING = [
   ...[
     'a CLIENT TRACKING OFF; CLIENT TRACKING ON BCAST PREFIX u: PREFIX t:; CLIENT TRACKING ON BCAST PREFIX u',
   ],
-  ...['a CLIENT TRACKINGINFO', 'b MSET u:1 1 v:1 1', 'b DEL u:1', 'a CLIENT TRACKING OFF', 'b SET u:1 1'],
+  ...['a CLIENT TRACKINGINFO', 'b MSET u:1 1 v:1 1', 'b DEL u:1'],
+  ...['b MSET u:1 1 u:2 1', 'a CLIENT TRACKING OFF', 'b SET u:1 1'],
   ...['b SUBSCRIBE __redis__:invalidate', 'a CLIENT TRACKING ON REDIRECT @b; GET k; DEL k', 'a FLUSHDB'],
   ...['a GET k; RESET; SET k 1; CLIENT GETREDIR'],
 ];

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { native } from '../../src/native/addon.js';
 import { COMMANDS } from '../../src/resp/connection-commands.js';
 import { CATALOG } from '../../src/resp/reference/catalog.js';
-import { keyRange } from '../../src/resp/reference/key-specs.js';
+import { keySpecsOf } from '../../src/resp/reference/key-specs.js';
 import { fewestArguments } from '../../src/resp/reference/syntax.js';
 import { SeededRandom } from '../support/random.js';
 import { type Redis as RedisServer, redisVersion, startRedis } from '../support/redis.js';
@@ -26,17 +26,17 @@ afterAll(() => {
 
 const isPublic = (name: string) => !/^holdfast\./i.test(name);
 
-test('the syntax of each native command has the arity and the keys of its row', () => {
-  for (const { name, arity, keys } of native.commandTable().filter(({ name }) => isPublic(name))) {
-    const command = CATALOG.get(name.toUpperCase());
-    expect.soft(command, name).toBeDefined();
-    if (command === undefined || command.subcommands.length > 0) continue;
-    expect.soft(1 + fewestArguments(command.parameters), name).toBe(Math.abs(arity));
-    // A channel selects a shard, but is no key.
-    if (typeof keys === 'string' || name === 'publish') continue;
-    if ('counted' in keys)
-      expect.soft(command.keySpecs, name).toMatchObject([{ counted: true, index: keys.counted }]);
-    else expect.soft(keyRange(command.keySpecs), name).toEqual([keys.first, keys.last, keys.step]);
+test('the documented syntax of each native command has the arity and the keys of its row', () => {
+  const rows = native.commandTable().filter(({ name }) => isPublic(name));
+  const paths = rows.flatMap(({ name, subcommands }) =>
+    subcommands.length === 0 ? [[name]] : subcommands.map((child) => [name, child.name]),
+  );
+  for (const path of paths) {
+    const name = path.join('|').toUpperCase();
+    const { parameters = [], arity = 0, keySpecs = [] } = CATALOG.get(name) ?? {};
+    expect.soft(path.length + fewestArguments(parameters), name).toBe(Math.abs(arity));
+    const flags = keySpecs.map((spec) => spec.flags.join('+'));
+    expect.soft(keySpecsOf(parameters, path.length, flags), name).toEqual(keySpecs);
   }
 });
 
@@ -175,6 +175,9 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       ...requests.map((request) => `COMMAND GETKEYS ${request}`),
       ...[
         'COMMAND GETKEYSANDFLAGS lmove a b left left',
+        ...['set k get', 'set k v nx get', 'bitfield set get u8 0', 'bitfield k get u8 0 incrby u8 0 1'].map(
+          (request) => `COMMAND GETKEYSANDFLAGS ${request}`,
+        ),
         'COMMAND INFO get nope config|get',
         'COMMAND DOCS nope',
       ],
@@ -204,6 +207,23 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
         [await ask(redis, `COMMAND LIST FILTERBY ${filter}`)].flat().sort();
       expect.soft(await names(ours), filter).toEqual(await names(theirs));
     }
+  });
+
+  test('commands were introduced and changed in the same versions', async () => {
+    type Docs = Record<string, { since: string; history?: string[][]; subcommands?: Docs }>;
+    const versions = (docs: Docs = {}): [string, unknown][] =>
+      Object.entries(docs).flatMap(([name, { since, history = [], subcommands }]) => [
+        [
+          name,
+          new Set([since, ...history.map(([version]) => version).filter((version) => version !== '7.2.0')]),
+        ],
+        ...versions(subcommands),
+      ]);
+    const of = async (port?: number) =>
+      new Map(versions(JSON.parse(await cli(port, '--json', 'COMMAND', 'DOCS'))));
+    const [own, other] = await Promise.all([of(store.respAddress?.port), of(server.port)]);
+    expect(own.get('set')).toContain('2.6.12');
+    for (const [name, found] of own) if (other.has(name)) expect.soft(found, name).toEqual(other.get(name));
   });
 
   test('redis-cli builds its hints from COMMAND DOCS', async () => {

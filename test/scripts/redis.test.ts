@@ -64,6 +64,22 @@ const REQUESTS = [
   ...words('FCALL ECHO 1 k v', 'FCALL echo 0', 'FCALL echo x', 'FCALL_RO echo 0', 'FUNCTION STATS'),
   ...words('FUNCTION LIST WITHCODE', 'FUNCTION LIST LIBRARYNAME b', 'FUNCTION LIST x', 'FUNCTION RESTORE x'),
   ...words('FUNCTION DELETE b', 'FUNCTION DELETE a', 'FUNCTION DUMP'),
+  ['FUNCTION', 'LOAD', library('"quoted"', ECHO)],
+  [
+    'FUNCTION',
+    'LOAD',
+    library(
+      'c',
+      "redis.register_function{ function_name = 'f', callback = function() end, description = {} }",
+    ),
+  ],
+  ...words(
+    'FUNCTION LIST WITHCODE WITHCODE',
+    'FUNCTION LIST LIBRARYNAME a LIBRARYNAME b',
+    'FUNCTION RESTORE a b c',
+  ),
+  ...words('FUNCTION FLUSH a b', 'FUNCTION FLUSH', 'SCRIPT DEBUG NO', 'SADD letters c a b'),
+  ['EVAL', "return redis.call('sort', 'letters', 'by', 'nosort')", '0'],
 ];
 
 async function ask(client: RawClient, argv: string[]): Promise<string> {

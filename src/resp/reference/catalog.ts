@@ -1,20 +1,17 @@
 /**
- * The descriptions of all commands of Redis clients. The native command table provides the arity, and whether a
- * command writes or needs memory. The texts in this folder add the rest, as `NAME syntax - Summary. (traits)`.
+ * The descriptions of all commands of Redis clients. The texts in this folder document each command, as
+ * `NAME syntax - Summary.` Subcommands are named `PARENT|NAME`.
  *
- * Subcommands are named `PARENT|NAME`, and inherit the traits of their parent. These traits exist:
- *
- * - `@name`: an ACL category that does not follow from the group and the flags.
- * - `RW+insert`: the flags of the next key. The default is `RO+access` for reads and `RW+update` for writes.
- * - `random`, `unordered`: the reply or its order can vary.
- * - `request/response`: the policies for clients of a Redis Cluster.
- * - Any other word is a flag of Redis.
+ * A command of the native table has its arity, flags, categories and keys from its row. The commands of connections
+ * have no row. Their syntax determines the arity and the keys, and their traits follow the summary in parentheses.
  */
 import { factOf } from '../../commands/table.js';
+import type { CommandFact } from '../../native/addon.js';
 import { DATA_COMMANDS } from './data-commands.js';
-import { isMovable, type KeySpec, keySpecsOf } from './key-specs.js';
+import { isMovable, type KeySpec, keySpecsOf, rowKeySpecs } from './key-specs.js';
 import { SERVER_COMMANDS } from './server-commands.js';
 import { fewestArguments, isVariadic, type Parameter, parseSyntax } from './syntax.js';
+import { categoriesOf, isFlag, keyTraitsOf, rowFlags, tipsOf } from './traits.js';
 
 /** An entry of the texts. */
 interface CatalogEntry {
@@ -38,82 +35,40 @@ export interface Description extends Omit<CatalogEntry, 'traits'> {
 }
 
 const ENTRY = /^(\S+) ?(.*?) - (.*\.)(?: \((.*)\))?$/;
-const KEY_FLAGS = /^(RO|RW|OW|RM|not_key)\b/;
-const TIPS: Readonly<Record<string, string>> = {
-  random: 'nondeterministic_output',
-  unordered: 'nondeterministic_output_order',
-};
-/** The ACL categories in the order of Redis, each with the groups and flags that imply it. */
-const CATEGORIES: Readonly<Record<string, readonly string[]>> = {
-  keyspace: ['generic'],
-  read: ['readonly'],
-  write: ['write'],
-  set: ['set'],
-  sortedset: ['sorted-set'],
-  list: ['list'],
-  hash: ['hash'],
-  string: ['string'],
-  bitmap: ['bitmap'],
-  hyperloglog: ['hyperloglog'],
-  geo: ['geo'],
-  stream: ['stream'],
-  pubsub: ['pubsub'],
-  admin: ['admin'],
-  fast: ['fast'],
-  slow: ['slow'],
-  blocking: ['blocking'],
-  dangerous: ['admin'],
-  connection: ['connection'],
-  transaction: ['transactions'],
-  scripting: ['scripting'],
+/** The ACL categories of the groups, for commands without a row. */
+const GROUP_TRAITS: Readonly<Record<string, readonly string[]>> = {
+  connection: ['@connection'],
+  transactions: ['@transaction'],
 };
 
 function parseEntries(group: string, text: string): CatalogEntry[] {
   const entries = text.trim().split(/\n(?=\S)/);
   return entries.map((entry) => {
     const [, name = '', syntax = '', summary = '', traits] = ENTRY.exec(entry.replace(/\s+/g, ' ')) ?? [];
-    return { name: name.toLowerCase(), group, syntax, summary, traits: traits?.split(' ') ?? [] };
+    const row = rowOf(name.toLowerCase());
+    const own = [...(traits?.split(' ') ?? []), ...(GROUP_TRAITS[group] ?? [])];
+    return { name: name.toLowerCase(), group, syntax, summary, traits: row?.traits.split(' ') ?? own };
   });
 }
 
-/** Returns the flags from the native table. Scripts and messages go through the log, but are no writes for Redis. */
-function nativeFlags({ name, group, syntax }: CatalogEntry): string[] {
-  const [parent = '', subcommand] = name.split('|');
-  const fact = factOf(parent);
-  if (fact === undefined || fact.keys === 'none' || group === 'scripting' || group === 'pubsub') return [];
-  if (subcommand !== undefined && !syntax.startsWith('key')) return [];
-  return [fact.write ? 'write' : 'readonly', ...(fact.grows ? ['denyoom'] : [])];
-}
-
-function tipsOf(trait: string): string[] {
-  const [request, response] = trait.split('/');
-  if (response === undefined) return TIPS[trait] === undefined ? [] : [TIPS[trait]];
-  return [`request_policy:${request}`, ...(response === '' ? [] : [`response_policy:${response}`])];
-}
-
-function categoriesOf({ group, traits }: CatalogEntry, flags: readonly string[]): string[] {
-  const reasons = new Set([group, ...flags, flags.includes('fast') ? 'fast' : 'slow']);
-  // As in Redis, the right to read includes no scripts, and commands for certain types are not in `@keyspace`.
-  if (group === 'scripting') reasons.delete('readonly');
-  if (traits.includes('@list')) reasons.delete('generic');
-  return Object.entries(CATEGORIES)
-    .filter(([name, implying]) => traits.includes(`@${name}`) || implying.some((one) => reasons.has(one)))
-    .map(([name]) => `@${name}`);
+function rowOf(name: string): CommandFact | undefined {
+  const [parent = '', child] = name.split('|');
+  const row = factOf(parent);
+  return child === undefined ? row : row?.subcommands.find((subcommand) => subcommand.name === child);
 }
 
 function describeCommand(entry: CatalogEntry): Description {
   const { traits, ...texts } = entry;
+  const row = rowOf(entry.name);
   const parameters = parseSyntax(entry.syntax);
   const start = entry.name.split('|').length;
-  const isFlag = (trait: string) => /^\w+$/.test(trait) && !KEY_FLAGS.test(trait) && !(trait in TIPS);
-  const flags = [...nativeFlags(entry), ...traits.filter(isFlag)];
-  const keyFlags = traits.filter((trait) => KEY_FLAGS.test(trait));
-  if (keyFlags.length === 0) keyFlags.push(flags.includes('write') ? 'RW+update' : 'RO+access');
-  const keySpecs = keySpecsOf(parameters, start, keyFlags);
+  const flags = [...(row ? rowFlags(row, traits) : []), ...traits.filter(isFlag)];
+  const keyTraits = keyTraitsOf(traits, flags);
+  const keySpecs = row ? rowKeySpecs(row, keyTraits) : keySpecsOf(parameters, start, keyTraits);
   if (keySpecs.some(isMovable)) flags.push('movablekeys');
   const fewest = start + fewestArguments(parameters);
-  const arity = factOf(entry.name)?.arity ?? (isVariadic(parameters) ? -fewest : fewest);
-  const [categories, tips] = [categoriesOf(entry, flags), traits.flatMap(tipsOf)];
+  const arity = row?.arity ?? (isVariadic(parameters) ? -fewest : fewest);
+  const [categories, tips] = [categoriesOf(traits, flags), traits.flatMap(tipsOf)];
   return { ...texts, arity, parameters, flags, categories, tips, keySpecs, subcommands: [] };
 }
 
@@ -125,7 +80,7 @@ function describeParent(parent: CatalogEntry, children: readonly CatalogEntry[])
   };
   const inheriting = children.map((child) => ({ ...child, traits: [...child.traits, ...parent.traits] }));
   const subcommands = [...inheriting, { ...parent, ...help }].map(describeCommand);
-  const description = { ...describeCommand(parent), subcommands };
+  const description = { ...describeCommand(parent), keySpecs: [], subcommands };
   // Only COMMAND also runs without a subcommand.
   if (parent.name === 'command') return { ...description, arity: -1, tips: tipsOf('unordered') };
   return { ...description, arity: -2, flags: [], categories: ['@slow'], tips: [] };

@@ -1,4 +1,5 @@
 /** Key specifications: the rules with which clients and proxies find the keys of a request. */
+import type { CommandFact } from '../../native/addon.js';
 import { fewestArguments, type Parameter } from './syntax.js';
 
 /** Where some keys of a command are. */
@@ -38,12 +39,35 @@ export function keySpecsOf(
       index: start + fewestArguments(parameters.slice(0, counted ? at - 1 : at)),
       keyword: token,
       counted,
-      last: multiple || key.multiple ? -1 - fewestArguments(parameters.slice(at + 1)) : 0,
+      last: multiple || key.multiple ? -1 - fewestArguments(counted ? [] : parameters.slice(at + 1)) : 0,
       step: multiple ? children.length : 1,
       limit: key.multiple && !multiple ? children.length : 0,
     });
   });
   return specs;
+}
+
+const SINGLE = { keyword: undefined, counted: false, last: 0, step: 1, limit: 0 };
+const COUNTED = { ...SINGLE, counted: true, last: -1 };
+
+/** Returns the specifications of a native command. `traits` has an item for each of them. */
+export function rowKeySpecs({ keys }: CommandFact, traits: readonly string[]): KeySpec[] {
+  if (keys === 'all' || keys === 'none') return [];
+  return traits.map((trait, at) => {
+    const [uses = '', position = ''] = trait.split('=');
+    const flags = uses.split('+');
+    if (keys === 'found') return { flags, ...parsePosition(position) };
+    if ('counted' in keys) return { ...COUNTED, flags, index: keys.counted };
+    const last = at === traits.length - 1 ? Math.min(keys.last, 0) : 0;
+    return { ...SINGLE, flags, index: keys.first + at, last, step: keys.step };
+  });
+}
+
+function parsePosition(position: string): Omit<KeySpec, 'flags'> {
+  if (position.startsWith('#')) return { ...COUNTED, index: Number(position.slice(1)) };
+  const [index, keyword] = position.split(':').reverse();
+  // An id for each key follows the keys of streams.
+  return { ...SINGLE, index: Number(index), keyword, ...(keyword === 'STREAMS' && { last: -1, limit: 2 }) };
 }
 
 /** Whether the positions of the keys depend on other arguments. */

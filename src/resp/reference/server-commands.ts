@@ -41,11 +41,11 @@ CLIENT|UNBLOCK client-id [TIMEOUT|ERROR]
 CLIENT|UNPAUSE
   - Ends a pause early. (admin)
 ECHO message
-  - Returns its argument. (loading stale fast)
+  - Returns its argument.
 HELLO [protocol [AUTH user password] [SETNAME name]]
   - Selects RESP2 or RESP3, and describes the server. (noscript loading stale fast no_auth allow_busy)
 PING [message]
-  - Returns PONG, or its argument. (fast all_shards/all_succeeded)
+  - Returns PONG, or its argument.
 QUIT [ignored...]
   - Disconnects after the last reply. (noscript loading stale fast no_auth allow_busy)
 RESET
@@ -71,9 +71,9 @@ WATCH key...
 PSUBSCRIBE pattern...
   - Receives the messages of all matching channels. (pubsub noscript loading stale)
 PUBLISH channel message
-  - Sends a message to the subscribers on all peers. (pubsub loading stale fast)
+  - Sends a message to the subscribers on all peers.
 PUBSUB
-  - Shows subscriptions. (pubsub loading stale)
+  - Shows subscriptions.
 PUBSUB|CHANNELS [pattern]
   - Lists the channels with subscribers.
 PUBSUB|NUMPAT
@@ -87,7 +87,7 @@ PUBSUB|SHARDNUMSUB [channel...]
 PUNSUBSCRIBE [pattern...]
   - Ends some or all subscriptions of patterns. (pubsub noscript loading stale)
 SPUBLISH shard-channel message
-  - Like PUBLISH, for a shard channel. (pubsub loading stale fast not_key)
+  - Like PUBLISH, for a shard channel.
 SSUBSCRIBE shard-channel...
   - Receives the messages of shard channels. (pubsub noscript loading stale not_key)
 SUBSCRIBE channel...
@@ -99,45 +99,47 @@ UNSUBSCRIBE [channel...]
 `,
   scripting: `
 EVAL script numkeys [key...] [argument...]
-  - Runs Lua code in one step. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+  - Runs Lua code in one step.
 EVAL_RO script numkeys [key...] [argument...]
-  - Like EVAL, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+  - Like EVAL, without writes.
 EVALSHA sha1 numkeys [key...] [argument...]
-  - Runs a stored script. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+  - Runs a stored script.
 EVALSHA_RO sha1 numkeys [key...] [argument...]
-  - Like EVALSHA, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+  - Like EVALSHA, without writes.
 FCALL function numkeys [key...] [argument...]
-  - Runs a function of a library. (noscript stale skip_monitor no_mandatory_keys RW+access+update)
+  - Runs a function of a library.
 FCALL_RO function numkeys [key...] [argument...]
-  - Like FCALL, without writes. (readonly noscript stale skip_monitor no_mandatory_keys)
+  - Like FCALL, without writes.
 FUNCTION
-  - Manages libraries of Lua functions. (noscript)
+  - Manages libraries of Lua functions.
 FUNCTION|DELETE library
-  - Removes a library. (write all_shards/all_succeeded)
+  - Removes a library.
 FUNCTION|DUMP
   - Returns all libraries in the format that FUNCTION RESTORE reads.
 FUNCTION|FLUSH [ASYNC|SYNC]
-  - Removes all libraries. (write all_shards/all_succeeded)
+  - Removes all libraries.
 FUNCTION|KILL
-  - Asks the running function to stop. (allow_busy all_shards/one_succeeded)
+  - Asks the running function to stop.
 FUNCTION|LIST [LIBRARYNAME pattern] [WITHCODE]
-  - Describes libraries and their functions. (unordered)
+  - Describes libraries and their functions.
 FUNCTION|LOAD [REPLACE] code
-  - Stores a library, and returns its name. (write denyoom all_shards/all_succeeded)
+  - Stores a library, and returns its name.
 FUNCTION|RESTORE payload [FLUSH|APPEND|REPLACE]
-  - Stores the libraries that FUNCTION DUMP has returned. (write denyoom all_shards/all_succeeded)
+  - Stores the libraries that FUNCTION DUMP has returned.
 FUNCTION|STATS
-  - Counts the libraries and functions. (allow_busy random all_shards/special)
+  - Counts the libraries and functions.
 SCRIPT
-  - Manages stored scripts. (noscript)
+  - Manages stored scripts.
+SCRIPT|DEBUG <YES|SYNC|NO>
+  - Accepts only NO, because there is no debugger.
 SCRIPT|EXISTS sha1...
-  - Returns 1 for each script that is stored. (all_shards/agg_logical_and)
+  - Returns 1 for each script that is stored.
 SCRIPT|FLUSH [ASYNC|SYNC]
-  - Removes all scripts. (all_nodes/all_succeeded)
+  - Removes all scripts.
 SCRIPT|KILL
-  - Asks the running script to stop. (allow_busy all_shards/one_succeeded)
+  - Asks the running script to stop.
 SCRIPT|LOAD script
-  - Stores a script, and returns its SHA-1. (stale all_nodes/all_succeeded)
+  - Stores a script, and returns its SHA-1.
 `,
   server: `
 BGREWRITEAOF
@@ -169,11 +171,13 @@ CONFIG|REWRITE
 CONFIG|SET <name value>...
   - Changes settings. (all_nodes/all_succeeded)
 DBSIZE
-  - Counts the keys of the database. (fast @keyspace all_shards/agg_sum)
+  - Counts the keys of the database.
 DEBUG
   - Helps to test clients and to compare peers. (admin noscript loading stale)
 DEBUG|DIGEST
   - Returns a digest of the data in this process.
+DEBUG|DIGEST-VALUE [key...]
+  - Returns a digest of each value in this process.
 DEBUG|ERROR text
   - Returns the text as an error.
 DEBUG|OBJECT key
@@ -182,12 +186,16 @@ DEBUG|POPULATE count [prefix] [size]
   - Creates numbered strings, and keeps existing keys.
 DEBUG|PROTOCOL type
   - Returns a fixed reply of a RESP3 type.
+DEBUG|RELOAD
+  - Converts each value to the RDB format and back, in a store without a log.
+DEBUG|SET-ACTIVE-EXPIRE bit
+  - Stops or resumes the removal of expired keys in the background.
 DEBUG|SLEEP timeout
   - Delays this connection for a number of seconds.
 FLUSHALL [ASYNC|SYNC]
-  - Empties all databases. (@keyspace @dangerous all_shards/all_succeeded)
+  - Empties all databases.
 FLUSHDB [ASYNC|SYNC]
-  - Empties the selected database. (@keyspace @dangerous all_shards/all_succeeded)
+  - Empties the selected database.
 INFO [section...]
   - Returns the state and the statistics of this process. (loading stale @dangerous random all_shards/special)
 LASTSAVE
@@ -219,7 +227,7 @@ MEMORY|PURGE
 MEMORY|STATS
   - Returns the sizes of the data and of the process. (random all_shards/special)
 MEMORY|USAGE key [SAMPLES count]
-  - Returns the exact size of a key with its value. (RO)
+  - Returns the exact size of a key with its value.
 MODULE
   - Shows modules. (admin noscript)
 MODULE|LIST
@@ -241,8 +249,8 @@ SLOWLOG|LEN
 SLOWLOG|RESET
   - Removes all entries. (all_nodes/all_succeeded)
 SWAPDB index index
-  - Exchanges the keys of two databases. (fast @keyspace @dangerous)
+  - Exchanges the keys of two databases.
 TIME
-  - Returns the Unix time as seconds and microseconds. (loading stale fast random)
+  - Returns the Unix time as seconds and microseconds.
 `,
 };

@@ -1,0 +1,89 @@
+/** Tracking, pauses, `SCRIPT KILL` and slow readers on a store with a log. */
+import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import type { Redis } from 'ioredis';
+import { beforeAll, expect, test, vi } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ask, infoOf } from './ask.js';
+import { RawClient, request } from './raw-client.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+const PATIENT = { timeout: 30_000 };
+
+let store: Store;
+let redis: Redis;
+beforeAll(async () => {
+  const directory = temporaryDirectory();
+  store = await open({ dir: directory.path, resp: { port: 0 }, timeoutMs: 60_000 });
+  redis = createRedis(store);
+  return () => store.close().then(() => directory.remove());
+}, 60_000);
+
+test('NOLOOP omits the own writes', async () => {
+  using client = await RawClient.connect(store.respAddress);
+  client.send(
+    'HELLO 3\r\nCLIENT TRACKING ON BCAST NOLOOP\r\nSET a 1\r\nSELECT 1\r\nMULTI\r\nSET b 1\r\nEXEC\r\n',
+  );
+  expect(await client.ask(['PING'], 'PONG\r\n')).toMatch(
+    /\*0\r\n(\+OK\r\n){4}\+QUEUED\r\n\*1\r\n\+OK\r\n\+PONG\r\n$/,
+  );
+  await store.set('c', 1);
+  expect(await client.ask(['PING'], 'PONG\r\n')).toBe(`>2\r\n$10\r\ninvalidate\r\n${request('c')}+PONG\r\n`);
+});
+
+test('SCRIPT KILL stops a read-only script, but no script of the log', async () => {
+  using client = await RawClient.connect(store.respAddress);
+  const killed = client.ask(['EVAL_RO', 'while true do end', '0']);
+  await expect.poll(() => ask(redis, 'SCRIPT KILL'), PATIENT).toBe('OK');
+  expect(await killed).toMatch(/^-ERR Script killed/);
+  const finished = client.ask(['EVAL', 'for _ = 1, 2e8 do end return 1', '0']);
+  await expect
+    .poll(() => ask(redis, 'SCRIPT KILL'), { ...PATIENT, interval: 1 })
+    .toMatch(/^UNKILLABLE .* log/);
+  expect(await finished).toBe(':1\r\n');
+});
+
+test('reads of large values after a write wait until the client reads its replies', async () => {
+  const [count, bytes] = [100, 2 ** 20];
+  await store.set('large', 'x'.repeat(bytes));
+  using client = await RawClient.connect(store.respAddress);
+  client.socket.pause();
+  client.send(request('SET', 'k', 'v') + request('GET', 'large').repeat(count) + request('SET', 'end', '1'));
+  const calls = async () => Number(/\d+/.exec((await infoOf(redis)).cmdstat_get ?? ''));
+  await expect.poll(calls, PATIENT).toBeGreaterThan(0);
+  await store.set('later', 1);
+  expect(await calls()).toBeLessThan(count / 2);
+  client.socket.resume();
+  await expect.poll(() => store.get('end'), PATIENT).toBe('1');
+});
+
+test('INFO counts snapshots, and DEBUG RELOAD is refused', async () => {
+  expect(await infoOf(redis)).toMatchObject({ aof_rewrites: '0', aof_last_rewrite_time_sec: '-1' });
+  await redis.bgrewriteaof();
+  await expect
+    .poll(() => infoOf(redis), PATIENT)
+    .toMatchObject({
+      aof_rewrites: '1',
+      aof_last_rewrite_time_sec: expect.stringMatching(/^\d+$/),
+      aof_current_rewrite_time_sec: '-1',
+    });
+  expect(await ask(redis, 'DEBUG RELOAD')).toMatch(/^ERR only its log/);
+});
+
+test('a redirection is broken as soon as its client has quit', async () => {
+  using target = await RawClient.connect(store.respAddress, { allowHalfOpen: true });
+  using client = await RawClient.connect(store.respAddress);
+  const id = (await target.ask(['CLIENT', 'ID'])).slice(1, -2);
+  client.send(`HELLO 3\r\nCLIENT TRACKING ON REDIRECT ${id}\r\nGET cached\r\n`);
+  await client.ask(['PING'], 'PONG\r\n');
+  await target.ask(['QUIT']);
+  await store.set('cached', 1);
+  const broken = `>2\r\n$21\r\ntracking-redir-broken\r\n:${id}\r\n`;
+  expect(await client.bytes(broken.length)).toBe(broken);
+});
+
+test('a pause does not delay the error of a malformed request', async () => {
+  await ask(redis, 'CLIENT PAUSE 600000');
+  expect(await ask(redis, 'SET k')).toMatch(/^ERR wrong number/);
+  await ask(redis, 'CLIENT UNPAUSE');
+});
