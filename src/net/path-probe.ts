@@ -9,10 +9,10 @@ import type { Address } from './address.js';
 
 /** Time between two connection attempts. */
 const PROBE_EVERY_MS = 100;
-/** Attempts that wait for an answer. Each one ends before TCP would repeat its first packet, after a second. */
+/** Attempts that wait for a reply. Each one ends before TCP would repeat its first packet, after a second. */
 const SOCKETS_MAX = 8;
 
-/** Opens TCP connections without data, until a host answers. The kernel also answers for a paused process. */
+/** Opens TCP connections without data, until a host replies. The kernel also replies for a paused process. */
 export class PathProbe {
   #timer: NodeJS.Timeout | undefined;
   readonly #sockets: Socket[] = [];
@@ -25,7 +25,7 @@ export class PathProbe {
 
   /**
    * Makes an attempt after each `PROBE_EVERY_MS`, while `isNeeded` returns true. `onReached` is called when one of
-   * them connects. Its argument is true if an earlier one got no answer.
+   * them connects. Its argument is true if an earlier one got no reply.
    */
   start({ host, port }: Address, isNeeded: () => boolean, onReached: (wasCut: boolean) => void): void {
     this.stop();
