@@ -7,7 +7,7 @@ const { PORT = '3000', NAME, PEERS, DATA_DIR } = process.env;
 /** Opens the store. With `NAME` and `PEERS`, this process is a peer of a cluster. */
 export function openStore(options = {}) {
   const peers = PEERS && Object.fromEntries(PEERS.split(',').map((peer) => peer.split('=')));
-  return open({ name: NAME, peers, dir: DATA_DIR, ...options });
+  return open({ name: NAME, peers, dir: DATA_DIR, secret: process.env.HOLDFAST_SECRET, ...options });
 }
 
 /** Returns the handler of `GET /status`. */

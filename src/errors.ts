@@ -54,6 +54,8 @@ export type ErrorCode =
   | 'IO'
   /** The directory, the peers or the secret belong to another cluster. */
   | 'FOREIGN'
+  /** A certificate or key cannot be used or was refused, or only one side of a connection uses TLS. */
+  | 'TLS'
   /** The other process does not use the protocol of the peers. */
   | 'PROTOCOL'
   /** A restore was aborted by its signal. */

@@ -23,6 +23,16 @@ export type Logger = Record<
   (fields: Record<string, unknown>, message: string) => unknown
 >;
 
+/** A certificate that this process uses for new connections. */
+export interface CertificateStatus {
+  /** The option that names it: `'tls'` or `'resp.tls'`. */
+  readonly option: string;
+  /** Absolute path of its `certFile`. */
+  readonly path: string;
+  /** Unix time in milliseconds at which it expires, or an authority in its chain if that is earlier. */
+  readonly expiresAtMs: number;
+}
+
 /** Events and the arguments of their listeners. */
 export interface StoreEvents {
   /** A shard has a new leader, or none (`undefined`). */
@@ -65,6 +75,10 @@ export interface StoreEvents {
    * the old files to `path`, and copies the data from the others. `code` and `message` contain the reason.
    */
   repair: [{ readonly path: string; readonly code: string; readonly message: string }];
+  /** The files of a TLS option have changed, and new connections use them. */
+  certificate: [CertificateStatus];
+  /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
+  certificateFailed: [{ readonly option: string; readonly code: string; readonly message: string }];
   /** A scheduled backup is complete. */
   backup: [
     {
@@ -104,6 +118,8 @@ export const EVENTS = [
   'refused',
   'disk',
   'repair',
+  'certificate',
+  'certificateFailed',
   'backup',
   'backupFailed',
   'snapshotFailed',

@@ -131,7 +131,7 @@ export type {
   Variant,
 } from './commands/variants.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
-export type { Logger, StoreEvents } from './events.js';
+export type { CertificateStatus, Logger, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
 export type { Histogram } from './histogram.js';
@@ -149,6 +149,7 @@ export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './n
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { NotificationOptions } from './native/keyspace-events.js';
 export type { MemoryOptions } from './native/memory-options.js';
+export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './net/tls-options.js';
 export type { OpenOptions, RespOptions, StoreListeners } from './options.js';
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';

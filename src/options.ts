@@ -11,9 +11,17 @@ import type { NativeMemoryLimit } from './native/addon.js';
 import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
 import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
 import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
-import { parseAddress } from './net/address.js';
+import { isLoopback, parseAddress } from './net/address.js';
 import type { PeerRole } from './net/handshake.js';
 import type { LinkPeer } from './net/link.js';
+import type { TlsSource } from './net/tls-files.js';
+import {
+  type ClientTlsOptions,
+  checkPeerTls,
+  checkRespTls,
+  type PeerTlsOptions,
+  type RespTlsOptions,
+} from './net/tls-options.js';
 import type { Timers } from './raft/types.js';
 
 /**
@@ -24,7 +32,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
-   * `on` and `logger` can be combined with it. Default: none.
+   * `tls`, `on` and `logger` can be combined with it. Default: none.
    */
   connect?: string | readonly string[] | undefined;
   /**
@@ -58,10 +66,19 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   dir?: string | undefined;
   /**
-   * Shared secret of the peers. Without it, every process that reaches the port can act as a peer. Default:
-   * none.
+   * Shared secret of the peers. It authenticates them, but encrypts nothing. Default: none.
    */
   secret?: string | undefined;
+  /**
+   * Mutual TLS between the peers. With `secret`, a process needs both. With `connect` or `redis`: TLS for the connections
+   * of this client. `open` rejects with `TLS` if the files cannot be used. Default: none.
+   */
+  tls?: PeerTlsOptions | ClientTlsOptions | undefined;
+  /**
+   * Allows listening beyond loopback without authentication. Every process that reaches such a port can read and change
+   * all data. Default: false.
+   */
+  insecure?: boolean | undefined;
   /**
    * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
    * with `role: 'member'` that is not a member. The same on every peer. Default: never.
@@ -133,6 +150,8 @@ export interface RespOptions {
   port?: number | undefined;
   /** Host name or address to listen on. Needs `port`. Default: `'127.0.0.1'`. */
   host?: string | undefined;
+  /** Makes the port accept only TLS. Needs `port`, and does not apply to `path`. Default: none. */
+  tls?: RespTlsOptions | undefined;
   /**
    * Path of a Unix domain socket. It is removed by `close`. A socket that a dead process has left is replaced. Default:
    * none.
@@ -141,7 +160,8 @@ export interface RespOptions {
 }
 
 /** Addresses for Redis clients with all defaults. */
-export interface CheckedRespOptions {
+export interface CheckedRespOptions<Tls = TlsSource> {
+  readonly tls: Tls | undefined;
   readonly tcp: { readonly port: number; readonly host: string } | undefined;
   readonly path: string | undefined;
 }
@@ -159,6 +179,8 @@ export interface CheckedOptions {
   readonly replicated: boolean;
   readonly dir: string | undefined;
   readonly secret: string | undefined;
+  readonly tls: TlsSource | undefined;
+  readonly insecure: boolean;
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
   readonly shards: number;
@@ -190,6 +212,8 @@ const NAMES = [
   'role',
   'dir',
   'secret',
+  'tls',
+  'insecure',
   'listen',
   'replaceAfterMs',
   'shards',
@@ -236,7 +260,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     shards,
     fsync,
     dir: options.dir === undefined ? undefined : directory(options.dir, 'dir'),
-    secret: options.secret === undefined ? undefined : text(options.secret, 'secret'),
+    ...checkSecurity(options, replicated ? listen : undefined),
     listen,
     replaceAfterMs:
       options.replaceAfterMs === undefined
@@ -268,6 +292,25 @@ export function digestOf(value: unknown): string {
 function checkFailFast({ failFast = false }: OpenOptions): boolean {
   if (typeof failFast !== 'boolean') throw new TypeError('failFast must be true or false');
   return failFast;
+}
+
+/** Checks how the port of the peers is protected. */
+function checkSecurity(options: OpenOptions, listen: string | undefined) {
+  const { insecure = false } = options;
+  if (typeof insecure !== 'boolean') throw new TypeError('insecure must be a boolean');
+  if (options.tls !== undefined && (options.peers ?? listen) === undefined)
+    throw new TypeError('tls needs peers; for Redis clients, set resp.tls');
+  const secret = options.secret === undefined ? undefined : text(options.secret, 'secret');
+  const tls = checkPeerTls(options.tls, listen !== undefined);
+  if (secret === undefined && !insecure) {
+    if (options.tls && 'optional' in options.tls && options.tls.optional)
+      throw new TypeError('tls.optional needs secret or insecure');
+    if (tls === undefined && listen !== undefined && !isLoopback(parseAddress(listen).host)) {
+      const choices = 'set secret (--secret-file), tls (--tls-cert) or insecure (--insecure)';
+      throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
+    }
+  }
+  return { secret, tls, insecure };
 }
 
 function checkRole(options: OpenOptions): PeerRole {
@@ -340,15 +383,20 @@ export function socketPath(value: unknown, name: string): string {
 function checkResp(resp: OpenOptions['resp']): CheckedOptions['resp'] {
   if (resp === undefined) return undefined;
   if (typeof resp !== 'object' || resp === null) throw new TypeError('resp must be an object');
-  unknownNames(resp, ['port', 'host', 'path'], 'option of resp');
+  unknownNames(resp, ['port', 'host', 'path', 'tls'], 'option of resp');
   const { port, host, path } = resp;
   if (port === undefined && (path === undefined || host !== undefined))
     throw new TypeError('resp needs a port or a path, and resp.host needs a port');
+  if (port === undefined && resp.tls !== undefined) throw new TypeError('resp.tls needs a port');
   const tcp =
     port === undefined
       ? undefined
       : { port: whole(port, 'resp.port', 0, 65_535), host: text(host ?? '127.0.0.1', 'resp.host') };
-  return { tcp, path: path === undefined ? undefined : socketPath(path, 'resp.path') };
+  return {
+    tcp,
+    tls: checkRespTls(resp.tls),
+    path: path === undefined ? undefined : socketPath(path, 'resp.path'),
+  };
 }
 
 function checkBackup(backup: OpenOptions['backup']): CheckedOptions['backup'] {

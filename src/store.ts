@@ -16,13 +16,14 @@ import { METER, Meter } from './commands/meter.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
 import { HoldfastError } from './errors.js';
-import { EVENTS, type StoreEvents } from './events.js';
+import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { isMisuse } from './kinds.js';
 import { StoreEmitter } from './monitoring/emitter.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
+import type { TlsSource } from './net/tls-files.js';
 import {
   type CheckedOptions,
   type CheckedRespOptions,
@@ -77,6 +78,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #startedAtMs = native.boottimeMs();
   #settings: Settings = new Map();
   #resp: Endpoint | undefined;
+  #tls: readonly TlsSource[] = [];
   #backups: BackupSchedule | undefined;
   #fault: HoldfastError | undefined;
   #closing: Promise<void> | undefined;
@@ -163,6 +165,11 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Address for Redis clients, if the option `resp` has a port. */
   get respAddress(): RespAddress | undefined {
     return this.#resp?.address;
+  }
+
+  /** The certificates of the options `tls` and `resp.tls` that are in use, with their expiry. */
+  get certificates(): readonly CertificateStatus[] {
+    return this.#tls.flatMap(({ status }) => status ?? []);
   }
 
   /** The newest scheduled backup of this peer that is known to be intact. See the option `backup`. */
@@ -306,6 +313,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   }
 
   #close(): Promise<void> {
+    for (const source of this.#tls) source.close();
     const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close()]));
   }
@@ -379,6 +387,15 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     };
   }
 
+  /** @internal Loads the files of the TLS options, now and after each change. */
+  async watchCertificates(...sources: (TlsSource | undefined)[]): Promise<void> {
+    this.#tls = sources.filter((source) => source !== undefined);
+    for (const source of this.#tls) {
+      await source.load();
+      source.watch(this.#events);
+    }
+  }
+
   /** @internal Starts scheduled backups. */
   async scheduleBackups(options: Required<BackupOptions>): Promise<void> {
     const { BackupSchedule } = await import('./backups/schedule.js');
@@ -423,6 +440,8 @@ async function openRemote(options: OpenOptions): Promise<Store> {
       : new (await import('./redis-engine/engine.js')).RedisEngine(checked);
   const store = new Store(checked.name, engine, events, checked.timeoutMs);
   try {
+    await store.watchCertificates(checked.tls);
+    checked.signal?.throwIfAborted();
     await engine.start();
   } catch (error) {
     await store.close();
@@ -449,7 +468,7 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * @throws TypeError or RangeError for an unknown option or an invalid value.
  * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`; `IO` if the address or directory cannot be used;
  * `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if a file in it is damaged and there are no
- * other peers.
+ * other peers; `TLS` if a certificate or key cannot be used.
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
   if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
@@ -473,6 +492,7 @@ async function openChecked(
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
   onCreated(store);
   try {
+    await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
     await store.listen(checked.resp, settingsOf(checked));
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);

@@ -3,22 +3,26 @@ import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
 import { untilDone } from '../cluster/members.js';
 import type { PeerInfo } from '../cluster/protocol.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
-import { readSecret, type SecretSource } from './arguments.js';
+import type { PeerCredentials } from '../net/tls.js';
+import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine, warn } from './output.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast members`. */
-export interface MembersOptions extends SecretSource {
+export interface MembersOptions extends CredentialFlags {
   peer: string[];
   timeoutMs: number;
 }
 
 /** Connects to the first peer that replies. */
-async function connectAny({ peer, timeoutMs }: MembersOptions, secret?: string): Promise<StatusClient> {
+async function connectAny(
+  { peer, timeoutMs }: MembersOptions,
+  credentials: PeerCredentials,
+): Promise<StatusClient> {
   const errors: unknown[] = [];
   for (const address of peer) {
     try {
-      return await connectClient(address, secret, timeoutMs);
+      return await connectClient(address, credentials, timeoutMs);
     } catch (error) {
       errors.push(error);
     }
@@ -33,7 +37,7 @@ function roleOf({ isMember, isWitness }: PeerInfo): string {
 
 /** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */
 export async function upgradeCommand(options: MembersOptions & { without?: string[] }): Promise<number> {
-  const client = await connectAny(options, await readSecret(options));
+  const client = await connectAny(options, await readCredentials(options));
   try {
     const request = { action: 'upgrade', without: options.without ?? [] } as const;
     const { version } = await complete(client, request, options);
@@ -63,7 +67,7 @@ export async function membersCommand(
   request: MemberRequest | undefined,
   options: MembersOptions,
 ): Promise<number> {
-  const client = await connectAny(options, await readSecret(options));
+  const client = await connectAny(options, await readCredentials(options));
   try {
     if (request?.action === 'remove') await warnUnlessMember(client, request.name);
     if (request !== undefined) await complete(client, request, options);

@@ -2,16 +2,8 @@ import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
 import type { MemberRequest } from '../cluster/member-changes.js';
 import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
-import {
-  address,
-  addresses,
-  limitList,
-  peerList,
-  seconds,
-  secretFileOption,
-  size,
-  wholeNumber,
-} from './arguments.js';
+import { address, addresses, limitList, peerList, seconds, size, wholeNumber } from './arguments.js';
+import { withCredentials, withListenerSecurity } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
@@ -192,9 +184,8 @@ function serve(finish: Finish): Command {
         'HOLDFAST_RESP_PATH',
       ),
     )
-    .addOption(secretFileOption())
     .option('--json', 'log lines as JSON');
-  return withBackups(withLimits(withMonitoring(withLog(command))))
+  return withBackups(withLimits(withMonitoring(withLog(withListenerSecurity(command)))))
     .addHelpText(
       'after',
       examples(
@@ -210,14 +201,13 @@ function serve(finish: Finish): Command {
 }
 
 function status(finish: Finish): Command {
-  return new Command('status')
+  return withCredentials(new Command('status'))
     .description('ask running peers; exit 1 if a shard has no leader')
     .requiredOption(
       '--peer <host:port,...>',
       'a peer, or several; the others are found through it',
       addresses,
     )
-    .addOption(secretFileOption())
     .option('--timeout-ms <n>', 'how long to wait for each peer', wholeNumber(1, TIMEOUT_MS_MAX), 2_000)
     .addOption(
       new Option(
@@ -242,15 +232,13 @@ function members(finish: Finish): Command {
   };
   const command = new Command('members').description('list and change the members of a running cluster');
   const sub = (usage: string, text: string) =>
-    command
-      .command(usage)
+    withCredentials(command.command(usage))
       .description(text)
       .requiredOption(
         '--peer <host:port,...>',
         'a peer, or several; the first that replies is used',
         addresses,
       )
-      .addOption(secretFileOption())
       .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000);
   sub('list', 'list the members and the connected replicas').action((options) => run(undefined, options));
   sub('add <name>', 'add a member; its process can start before or after')
@@ -272,11 +260,10 @@ function members(finish: Finish): Command {
 }
 
 function upgrade(finish: Finish): Command {
-  return new Command('upgrade')
+  return withCredentials(new Command('upgrade'))
     .description('use the new release fully now; no peer can return to the previous one')
     .requiredOption('--peer <host:port,...>', 'a peer, or several; the first that replies is used', addresses)
     .option('--without <name,...>', 'members that need not be connected', (names) => names.split(','))
-    .addOption(secretFileOption())
     .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000)
     .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
     .action(async (options) => {
@@ -286,7 +273,7 @@ function upgrade(finish: Finish): Command {
 }
 
 function recover(finish: Finish): Command {
-  return new Command('recover')
+  return withCredentials(new Command('recover'))
     .description(
       'make a new cluster of one surviving peer or a backup, after a majority of the members is lost',
     )
@@ -296,7 +283,6 @@ function recover(finish: Finish): Command {
     .option('--peers <list>', 'with --backup: all members, as a=host:port,b=host:port,...', peerList)
     .option('--shards <n>', 'with --backup: shards of the cluster (default: 1)', wholeNumber(1, SHARDS_MAX))
     .option('--limits <list>', 'with --backup: as for serve', limitList)
-    .addOption(secretFileOption())
     .option(
       '--timeout-ms <n>',
       'how long to wait for each other member',

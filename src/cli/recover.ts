@@ -7,12 +7,12 @@ import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../store.js';
-import { readSecret, type SecretSource } from './arguments.js';
+import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast recover`. */
-export interface RecoverCommandOptions extends SecretSource {
+export interface RecoverCommandOptions extends CredentialFlags {
   name: string;
   timeoutMs: number;
   backup?: string;
@@ -29,7 +29,7 @@ const STORE_FILE = /^(identity\.json|shard-\d+)$/;
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
   const { name, timeoutMs, backup } = options;
-  const peer = { dir, name, timeoutMs, secret: await readSecret(options) };
+  const peer = { dir, name, timeoutMs, ...(await readCredentials(options)) };
   printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
   printLine(`Start ${name} now: it is the only voter.`);
   printLine(

@@ -3,7 +3,8 @@ import type { MaxMemoryPolicy } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { formatAddress } from '../net/address.js';
 import type { OpenOptions } from '../options.js';
-import { readSecret, type SecretSource } from './arguments.js';
+import { readSecret } from './arguments.js';
+import { type ListenerFlags, peerTlsOf, respTlsOf } from './credentials.js';
 import { asUsage, UsageError } from './failure.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
@@ -12,7 +13,7 @@ import { warn } from './output.js';
 const MS_PER_SECOND = 1_000;
 
 /** Options of `holdfast serve`. */
-export interface ServeOptions extends MonitoringOptions, SecretSource {
+export interface ServeOptions extends MonitoringOptions, ListenerFlags {
   name?: string;
   peers?: Record<string, string>;
   role?: OpenOptions['role'];
@@ -48,7 +49,8 @@ export async function serveCommand(options: ServeOptions): Promise<number> {
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
   }
   const secret = await readSecret(options);
-  if (isPeer && secret === undefined) warn('no secret is set: whoever reaches the port may be a peer');
+  if (isPeer && secret === undefined && peerTlsOf(options) === undefined)
+    warn('no secret and no TLS: every process that reaches the port can act as a peer');
   const monitoring = new Monitoring(options);
   const ending = new AbortController();
   const listening = onInterrupt((signal, times) => {
@@ -82,6 +84,8 @@ async function serve(
     ...(listen && { listen }),
     ...(fsync && { fsync }),
     ...(secret && { secret }),
+    tls: peerTlsOf(options),
+    insecure: options.insecure,
     ...(limits && { limits }),
     ...(snapshotLogBytes && { snapshotLogBytes }),
     rollbackWindowMs: options.rollbackWindowMs,
@@ -111,9 +115,16 @@ async function serve(
   if (!(reason instanceof Shutdown)) throw reason;
 }
 
-function respOf({ respPort, respHost, respPath }: ServeOptions): Pick<OpenOptions, 'resp'> {
+function respOf(options: ServeOptions): Pick<OpenOptions, 'resp'> {
+  const { respPort, respHost, respPath } = options;
   if (respPort === undefined && respPath === undefined) return {};
-  return { resp: { path: respPath, ...(respPort !== undefined && { port: respPort, host: respHost }) } };
+  return {
+    resp: {
+      path: respPath,
+      tls: respTlsOf(options),
+      ...(respPort !== undefined && { port: respPort, host: respHost }),
+    },
+  };
 }
 
 function backupOf({ backupDir, backupEvery, backupKeep }: ServeOptions): Pick<OpenOptions, 'backup'> {

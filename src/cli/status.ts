@@ -3,13 +3,14 @@ import { untilDone } from '../cluster/members.js';
 import type { VersionStatus } from '../cluster/version-changes.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';
-import { readSecret, type SecretSource } from './arguments.js';
+import type { PeerCredentials } from '../net/tls.js';
+import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
 import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from './status-picture.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast status`. */
-export interface StatusOptions extends SecretSource {
+export interface StatusOptions extends CredentialFlags {
   peer: string[];
   timeoutMs: number;
   json?: boolean;
@@ -17,9 +18,9 @@ export interface StatusOptions extends SecretSource {
   waitSafe?: number;
 }
 
-async function ask(address: string, secret: string | undefined, timeoutMs: number): Promise<Answer> {
+async function ask(address: string, credentials: PeerCredentials, timeoutMs: number): Promise<Answer> {
   try {
-    const client = await connectClient(address, secret, timeoutMs);
+    const client = await connectClient(address, credentials, timeoutMs);
     try {
       return { address, status: parseAnswer(address, await client.status()) };
     } finally {
@@ -32,14 +33,17 @@ async function ask(address: string, secret: string | undefined, timeoutMs: numbe
 }
 
 /** Requests the status of the given peers, and then of the peers in their replies. */
-async function askAll({ peer, timeoutMs }: StatusOptions, secret: string | undefined): Promise<Answer[]> {
-  const answers = await Promise.all(peer.map((address) => ask(address, secret, timeoutMs)));
+async function askAll({ peer, timeoutMs }: StatusOptions, credentials: PeerCredentials): Promise<Answer[]> {
+  const answers = await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)));
   const named = answers.flatMap((answer) => answer.status?.peers ?? []);
   const asked = new Set(
     answers.flatMap(({ address, status }) => [address, status?.peers.find(isSelf(status))?.address]),
   );
   const others = new Set(named.map(({ address }) => address).filter((address) => !asked.has(address)));
-  return [...answers, ...(await Promise.all([...others].map((address) => ask(address, secret, timeoutMs))))];
+  return [
+    ...answers,
+    ...(await Promise.all([...others].map((address) => ask(address, credentials, timeoutMs)))),
+  ];
 }
 
 const isSelf = (status: { name: string }) => (peer: { name: string }) => peer.name === status.name;
@@ -68,10 +72,13 @@ function render({ shards, peers, version }: ClusterPicture): string {
 }
 
 /** Asks the first peer whether it may stop. A peer that cannot be reached may still be starting. */
-async function mayStop({ peer, timeoutMs }: StatusOptions, secret: string | undefined): Promise<MemberReply> {
+async function mayStop(
+  { peer, timeoutMs }: StatusOptions,
+  credentials: PeerCredentials,
+): Promise<MemberReply> {
   const [address = ''] = peer;
   try {
-    const client = await connectClient(address, secret, timeoutMs);
+    const client = await connectClient(address, credentials, timeoutMs);
     try {
       const { name } = parseAnswer(address, await client.status());
       return (await client.status({ members: { action: 'stop', name } })) as MemberReply;
@@ -79,7 +86,7 @@ async function mayStop({ peer, timeoutMs }: StatusOptions, secret: string | unde
       await client.close();
     }
   } catch (error) {
-    if (error instanceof HoldfastError && error.code !== 'FOREIGN')
+    if (error instanceof HoldfastError && error.code !== 'FOREIGN' && error.code !== 'TLS')
       return { done: false, reason: error.message };
     throw error;
   }
@@ -87,12 +94,12 @@ async function mayStop({ peer, timeoutMs }: StatusOptions, secret: string | unde
 
 /** Prints the state of the cluster. Resolves to the exit code, which is 1 if a shard has no leader. */
 export async function statusCommand(options: StatusOptions): Promise<number> {
-  const secret = await readSecret(options);
+  const credentials = await readCredentials(options);
   if (options.waitSafe !== undefined) {
     const request = { action: 'stop', name: options.peer[0] ?? '' } as const;
-    await untilDone(request, () => mayStop(options, secret), options.waitSafe * 1_000);
+    await untilDone(request, () => mayStop(options, credentials), options.waitSafe * 1_000);
   }
-  const answers = await askAll(options, secret);
+  const answers = await askAll(options, credentials);
   const picture = pictureOf(answers);
   if (picture.shards.length === 0) {
     throw (

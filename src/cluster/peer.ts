@@ -12,6 +12,7 @@ import { DirectoryLock } from '../log/directory-lock.js';
 import { DiskThread } from '../log/disk-thread.js';
 import { type Argument, type NativeMemoryLimit, native } from '../native/addon.js';
 import { backlogBytes } from '../net/backlog.js';
+import type { TlsSource } from '../net/tls-files.js';
 import type { MemberId } from '../raft/types.js';
 import { ShardClient } from './client.js';
 import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
@@ -57,6 +58,7 @@ export interface PeerOptions
     | 'replaceAfterMs'
   > {
   readonly secret: string | undefined;
+  readonly tls: TlsSource | undefined;
   readonly memoryLimit: NativeMemoryLimit | undefined;
   readonly listen: string | undefined;
   /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
@@ -130,6 +132,8 @@ export class Peer {
     this.clients = shards.map(
       (shard) => new ShardClient(shard, (message, transfer) => this.#post(message, transfer)),
     );
+    if (options.tls !== undefined)
+      options.tls.onChange = (tls) => this.#workers[0]?.postMessage({ type: 'tls', tls } satisfies ToWorker);
     this.#data = new DataService({
       clients: this.clients,
       temporary: options.dir ?? tmpdir(),
@@ -165,6 +169,7 @@ export class Peer {
           ? undefined
           : {
               secret: this.#options.secret,
+              tls: this.#options.tls?.current,
               listen: this.#options.listen,
               lostData: this.#options.lostData,
               relays: relays.map(({ port1 }, n) => ({ port: port1, shards: this.#shardsOf(n + 1, workers) })),
@@ -262,7 +267,7 @@ export class Peer {
     if (this.#ended !== undefined) return;
     for (const client of this.clients) client.close(error);
     await this.#data.close();
-    if (this.#failure === undefined) await this.#drain();
+    if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
     this.#ended = error;
     this.#refuse(error);
     this.#disk?.stopWaiting();

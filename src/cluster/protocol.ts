@@ -8,6 +8,7 @@ import type { DataClientId } from '../net/data-server.js';
 import type { FrameKind } from '../net/frame.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
+import type { TlsMaterial } from '../net/tls.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { Abandoned } from './session.js';
@@ -71,6 +72,8 @@ export type ToWorker =
   /** Requests a change of the members. The leader of shard 0 replies. */
   | { readonly type: 'members'; readonly id: number; readonly request: MemberRequest }
   | Founded
+  /** The certificates have changed. */
+  | { readonly type: 'tls'; readonly tls: TlsMaterial }
   | { readonly type: 'drain' }
   /** This peer has caught up in all shards. */
   | { readonly type: 'caughtUp' }
@@ -249,6 +252,7 @@ export interface WorkerSetup {
 /** Further options of the worker with the sockets. */
 export interface SocketsSetup {
   readonly secret: string | undefined;
+  readonly tls?: TlsMaterial | undefined;
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */

@@ -8,6 +8,7 @@ import { type FoundingRecord, Identity, shardDirectory } from '../log/identity.j
 import { LogFile } from '../log/log-file.js';
 import { memberIdOf } from '../net/member-id.js';
 import { connectClient } from '../net/status-client.js';
+import type { PeerCredentials } from '../net/tls.js';
 import { type Configuration, encodeConfiguration, type Member } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId } from '../raft/types.js';
@@ -15,11 +16,10 @@ import { newestTime } from './entry-payload.js';
 import { newId } from './founding.js';
 
 /** Options of {@link recoverCluster}. */
-export interface RecoverOptions {
+export interface RecoverOptions extends PeerCredentials {
   /** The directory of the surviving peer. */
   readonly dir: string;
   readonly name: string;
-  readonly secret: string | undefined;
   /** How long to wait for each of the other members. */
   readonly timeoutMs: number;
   /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
@@ -65,12 +65,12 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
 
 /** Two clusters with the same data must not exist. */
 export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
-  const { name, secret, timeoutMs } = options;
+  const { name, timeoutMs } = options;
   const others = members.filter((member) => member.name !== name && member.address !== '');
   const replies = await Promise.all(
     others.map(async (member) => {
       try {
-        const client = await connectClient(member.address, secret, timeoutMs);
+        const client = await connectClient(member.address, options, timeoutMs);
         await client.close();
         return member.name;
       } catch (error) {

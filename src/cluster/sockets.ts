@@ -12,6 +12,7 @@ import { decodeJson, encodeJson } from '../net/json-body.js';
 import { Link, type LinkPeer } from '../net/link.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../net/message-codec.js';
 import type { PeerConnection } from '../net/peer-link.js';
+import type { TlsMaterial } from '../net/tls.js';
 import { type Configuration, type Member, versionOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { readFounding } from './founding.js';
@@ -136,6 +137,10 @@ export class Sockets implements Network {
     this.#subscribers.close();
     for (const { port } of this.#relays) port.close();
     await this.#link?.close();
+  }
+
+  setTls(tls: TlsMaterial): void {
+    this.#link?.setTls(tls);
   }
 
   isUp(peer: MemberId): boolean {
@@ -277,6 +282,7 @@ export class Sockets implements Network {
       peers: this.#others(),
       backlog: setup.backlog,
       listen: sockets.listen,
+      tls: sockets.tls,
       ...(sockets.secret === undefined ? {} : { secret: sockets.secret }),
       limits: {
         linkStallMs: Math.max(limits.linkStallMs, 3 * setup.timers.heartbeatMs),

@@ -8,6 +8,7 @@ import { native } from '../native/addon.js';
 import { FrameKind } from '../net/frame.js';
 import { memberIdOf } from '../net/member-id.js';
 import { decodeMessage } from '../net/message-codec.js';
+import type { TlsMaterial } from '../net/tls.js';
 import { digestOf } from '../options.js';
 import { type Configuration, versionOf } from '../raft/configuration.js';
 import { type Caller, Callers, isShardReply } from './callers.js';
@@ -33,6 +34,8 @@ interface WorkerThread {
   change(request: MemberRequest): Promise<MemberReply>;
   /** This process will close soon, so the other members transfer no shard to it. */
   leave(): void;
+  /** Replaces the certificates. Only the worker with the sockets has any. */
+  setTls?(tls: TlsMaterial): void;
   /** Closes connections and files. `clean`: the logs contain everything that was acknowledged. */
   end(clean: boolean): Promise<void>;
 }
@@ -73,6 +76,9 @@ function receive(message: ToWorker, caller: Caller): void {
       break;
     case 'data':
       thread.data(message);
+      break;
+    case 'tls':
+      thread.setTls?.(message.tls);
       break;
     case 'caughtUp':
       identity?.caughtUp();
@@ -154,6 +160,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     ...{ worker, data: (message: ToData) => network.sendData(message) },
     change: (request) => network.service.request(request),
     leave: () => network.leave(),
+    setTls: (tls) => network.setTls(tls),
     end: async (clean) => {
       await network.close();
       identity?.close(clean);

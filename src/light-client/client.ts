@@ -168,11 +168,11 @@ export class LightClient {
   }
 
   #connect(): void {
-    const { addresses, name } = this.#options;
+    const { addresses } = this.#options;
     const address = addresses[this.#next++ % addresses.length] ?? '';
     const { onPush } = this.#events;
     let wasOpen = false;
-    const connection: Connection = new Connection(address, name, {
+    const connection: Connection = new Connection(address, this.#options, {
       onOpen: () => {
         wasOpen = true;
         this.#events.onPeer(address, true);

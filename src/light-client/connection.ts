@@ -6,9 +6,12 @@ import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
 import { parseAddress } from '../net/address.js';
+import { connectTo, socketError } from '../net/tls.js';
+import type { TlsSource } from '../net/tls-files.js';
 import { thrownBy } from '../resp/encode.js';
 import { GOODBYE } from '../resp/waits.js';
 import type { Call } from './call.js';
+import type { ConnectOptions } from './options.js';
 import { ReplySplitter } from './reply-splitter.js';
 
 /** The first byte of the line with the id of a wait. */
@@ -35,10 +38,10 @@ export function isSocketPath(address: string): boolean {
   return address.includes('/');
 }
 
-/** Opens a socket to an address of the option `connect`. */
-export function dial(address: string): Socket {
-  const target = isSocketPath(address) ? { path: address } : parseAddress(address);
-  return connect({ ...target, noDelay: true, keepAlive: true, keepAliveInitialDelay: limits.linkPingMs });
+/** Opens a socket to an address of the option `connect`. A Unix domain socket never uses TLS. */
+export function dial(address: string, tls: TlsSource | undefined): Socket {
+  if (isSocketPath(address)) return connect({ path: address });
+  return connectTo(parseAddress(address), tls?.current).setKeepAlive(true, limits.linkPingMs);
 }
 
 export class Connection {
@@ -65,17 +68,17 @@ export class Connection {
   #reason: HoldfastError | undefined;
 
   /** Connects. `name`: the name of this process in `CLIENT LIST`. */
-  constructor(address: string, name: string, events: ConnectionEvents) {
+  constructor(address: string, { name, tls }: ConnectOptions, events: ConnectionEvents) {
     this.address = address;
     this.#events = events;
     const { linkHandshakeMs } = limits;
-    this.#socket = dial(address);
+    this.#socket = dial(address, tls);
     this.#greeting = setTimeout(
       () => this.destroy(new HoldfastError('IO', `no reply within ${linkHandshakeMs} ms`)),
       linkHandshakeMs,
     );
     this.#socket.on('data', (piece: Buffer) => this.#receive(piece));
-    this.#socket.on('error', (error) => this.#fail(new HoldfastError('IO', messageOf(error))));
+    this.#socket.on('error', (error) => this.#fail(socketError(this.#socket, error)));
     this.#socket.on('close', () => this.#closed());
     // The encoding 0 keeps all types of replies. A Redis server refuses it.
     this.#socket.write(`HELLO 0 SETNAME ${name}\r\n`);

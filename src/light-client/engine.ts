@@ -94,7 +94,7 @@ export class LightEngine implements Engine {
   }
 
   dial(): Socket {
-    const socket = dial(this.#client.address);
+    const socket = dial(this.#client.address, this.#options.tls);
     this.#sockets.add(socket);
     return socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
   }

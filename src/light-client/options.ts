@@ -3,6 +3,8 @@
 import { checkSignal } from '../commands/options.js';
 import type { Logger } from '../events.js';
 import { parseAddress } from '../net/address.js';
+import type { TlsSource } from '../net/tls-files.js';
+import { checkClientTls } from '../net/tls-options.js';
 import {
   checkListeners,
   checkLogger,
@@ -24,6 +26,7 @@ export interface ConnectOptions {
   readonly signal: AbortSignal | undefined;
   readonly on: StoreListeners;
   readonly logger: Logger | undefined;
+  readonly tls: TlsSource | undefined;
 }
 
 const NAMES: readonly string[] = [
@@ -33,6 +36,7 @@ const NAMES: readonly string[] = [
   'signal',
   'on',
   'logger',
+  'tls',
 ] satisfies readonly (keyof OpenOptions)[];
 
 /** Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option. */
@@ -61,6 +65,7 @@ export function checkConnectOptions(options: OpenOptions): ConnectOptions {
     signal: checkSignal(options.signal),
     on: checkListeners(options.on ?? {}),
     logger: checkLogger(options.logger),
+    tls: checkClientTls(options.tls),
   };
 }
 

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
-import { HoldfastError, isProtocolError, protocolError } from '../errors.js';
+import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './frame.js';
+import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */
 export interface ConnectionOwner {
@@ -44,7 +45,7 @@ export class Connection {
     // 'end' arrives as soon as the other process has died. 'close' would also wait for queued data.
     socket.on('end', () => this.#end(undefined));
     socket.on('close', () => this.#end(undefined));
-    socket.on('error', (error) => this.#end(new HoldfastError('IO', `${this.label}: ${error.message}`)));
+    socket.on('error', (error) => this.#end(socketError(socket, error, this.label)));
   }
 
   /** Bytes queued in this process. */

@@ -1,4 +1,3 @@
-import { connect } from 'node:net';
 import { HoldfastError, protocolError } from '../errors.js';
 import { limits } from '../limits.js';
 import { ByteWriter } from '../log/byte-cursor.js';
@@ -14,6 +13,7 @@ import {
   type RestoreReply,
 } from './restore-codec.js';
 import { performHandshake, type SocketHandshakeOptions } from './socket-handshake.js';
+import { connectTo, type PeerCredentials } from './tls.js';
 
 /** Receives a backup. */
 export interface BackupSink {
@@ -58,13 +58,13 @@ export interface DataClient {
  */
 export function connectDataClient(
   address: string,
-  secret?: string,
+  { secret, tls }: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
 ): Promise<DataClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
-  const socket = connect({ host, port, noDelay: true });
+  const socket = connectTo({ host, port }, tls);
   return new Promise((resolve, reject) => {
     const hello = clientHello('data client');
     const options: SocketHandshakeOptions = {

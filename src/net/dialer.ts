@@ -1,4 +1,3 @@
-import { connect } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
@@ -6,6 +5,7 @@ import type { Hello } from './handshake.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
+import { connectTo, lacksTls } from './tls.js';
 
 /** Receives the results of a {@link Dialer}. */
 export interface DialerOwner {
@@ -45,7 +45,8 @@ export class Dialer {
 
   /** Connects now, unless an attempt is in progress. */
   dial(): void {
-    if (this.address !== undefined && this.#attempt === undefined) this.#connect('control', this.address);
+    if (this.address !== undefined && this.#attempt === undefined)
+      this.#connect('control', this.address, true);
   }
 
   /** Connects after a delay, which depends on why the last connection or attempt ended. */
@@ -71,13 +72,13 @@ export class Dialer {
     attempt?.destroy();
   }
 
-  #connect(role: PeerConnection, address: Address): void {
+  #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
     const { limits, secret } = this.#host;
-    const keepAlive = { keepAlive: true, keepAliveInitialDelay: limits.linkPingMs };
+    const tls = triesTls ? this.#host.tls() : undefined;
+    const socket = connectTo(address, tls).setKeepAlive(true, limits.linkPingMs);
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
-    const socket = connect({ ...address, noDelay: true, ...keepAlive });
     const attempt: Connection = performHandshake(socket, {
-      ...{ secret, hello: this.#host.hello(), dial: role, label },
+      ...{ secret, isSecretOptional: tls?.optional, hello: this.#host.hello(), dial: role, label },
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
       onHello: ({ name }) => {
@@ -89,13 +90,14 @@ export class Dialer {
       onReady: (connection, _role, hello) => {
         this.#attempt = undefined;
         this.#owner.onReady(role, connection, hello);
-        if (role === 'control') this.#connect('bulk', address);
+        if (role === 'control') this.#connect('bulk', address, triesTls);
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error) => {
         if (this.#attempt !== attempt) return;
         this.#attempt = undefined;
-        this.#owner.onFailed(error);
+        if (tls?.optional && lacksTls(error)) this.#connect(role, address, false);
+        else this.#owner.onFailed(error);
       },
     });
     this.#attempt = attempt;

@@ -77,6 +77,8 @@ export function clientHello(name: string): Hello {
 /** Options of one side of a handshake. */
 export interface HandshakeOptions {
   readonly secret: string | undefined;
+  /** Whether the other side may have no secret, because its certificate is sufficient. */
+  readonly isSecretOptional?: boolean | undefined;
   readonly hello: Hello;
   /** The role of the connection, if this side dials. The acceptor receives it. */
   readonly dial: ConnectionRole | undefined;
@@ -93,6 +95,7 @@ export interface HandshakeStep {
 interface HelloBody {
   readonly role: ConnectionRole;
   readonly secret: boolean;
+  readonly isSecretOptional: boolean;
   readonly hello: Hello;
 }
 
@@ -105,7 +108,8 @@ const DIGEST_LENGTH_MAX = 128;
 
 /** One side of a handshake. */
 export class Handshake {
-  readonly #secret: string;
+  #secret: string;
+  readonly #isSecretOptional: boolean;
   readonly #dialer: boolean;
   readonly #hello: Hello;
   readonly #nonce = randomBytes(NONCE_BYTES).toString('hex');
@@ -114,7 +118,8 @@ export class Handshake {
   #otherHello: Buffer | undefined;
   #other: HelloBody | undefined;
 
-  constructor({ secret, hello, dial }: HandshakeOptions) {
+  constructor({ secret, isSecretOptional = false, hello, dial }: HandshakeOptions) {
+    this.#isSecretOptional = isSecretOptional;
     this.#secret = secret ?? '';
     this.#hello = hello;
     this.#dialer = dial !== undefined;
@@ -155,7 +160,8 @@ export class Handshake {
       throw protocolError(`a hello for the wrong role ${other.role}`);
     this.#other = other;
     this.#otherHello = frame.body;
-    if (other.secret !== (this.#secret !== '')) {
+    if (!other.secret && this.#isSecretOptional) this.#secret = '';
+    if (this.#secret === '' ? other.secret && !other.isSecretOptional : !other.secret) {
       const names = [this.#hello.name, other.hello.name];
       const [has, lacks] = other.secret ? names.reverse() : names;
       throw new HoldfastError('FOREIGN', `${has} has a secret, ${lacks} has none`);
@@ -164,7 +170,8 @@ export class Handshake {
   }
 
   #encodeHello(role: ConnectionRole): Buffer {
-    const greeting = { role, secret: this.#secret !== '', nonce: this.#nonce, hello: this.#hello };
+    const secret = { secret: this.#secret !== '', ...(this.#isSecretOptional && { isSecretOptional: true }) };
+    const greeting = { role, ...secret, nonce: this.#nonce, hello: this.#hello };
     this.#ownHello = Buffer.from(JSON.stringify(greeting));
     return encodeFrame(FrameKind.hello, noShard, this.#ownHello);
   }
@@ -201,11 +208,11 @@ function refusalOf(frame: Frame): HoldfastError {
 }
 
 function readHelloBody(body: Uint8Array): HelloBody {
-  const { role, secret, nonce, hello } = fieldsOf(decodeJson(body));
+  const { role, secret, isSecretOptional, nonce, hello } = fieldsOf(decodeJson(body));
   if (!isRole(role)) throw protocolError('a hello without a known role');
   if (typeof secret !== 'boolean') throw protocolError('a hello without the field `secret`');
   if (!isHex(nonce, 2 * NONCE_BYTES)) throw protocolError('a hello without a nonce');
-  return { role, secret, hello: readHello(hello) };
+  return { role, secret, isSecretOptional: isSecretOptional === true, hello: readHello(hello) };
 }
 
 function isRole(value: unknown): value is ConnectionRole {

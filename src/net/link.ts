@@ -18,9 +18,11 @@
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
+import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
 import { Backlog, backlogBytes, freeSlot } from './backlog.js';
 import type { Connection } from './connection.js';
@@ -33,6 +35,7 @@ import { memberIdOf } from './member-id.js';
 import { type PeerConnection, PeerLink, type PeerLinkHost, type PeerStatistics } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
 import { StatusServer } from './status-server.js';
+import type { TlsMaterial } from './tls.js';
 
 /** A process to connect to. */
 export interface LinkPeer {
@@ -49,8 +52,10 @@ export interface LinkOptions {
   readonly listen?: string | undefined;
   /** The processes to connect to, without this one. Others may connect too. See {@link Link.setPeers}. */
   readonly peers: readonly LinkPeer[];
-  /** Equal on all peers. Without a secret, any process that reaches the port can connect as a peer. */
+  /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
   readonly secret?: string;
+  /** Certificates for mutual TLS. See {@link Link.setTls}. */
+  readonly tls?: TlsMaterial | undefined;
   /** Returns a random number, uniform in [0, 1), for the delay of reconnects. */
   readonly random: () => number;
   /** Returns the identity of this process. Called for each handshake. */
@@ -96,6 +101,8 @@ export class Link {
   readonly #clients: StatusServer;
   readonly #data: DataServer | undefined;
   readonly #handshakes = new Set<Connection>();
+  readonly #acceptor: Acceptor;
+  #tls: TlsMaterial | undefined;
   #accepted = 0;
   /** Resolve when connections that received a `bye` are closed. */
   readonly #leaving = new Set<Promise<void>>();
@@ -111,6 +118,9 @@ export class Link {
     this.#listen = options.listen === undefined ? undefined : parseAddress(options.listen);
     this.#addresses = addressesOf(options.peers, options.name);
     this.#backlog = new Backlog(options.backlog ?? backlogBytes(), this.#limits.linkQueueBytesMax);
+    const { linkHandshakeMs: timeoutMs, linkHandshakesMax: pendingMax } = this.#limits;
+    this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options.tls);
+    this.#tls = options.tls;
     this.#host = this.#newHost(options);
     this.#clients = new StatusServer(this.#limits, options.status ?? (() => null));
     this.#data = options.data && new DataServer(this.#limits, options.data);
@@ -122,6 +132,7 @@ export class Link {
       ...{ name, secret, random, hello, onFrame, onRefused, onDrain },
       limits: this.#limits,
       backlog: this.#backlog,
+      tls: () => this.#tls,
       accepted: () => this.#accepted,
       refusalFor: (other) => this.#refusalFor(other),
       onUp: (peer, other) => {
@@ -167,7 +178,7 @@ export class Link {
       keepAliveInitialDelay: this.#limits.linkPingMs,
     });
     this.#server = server;
-    server.on('connection', (socket) => this.#performHandshake(socket));
+    server.on('connection', (socket) => this.#admit(socket));
     await listen(server, address);
   }
 
@@ -190,6 +201,12 @@ export class Link {
   setPeers(peers: readonly LinkPeer[]): void {
     this.#addresses = addressesOf(peers, this.#options.name);
     if (this.#ticker !== undefined && this.#closing === undefined) this.#updatePeers();
+  }
+
+  /** Replaces the certificates for further connections. Existing connections stay. */
+  setTls(tls: TlsMaterial): void {
+    this.#tls = tls;
+    this.#acceptor.setTls(tls);
   }
 
   #updatePeers(): void {
@@ -271,6 +288,7 @@ export class Link {
       if (server?.listening) server.close(() => resolve());
       else resolve();
     });
+    this.#acceptor.close();
     for (const connection of this.#handshakes) connection.destroy();
     const bye = encodeJson(FrameKind.bye, { code: 'CLOSING', message: 'the process is closing' });
     for (const peer of this.#peers.values()) {
@@ -281,17 +299,28 @@ export class Link {
     await serverClosed;
   }
 
-  #performHandshake(socket: Socket): void {
+  #admit(socket: Socket): void {
     if (this.#closing !== undefined) {
       socket.destroy();
       return;
     }
-    this.#dropOldestHandshake();
     this.#accepted += 1;
     const number = this.#accepted;
     const label = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
+    this.#acceptor.accept(socket, {
+      admit: (admitted) => this.#performHandshake(admitted, label, number),
+      refuse: (error) => {
+        this.#options.onRefused(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
+        return encodeRefusal(error);
+      },
+    });
+  }
+
+  #performHandshake(socket: Socket, label: string, number: number): void {
+    this.#dropOldestHandshake();
     const pending: Connection = performHandshake(socket, {
       secret: this.#options.secret,
+      isSecretOptional: socket instanceof TLSSocket && this.#tls?.optional,
       hello: this.#options.hello(),
       dial: undefined,
       label,

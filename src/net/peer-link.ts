@@ -13,6 +13,7 @@ import type { LinkLimits } from './limits.js';
 import { memberIdOf } from './member-id.js';
 import { PathProbe } from './path-probe.js';
 import { RoundRobinQueue } from './round-robin-queue.js';
+import type { TlsMaterial } from './tls.js';
 
 /** The roles of the two connections to a peer. */
 export type PeerConnection = Exclude<ConnectionRole, 'client' | 'data'>;
@@ -24,6 +25,7 @@ export interface PeerLinkHost {
   readonly limits: LinkLimits;
   readonly backlog: Backlog;
   readonly secret: string | undefined;
+  readonly tls: () => TlsMaterial | undefined;
   readonly random: () => number;
   /** The number of connections that this process has accepted. */
   readonly accepted: () => number;

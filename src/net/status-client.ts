@@ -1,4 +1,3 @@
-import { connect } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { formatAddress, parseAddress } from './address.js';
@@ -7,6 +6,7 @@ import { type Frame, FrameKind } from './frame.js';
 import { clientHello, type Hello } from './handshake.js';
 import { decodeJson, encodeJson } from './json-body.js';
 import { performHandshake } from './socket-handshake.js';
+import { connectTo, type PeerCredentials } from './tls.js';
 
 /** A connection for status requests. */
 export interface StatusClient {
@@ -29,14 +29,14 @@ export interface StatusClient {
  */
 export async function connectClient(
   address: string,
-  secret?: string,
+  { secret, tls }: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
   return new Promise((resolve, reject) => {
-    performHandshake(connect({ host, port, noDelay: true }), {
+    performHandshake(connectTo({ host, port }, tls), {
       secret,
       hello: clientHello('status client'),
       dial: 'client',

@@ -49,10 +49,11 @@ export class RedisEngine implements Engine {
 
   constructor(options: ConnectOptions) {
     const [first = '', ...others] = options.addresses;
-    const seed = parseRedisAddress(first);
+    const tls = options.tls?.connectionOptions;
+    const seed = parseRedisAddress(first, tls);
     this.#options = options;
     this.#servers = new RedisServers(
-      [seed, ...others.map((other) => parseRedisAddress(other))],
+      [seed, ...others.map((other) => parseRedisAddress(other, tls))],
       options.timeoutMs,
     );
     this.#waits = new RedisWaits(this.#servers);

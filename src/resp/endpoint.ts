@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { Worker } from 'node:worker_threads';
 import type { Attachment, Engine } from '../cluster/engine.js';
 import { HoldfastError } from '../errors.js';
+import type { TlsMaterial } from '../net/tls.js';
 import type { CheckedRespOptions } from '../options.js';
 import type { StoreServices } from './client.js';
 import { MemorySocket } from './memory-socket.js';
@@ -36,7 +37,8 @@ export interface ApplicationFunctions {
 
 /** What the application's thread can call on the worker. */
 export interface WorkerFunctions {
-  listen(addresses: CheckedRespOptions): Promise<RespAddress | undefined>;
+  listen(addresses: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined>;
+  setTls(tls: TlsMaterial): void;
   close(): Promise<void>;
   task(name: string, args: readonly unknown[]): unknown;
 }
@@ -97,7 +99,10 @@ export class Endpoint {
     worker.on('exit', () => link.refuse(new HoldfastError('CLOSED', 'the store is closed')));
     this.#worker = worker;
     this.#link = link;
-    this.address = await link.call('listen', addresses);
+    const { tls } = addresses;
+    // The call fails if the worker has ended, which `onFault` reports.
+    if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
+    this.address = await link.call('listen', { ...addresses, tls: tls?.current });
   }
 
   /** The numbers of connections of both threads. */

@@ -5,6 +5,7 @@
 import { writeSync } from 'node:fs';
 import { Socket, type SocketConstructorOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
 
 /** Node.js has no public access to the handle of a socket. */
 type WithHandle = Duplex & { _handle?: { fd: number } | null };
@@ -38,7 +39,8 @@ export function withSharedReadBuffer(accepted: Socket & WithHandle): Socket {
 
 /** Writes a text with one character for each byte. The stream takes the bytes that the system does not accept at once. */
 export function writeText(socket: Duplex, text: string): void {
-  const descriptor = descriptorOf(socket);
+  // A write to the descriptor of a TLS socket would bypass the encryption.
+  const descriptor = socket instanceof TLSSocket ? -1 : descriptorOf(socket);
   let written = 0;
   if (descriptor >= 0 && socket.writableLength === 0 && socket.writableCorked === 0) {
     try {

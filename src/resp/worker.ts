@@ -1,25 +1,33 @@
 /** The entry point of the thread that serves the port and the Unix domain socket. */
-import type { AddressInfo, Server } from 'node:net';
+import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attachEngine } from '../cluster/attached-engine.js';
+import { limits } from '../limits.js';
+import { Acceptor, startsTls } from '../net/acceptor.js';
+import type { TlsMaterial } from '../net/tls.js';
 import type { CheckedRespOptions } from '../options.js';
 import type { StoreServices } from './client.js';
+import * as encode from './encode.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
 import { RespServer } from './server.js';
 import { SharedCounters } from './shared-counters.js';
-import { withSharedReadBuffer } from './socket-io.js';
+import { withSharedReadBuffer, writeText } from './socket-io.js';
 import { ThreadLink } from './thread-link.js';
 
 const KEEP_ALIVE_MS = 300_000;
+const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
 
 if (parentPort === null) throw new Error('this file is the entry of a worker thread');
 const setup: RespWorkerSetup = workerData;
 const engine = attachEngine(setup.attachment);
 const counters = new SharedCounters(setup.counters);
 const listeners: Server[] = [];
+/** Set if the port uses TLS. */
+let acceptor: Acceptor | undefined;
 const link = new ThreadLink<WorkerFunctions, ApplicationFunctions>(parentPort, {
   listen,
+  setTls: (tls) => acceptor?.setTls(tls),
   close,
   task: (name, args) => server.runTask(name, args),
 });
@@ -37,7 +45,8 @@ const server: RespServer = new RespServer({
   otherThread: (name, args) => link.call('task', name, args),
 });
 
-async function listen({ tcp, path }: CheckedRespOptions): Promise<RespAddress | undefined> {
+async function listen({ tcp, path, tls }: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined> {
+  acceptor = tls && new Acceptor(HANDSHAKE_LIMITS, tls);
   let address: RespAddress | undefined;
   if (tcp !== undefined) {
     const listener = await listenOnPort(tcp);
@@ -53,17 +62,30 @@ async function listen({ tcp, path }: CheckedRespOptions): Promise<RespAddress | 
 /** `path`: the address in `CLIENT LIST`, if the sockets have no port. */
 function serve(listener: Server, path?: string): void {
   listeners.push(listener);
-  listener.on('connection', (accepted) => {
-    const socket = withSharedReadBuffer(accepted);
+  const admit = (socket: Socket): void => {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
     server.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`);
+  };
+  listener.on('connection', (socket) => {
+    if (acceptor === undefined || path !== undefined) admit(refusingTls(withSharedReadBuffer(socket)));
+    else acceptor.accept(socket, { admit, refuse: ({ message }) => encode.error(`TLS ${message}`) });
   });
   // A connection could not be accepted. The server continues, and the client can try again.
   listener.on('error', () => {});
 }
 
+/** A TLS handshake looks like an incomplete inline command, so its client would wait for a timeout. */
+function refusingTls(socket: Socket): Socket {
+  return socket.once('data', (piece: Buffer) => {
+    if (!startsTls(piece)) return;
+    writeText(socket, encode.error('TLS the port does not use TLS'));
+    socket.destroy();
+  });
+}
+
 function close(): Promise<void> {
+  acceptor?.close();
   for (const listener of listeners) listener.close();
   return server.close();
 }

@@ -151,7 +151,7 @@ describe('serve and status', () => {
     lonely.child.kill('SIGTERM');
     expect(await lonely.ended).toMatchObject({
       exitCode: 0,
-      stderr: 'holdfast: no secret is set: whoever reaches the port may be a peer\n',
+      stderr: 'holdfast: no secret and no TLS: every process that reaches the port can act as a peer\n',
     });
   });
 

@@ -348,7 +348,7 @@ describe('status client', () => {
       },
     });
     await a.link.start();
-    const client = await connectClient(peers[0]?.address ?? '', 's');
+    const client = await connectClient(peers[0]?.address ?? '', { secret: 's' });
     expect(client.hello.name).toBe('a');
     expect(await client.status({ shard: 1 })).toEqual({ request: { shard: 1 }, term: 4 });
     await expect(client.status('fail')).rejects.toMatchObject({
@@ -366,12 +366,12 @@ describe('status client', () => {
     await expect(connectClient(address)).rejects.toMatchObject({ code: 'IO' });
     const a = makePeer(peers, 1, { secret: 's', status: () => new Promise(() => {}) });
     await a.link.start();
-    await expect(connectClient(address, 'other')).rejects.toMatchObject({
+    await expect(connectClient(address, { secret: 'other' })).rejects.toMatchObject({
       code: 'FOREIGN',
       message: 'peer a refuses this peer: the secret differs',
     });
     await expect(connectClient('nonsense')).rejects.toThrow(TypeError);
-    const client = await connectClient(address, 's');
+    const client = await connectClient(address, { secret: 's' });
     const answer = client.status();
     await expect(client.status()).rejects.toMatchObject({ code: 'BUSY' });
     const lost = expect(answer).rejects.toMatchObject({ code: 'IO' });

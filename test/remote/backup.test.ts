@@ -136,7 +136,7 @@ describe('a backup of a running store', () => {
   });
 
   it('is one at a time of each peer', { timeout: WITHIN_MS }, async () => {
-    const clients = await Promise.all([0, 1].map(() => connectDataClient(cluster.address('a'), secret)));
+    const clients = await Promise.all([0, 1].map(() => connectDataClient(cluster.address('a'), { secret })));
     const never = { progress: () => {}, ready: () => {}, write: () => new Promise<void>(() => {}) };
     const failures = clients.map((client) => client.backup({}, never).catch((error: unknown) => error));
     // Which of two connections the peer hears first is not said.

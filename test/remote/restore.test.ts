@@ -286,15 +286,15 @@ describe('a connection that is cut', () => {
 describe('clients that a peer serves', () => {
   it('are limited in number', { timeout: WITHIN_MS }, async () => {
     const clients = [];
-    for (let i = 0; i < 4; i++) clients.push(await connectDataClient(cluster.address('a'), secret));
-    await expect(connectDataClient(cluster.address('a'), secret)).rejects.toMatchObject({ code: 'BUSY' });
+    for (let i = 0; i < 4; i++) clients.push(await connectDataClient(cluster.address('a'), { secret }));
+    await expect(connectDataClient(cluster.address('a'), { secret })).rejects.toMatchObject({ code: 'BUSY' });
     await Promise.all(clients.map((client) => client.close()));
-    const another = await connectDataClient(cluster.address('a'), secret);
+    const another = await connectDataClient(cluster.address('a'), { secret });
     await another.close();
   });
 
   it('cannot send what is no batch', { timeout: WITHIN_MS }, async () => {
-    const client = await connectDataClient(cluster.address('a'), secret);
+    const client = await connectDataClient(cluster.address('a'), { secret });
     const key = {
       key: Buffer.from('k'),
       ttl: Buffer.from('1\r\n'),
@@ -307,7 +307,7 @@ describe('clients that a peer serves', () => {
   });
 
   it('learn that a payload is none', { timeout: WITHIN_MS }, async () => {
-    const client = await connectDataClient(cluster.address('a'), secret);
+    const client = await connectDataClient(cluster.address('a'), { secret });
     const key = {
       key: Buffer.from('k'),
       ttl: Buffer.from('0'),

@@ -1,6 +1,7 @@
 /** Defines the commands of `holdfast rdb`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { secretFileOption, serverAddresses, wholeNumber } from '../arguments.js';
+import { serverAddresses, wholeNumber } from '../arguments.js';
+import { withCredentials } from '../credentials.js';
 import { examples, type Finish } from '../help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
@@ -160,8 +161,7 @@ function backup(finish: Finish): Command {
 
 /** Adds the common options of restores and backups. */
 function remote(command: Command): Command {
-  return command
-    .addOption(secretFileOption())
+  return withCredentials(command)
     .option('--cacert <file>', 'certificates (PEM) that a rediss:// server is verified with')
     .option('--cert <file>', 'certificate (PEM) to show to a rediss:// server')
     .option('--key <file>', 'private key (PEM) of that certificate')

@@ -1,10 +1,10 @@
 /** `holdfast rdb restore` and `holdfast rdb backup`. */
 import { constants } from 'node:fs';
-import { access, readFile } from 'node:fs/promises';
+import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
-import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
+import { checkClientTls, checkPeerTls } from '../../net/tls-options.js';
 import type { RdbType } from '../../rdb/filter.js';
 import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
@@ -17,14 +17,15 @@ import {
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
 import { isRedisAddress } from '../../rdb-tools/remote/redis-address.js';
-import { readSecret, type SecretSource } from '../arguments.js';
+import { readSecret } from '../arguments.js';
+import { type CredentialFlags, peerTlsOf, readTls } from '../credentials.js';
 import { asUsage, FileError, UsageError } from '../failure.js';
 import { type EndSignal, Interrupted, onInterrupt } from '../interrupt.js';
 import { printLine } from '../output.js';
 import { tableOf } from '../table.js';
 import { progressOn } from './progress.js';
 
-interface RemoteOptions extends SecretSource, TlsFiles {
+interface RemoteOptions extends CredentialFlags, TlsFiles {
   timeoutMs: number;
   retryMs: number;
   json?: boolean;
@@ -180,24 +181,18 @@ function isFull(cause: Error): boolean {
   return 'code' in cause && ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(String(cause.code));
 }
 
-/** Reads the files of the TLS options. */
-async function tlsFor(addresses: readonly string[], files: TlsFiles): Promise<ConnectionOptions> {
-  const { cacert, cert, key } = files;
+/** Returns the option `tls`, after a check of its files. */
+async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
+  const { cacert, cert, key } = flags;
   const isGiven = [cacert, cert, key].some((path) => path !== undefined);
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key are for rediss:// addresses');
   if ((cert === undefined) !== (key === undefined)) throw new UsageError('--cert and --key belong together');
-  return {
-    ...(cacert !== undefined && { ca: await contentOf(cacert) }),
-    ...(cert !== undefined && { cert: await contentOf(cert) }),
-    ...(key !== undefined && { key: await contentOf(key) }),
-  };
-}
-
-async function contentOf(path: string): Promise<Buffer> {
-  return readFile(path).catch((cause: Error) => {
-    throw new FileError('IO', `${path}: ${cause.message}`, { cause });
-  });
+  const isRedis = addresses.some(isRedisAddress);
+  if (isRedis && !isGiven) return undefined;
+  const tls = isRedis ? { caFile: cacert, certFile: cert, keyFile: key } : peerTlsOf(flags);
+  await readTls(() => (isRedis ? checkClientTls(tls) : checkPeerTls(tls, false)));
+  return tls;
 }
 
 /** Runs the work. The first signal aborts it, the second one ends the process at once. */

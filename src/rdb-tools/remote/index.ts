@@ -1,12 +1,12 @@
 /** Restores RDB files to running stores, Redis servers and Redis Clusters, and takes backups of them. */
-import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import { parseAddress } from '../../net/address.js';
+import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from '../../net/tls-options.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
 import type { Output } from './output.js';
-import { isRedisAddress, parseRedisAddress } from './redis-address.js';
+import { isRedisAddress, redisAt } from './redis-address.js';
 import type { ConnectLimits } from './redis-client.js';
 import type { BackupReport, RestoreReport } from './report.js';
 import type { Conflict, RestoreProgress } from './restore-run.js';
@@ -19,8 +19,11 @@ export type { Conflict, RestoreProgress } from './restore-run.js';
 export interface RemoteOptions {
   /** The secret of the peers. Default: none. For Redis, the address contains user and password. */
   secret?: string | undefined;
-  /** Options for the TLS connections of `rediss://` addresses. Default: the certificates that Node trusts. */
-  tls?: ConnectionOptions;
+  /**
+   * Certificates for peers that use TLS, or for a `rediss://` address. Files that cannot be used reject with `TLS`. Default:
+   * no TLS for peers, and for Redis the authorities that Node.js trusts.
+   */
+  tls?: Omit<PeerTlsOptions, 'optional'> | ClientTlsOptions | undefined;
   /** Maximum time in milliseconds for connecting and authenticating, 1 to 600,000. Default: 2,000. */
   timeoutMs?: number;
   /**
@@ -89,12 +92,12 @@ async function targetOf(
   if (isRedisAddress(first)) {
     if (addresses.length > 1) throw new TypeError('only one redis:// address is allowed');
     const { RedisTarget } = await import('./redis-target.js');
-    return new RedisTarget(parseRedisAddress(first, tls), limits);
+    return new RedisTarget(await redisAt(first, tls), limits);
   }
   for (const address of addresses) parseAddress(address);
   if (addresses.length === 0) throw new TypeError('at least one address is required');
   const { PeerTarget } = await import('./peer-target.js');
-  return new PeerTarget(addresses, { secret, ...limits });
+  return new PeerTarget(addresses, { secret, tls: await checkPeerTls(tls, false)?.load(), ...limits });
 }
 
 /** Progress of a backup. */
@@ -177,12 +180,13 @@ async function fetched(
     const onSnapshot = (): void => onProgress?.({ stage: 'snapshot', done: 0, total: 1 });
     const reach = { timeoutMs, retryMs, silenceMs: SILENCE_MS, signal, onSnapshot, onProgress: transfer };
     const { dumpRedis } = await import('./redis-backup.js');
-    return dumpRedis(parseRedisAddress(first, tls), output, reach);
+    return dumpRedis(await redisAt(first, tls), output, reach);
   }
   for (const address of addresses) parseAddress(address);
   const { backupPeer } = await import('./peer-backup.js');
   const report = await backupPeer(addresses, output, {
     secret,
+    tls: await checkPeerTls(tls, false)?.load(),
     timeoutMs,
     version,
     signal,

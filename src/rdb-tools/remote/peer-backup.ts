@@ -68,7 +68,7 @@ async function firstOf(addresses: readonly string[], access: PeerAccess): Promis
   let failure: unknown;
   for (const address of addresses) {
     try {
-      return await connectDataClient(address, access.secret, access.timeoutMs, access.signal);
+      return await connectDataClient(address, access, access.timeoutMs, access.signal);
     } catch (error) {
       failure ??= error;
     }

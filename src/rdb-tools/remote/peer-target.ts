@@ -9,11 +9,11 @@ import {
   restoreKeyBytesMax,
 } from '../../net/restore-codec.js';
 import { connectClient } from '../../net/status-client.js';
+import type { PeerCredentials } from '../../net/tls.js';
 import type { Target, Verdict } from './target.js';
 
 /** How to connect to peers. */
-export interface PeerAccess {
-  readonly secret: string | undefined;
+export interface PeerAccess extends PeerCredentials {
   /** Maximum time for the handshake. */
   readonly timeoutMs: number;
   /** Aborts the handshake. */
@@ -21,7 +21,7 @@ export interface PeerAccess {
 }
 
 /** Errors that retries and other peers would return, too. */
-const FINAL: ReadonlySet<string> = new Set(['FOREIGN', 'PROTOCOL', 'LOST_STATE']);
+const FINAL: ReadonlySet<string> = new Set(['FOREIGN', 'TLS', 'PROTOCOL', 'LOST_STATE']);
 
 /** Errors of a peer that is closing, or that cannot reach the others. */
 const CUT_OFF: ReadonlySet<string> = new Set(['NO_QUORUM', 'CLOSED', 'FAULTED']);
@@ -99,9 +99,9 @@ export class PeerTarget implements Target {
 
   async #dial(): Promise<DataClient> {
     const [address = ''] = this.#addresses;
-    const { secret, timeoutMs, signal } = this.#access;
+    const { timeoutMs, signal } = this.#access;
     try {
-      const client = await connectDataClient(address, secret, timeoutMs, signal);
+      const client = await connectDataClient(address, this.#access, timeoutMs, signal);
       await this.#learnOthers(address);
       return client;
     } catch (error) {
@@ -114,9 +114,9 @@ export class PeerTarget implements Target {
   async #learnOthers(address: string): Promise<void> {
     if (this.#learned) return;
     this.#learned = true;
-    const { secret, timeoutMs, signal } = this.#access;
+    const { timeoutMs, signal } = this.#access;
     try {
-      const asked = await connectClient(address, secret, timeoutMs, signal);
+      const asked = await connectClient(address, this.#access, timeoutMs, signal);
       const named = addressesOf(await asked.status().finally(() => asked.close()));
       this.#addresses = [...new Set([...this.#addresses, ...named])];
     } catch (error) {

@@ -1,6 +1,7 @@
 /** Parses `redis://` and `rediss://` addresses. */
 import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
+import { type ClientTlsOptions, checkClientTls } from '../../net/tls-options.js';
 
 /** Address and credentials of a Redis server. */
 export interface RedisAddress {
@@ -27,7 +28,7 @@ export function isRedisAddress(text: string): boolean {
  *
  * @throws TypeError with the reason. The message never contains the address, which can include a password.
  */
-export function parseRedisAddress(text: string, tls: ConnectionOptions = {}): RedisAddress {
+export function parseRedisAddress(text: string, tls?: ConnectionOptions): RedisAddress {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !isRedisAddress(text))
     throw new TypeError('the address is not redis://[user:password@]host[:port][/database]');
@@ -36,14 +37,23 @@ export function parseRedisAddress(text: string, tls: ConnectionOptions = {}): Re
   const name = url.pathname.slice(1);
   if (url.search !== '' || url.hash !== '' || !/^\d{0,10}$/.test(name) || Number(name) > DB_MAX)
     throw new TypeError('only a database number may follow the host of a redis:// address');
+  const isSecure = url.protocol === 'rediss:';
+  if (tls !== undefined && !isSecure) throw new TypeError('TLS options need a rediss:// address');
   return {
     host,
     port: url.port === '' ? DEFAULT_PORT : Number(url.port),
     user: decoded(url.username),
     password: decoded(url.password),
     db: name === '' ? undefined : Number(name),
-    tls: url.protocol.toLowerCase() === 'rediss:' ? tls : undefined,
+    tls: isSecure ? (tls ?? {}) : undefined,
   };
+}
+
+/** Like {@link parseRedisAddress}, and reads the files of `tls`. Rejects with `TLS` if they cannot be used. */
+export async function redisAt(text: string, tls: ClientTlsOptions | undefined): Promise<RedisAddress> {
+  const source = checkClientTls(tls);
+  await source?.load();
+  return parseRedisAddress(text, source?.connectionOptions);
 }
 
 /** Returns `host:port`, without credentials. */

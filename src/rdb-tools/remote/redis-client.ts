@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis, RedisOptions } from 'ioredis';
 import { HoldfastError } from '../../errors.js';
 import { isError, messageOf } from '../../kinds.js';
+import { serverNameOf } from '../../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** A reply or an error. The message of a server error starts with its code. */
@@ -47,7 +48,7 @@ export async function openRedis(
     enableReadyCheck: false,
     ...(user !== undefined && { username: user }),
     ...(password !== undefined && { password }),
-    ...(tls && { tls }),
+    ...(tls && { tls: { ...serverNameOf(host), ...tls } }),
     // The caller decides whether to repeat a request, because it may have taken effect.
     autoResendUnfulfilledCommands: false,
     maxRetriesPerRequest: 0,

@@ -1,0 +1,190 @@
+/** Reads and checks certificates and keys, and notices when their files change. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import type { EventEmitter } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import type { ConnectionOptions } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../errors.js';
+import type { CertificateStatus, StoreEvents } from '../events.js';
+import { messageOf } from '../kinds.js';
+import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
+
+/** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */
+const POLL_MS = 2_000;
+const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
+
+/** An extended key usage of a certificate. */
+export type Usage = keyof typeof USAGES;
+
+/** A checked TLS option. */
+export interface TlsSetup {
+  /** The name of the option in errors and events. */
+  readonly option: string;
+  readonly certFile: string | undefined;
+  readonly keyFile: string | undefined;
+  readonly caFile: string | undefined;
+  readonly usages: readonly Usage[];
+  readonly rules: TlsRules;
+}
+
+/** The newest valid content of the files of a TLS option. */
+export class TlsSource {
+  /** Receives each new content, for the thread that has the sockets. */
+  onChange: ((material: TlsMaterial) => void) | undefined;
+  readonly #setup: TlsSetup;
+  #material: TlsMaterial | undefined;
+  #expiresAtMs = 0;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(setup: TlsSetup) {
+    this.#setup = setup;
+  }
+
+  /** Whether the option has a `caFile`. A server then requires certificates of its clients. */
+  get hasCa(): boolean {
+    return this.#setup.caFile !== undefined;
+  }
+
+  /** The content for a new connection. Needs {@link load}. */
+  get current(): TlsMaterial {
+    if (this.#material === undefined) throw new Error(`${this.#setup.option} is not loaded`);
+    return this.#material;
+  }
+
+  /** Options for `tls.connect` that always refer to the current content. */
+  get connectionOptions(): ConnectionOptions {
+    const { serverName } = this.#setup.rules;
+    const context = () => contextOf(this.current);
+    return {
+      ...(serverName !== undefined && { servername: serverName }),
+      rejectUnauthorized: true,
+      get secureContext() {
+        return context();
+      },
+    };
+  }
+
+  /** The certificate in use, or `undefined` for a client without a certificate. */
+  get status(): CertificateStatus | undefined {
+    const { option, certFile: path } = this.#setup;
+    return path === undefined ? undefined : { option, path, expiresAtMs: this.#expiresAtMs };
+  }
+
+  /**
+   * Reads the files. Returns the previous object if they have not changed.
+   *
+   * @throws HoldfastError `TLS` with the file and the reason. The previous content stays in use.
+   */
+  async load(): Promise<TlsMaterial> {
+    const { option, certFile, keyFile, caFile, rules } = this.#setup;
+    try {
+      const [cert, key, ca] = [await read(certFile), await read(keyFile), await read(caFile)];
+      const material = { cert, key, ca, ...rules };
+      if (isDeepStrictEqual(material, this.#material) && Date.now() <= this.#expiresAtMs) return this.current;
+      this.#expiresAtMs = check(material, this.#setup);
+      this.#material = material;
+      return material;
+    } catch (error) {
+      throw new HoldfastError('TLS', `${option}: ${messageOf(error)}`);
+    }
+  }
+
+  /** Loads changed files until {@link close}. A failure is reported once. */
+  watch(events: EventEmitter<StoreEvents>): void {
+    const { option } = this.#setup;
+    let failure: string | undefined;
+    const timer = setTimeout(async () => {
+      const previous = this.#material;
+      const result = await this.load().catch((error: HoldfastError) => error);
+      if (this.#timer !== timer) return;
+      timer.refresh();
+      if (result instanceof HoldfastError) {
+        const { code, message } = result;
+        if (message !== failure)
+          queueMicrotask(() => events.emit('certificateFailed', { option, code, message }));
+        failure = message;
+      } else if (result !== previous || failure !== undefined) {
+        failure = undefined;
+        this.onChange?.(result);
+        const { status } = this;
+        if (status !== undefined) queueMicrotask(() => events.emit('certificate', status));
+      }
+    }, POLL_MS).unref();
+    this.#timer = timer;
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+  }
+}
+
+async function read(path: string | undefined): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+    throw new Error(`${path} cannot be read (${error.code})`);
+  });
+}
+
+/** Throws if the other side of a connection would refuse the certificate. Returns its expiry in Unix milliseconds. */
+function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: TlsSetup): number {
+  const { cert, key = '', ca, peerName } = material;
+  const authorities = ca === undefined ? [] : parseCertificates(ca, caFile);
+  if (cert === undefined) return Number.POSITIVE_INFINITY;
+  const [own, ...intermediates] = parseCertificates(cert, certFile);
+  if (!own.checkPrivateKey(parseKey(key, keyFile)))
+    throw new Error(`${keyFile} is not the key of ${certFile}`);
+  const refusal = (reason: string) => new Error(`the certificate ${certFile} ${reason}`);
+  const chain = chainOf(own, [...authorities, ...intermediates]);
+  if (peerName !== undefined) {
+    const problem = peerNameProblem(own, peerName);
+    if (problem !== undefined) throw refusal(problem);
+    const root = chain.at(-1) ?? own;
+    if (root.subject !== root.issuer || !authorities.some(({ raw }) => raw.equals(root.raw)))
+      throw refusal(`does not lead to a root authority in ${caFile}; add its authority on all peers first`);
+  }
+  const missing = usages.find((usage) => own.keyUsage?.includes(USAGES[usage]) === false);
+  if (missing !== undefined) throw refusal(`needs the extended key usage ${missing}`);
+  if (Date.now() < Date.parse(own.validFrom))
+    throw refusal(`is not valid before ${new Date(own.validFrom).toJSON()}; check the clock`);
+  const expiresAtMs = Math.min(...chain.map(expiryOf));
+  if (Date.now() > expiresAtMs) {
+    const subject = expiresAtMs === expiryOf(own) ? '' : 'has an authority that ';
+    throw refusal(`${subject}expired at ${new Date(expiresAtMs).toJSON()}; renew it`);
+  }
+  // OpenSSL has further rules, such as the minimum size of a key.
+  contextOf(material);
+  return expiresAtMs;
+}
+
+const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+/** Returns the certificate and its issuers among `candidates`. Of a renewed authority, the newest version counts. */
+function chainOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate[] {
+  const [issuer] = candidates
+    .filter((other) => certificate.checkIssued(other) && certificate.verify(other.publicKey))
+    .sort((a, b) => expiryOf(b) - expiryOf(a));
+  if (issuer === undefined || issuer.publicKey.equals(certificate.publicKey)) return [certificate];
+  const others = candidates.filter((other) => other !== issuer);
+  return [certificate, ...chainOf(issuer, others)];
+}
+
+/** Node.js ignores the damaged end of a file with several certificates, so each is parsed here. */
+function parseCertificates(pem: string, path: string | undefined): [X509Certificate, ...X509Certificate[]] {
+  const begin = '-----BEGIN CERTIFICATE-----';
+  const parse = (block: string) => new X509Certificate(begin + block);
+  const [, first = '', ...others] = pem.split(begin);
+  try {
+    return [parse(first), ...others.map(parse)];
+  } catch {
+    throw new Error(`${path} must contain complete certificates in PEM format`);
+  }
+}
+
+function parseKey(pem: string, path: string | undefined) {
+  try {
+    return createPrivateKey(pem);
+  } catch {
+    throw new Error(`${path} must contain a complete private key in PEM format, without a passphrase`);
+  }
+}

@@ -1,0 +1,87 @@
+/** What `open` refuses before it listens. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import fc from 'fast-check';
+import { open } from 'holdfast';
+import { describe, expect, it } from 'vitest';
+import { checkPeerTls } from '../../dist/net/tls-options.js';
+import { checkOpenOptions } from '../../dist/options.js';
+import { TIMERS } from '../../dist/raft/limits.js';
+import { DAY_MS, pemOf } from '../support/certificates.js';
+import { authorities, WITHIN } from './support.js';
+
+const { dir, authority, other } = authorities();
+const tls = authority.issue();
+const pem = pemOf(tls);
+const keyLine = pem.key.split('\n')[2] ?? '';
+const peers = { main: '127.0.0.1:0' };
+const checking = (options: object) => () => checkOpenOptions(options, TIMERS);
+
+function fileWith(text: string): string {
+  const path = join(dir, 'written');
+  writeFileSync(path, text);
+  return path;
+}
+
+describe('the port of the peers', () => {
+  it.each(['0.0.0.0', '[::]', '192.0.2.1', '127.0.0.1.example.com'])('needs protection on %s', (host) => {
+    for (const exposed of [{ peers: { main: `${host}:1` } }, { peers, listen: `${host}:1` }]) {
+      expect(checking(exposed)).toThrow('could act as a peer; set secret');
+      for (const choice of [{ secret: 's' }, { tls }, { insecure: true }])
+        expect(checking({ ...exposed, ...choice })).not.toThrow();
+    }
+  });
+
+  it.each(['localhost', '127.9.0.1', '[::1]', '[::ffff:127.0.0.1]'])('needs none on %s', (host) => {
+    expect(checking({ peers: { main: `${host}:1` } })).not.toThrow();
+  });
+});
+
+describe('open', WITHIN, () => {
+  it.each<[string, object]>([
+    ['for Redis clients, set resp.tls', { tls, resp: { port: 0 } }],
+    ['tls.caFile must be the path', { peers, tls: { ...tls, caFile: undefined } }],
+    ['tls.keyFile must be the path', { peers, tls: { ...tls, keyFile: pem.key } }],
+    ['unknown option of tls "key"', { peers, tls: { ...tls, key: pem.key } }],
+    ['tls.peerName must be a DNS name', { peers, tls: { ...tls, peerName: '.example.com' } }],
+    ['tls.optional needs secret', { peers, tls: { ...tls, optional: true } }],
+    ['insecure must be a boolean', { peers, insecure: 'false' }],
+    ['resp.tls needs a port', { resp: { path: 'socket', tls } }],
+    ['tls.keyFile must be the path', { connect: 'localhost:1', tls: { certFile: tls.certFile } }],
+    ['need a rediss:// address', { redis: 'redis://localhost:1', tls }],
+  ])('refuses misuse: %s', async (text, options) => {
+    const error = await open(options).catch((thrown) => thrown);
+    expect(error).toMatchObject({ name: 'TypeError', message: expect.stringContaining(text) });
+    expect(inspect(error)).not.toContain(keyLine);
+  });
+
+  it.each<[string, () => object]>([
+    ['cannot be read (ENOENT)', () => ({ caFile: join(dir, 'missing') })],
+    ['is not the key of', () => ({ keyFile: authority.issue().keyFile })],
+    ['complete private key', () => ({ keyFile: fileWith(pem.key.slice(0, -30)) })],
+    ['complete certificates', () => ({ certFile: tls.keyFile })],
+    ['complete certificates', () => ({ caFile: fileWith(pem.ca + pem.ca.slice(0, 200)) })],
+    ['complete certificates', () => ({ caFile: fileWith('') })],
+    ['does not lead to a root authority', () => ({ caFile: other.caFile })],
+    ['expired at', () => authority.issue({ untilMs: Date.now() - DAY_MS })],
+    ['is not valid before', () => authority.issue({ fromMs: Date.now() + DAY_MS / 2 })],
+    ['extended key usage clientAuth', () => authority.issue({ usages: 'serverAuth' })],
+    ['DNS:a.b.test', () => ({ ...authority.issue({ names: 'DNS:*.b.test' }), peerName: 'a.b.test' })],
+  ])('refuses files: %s', async (text, change) => {
+    const error = await open({ peers, tls: { ...tls, ...change() } }).catch((thrown) => thrown);
+    expect(error).toMatchObject({ code: 'TLS', message: expect.stringContaining(text) });
+    expect(inspect(error)).not.toContain(keyLine);
+  });
+});
+
+it('keeps the previous content if a file is cut anywhere', WITHIN, async () => {
+  const cut = fc.asyncProperty(fc.constantFrom('cert', 'key', 'ca'), fc.nat(), async (name, at) => {
+    const source = checkPeerTls({ ...tls, [`${name}File`]: fileWith(pem[name]) }, true);
+    const previous = await source?.load();
+    fileWith(pem[name].slice(0, at % pem[name].trim().length));
+    await expect(source?.load()).rejects.toMatchObject({ code: 'TLS' });
+    expect(source?.current).toBe(previous);
+  });
+  await fc.assert(cut, { numRuns: 40 });
+});

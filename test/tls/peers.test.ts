@@ -1,0 +1,173 @@
+/** Mutual TLS on the port of the peers. */
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { inspect } from 'node:util';
+import { open } from 'holdfast';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { parseAddress } from '../../dist/net/address.js';
+import { connectClient } from '../../dist/net/status-client.js';
+import { run, start } from '../cli/run-cli.js';
+import { Authority, DAY_MS, type Files, mount, pemOf } from '../support/certificates.js';
+import { freeAddress, freePeers, TestCluster } from '../support/cluster.js';
+import { freePort } from '../support/ports.js';
+import { authorities, next, WITHIN } from './support.js';
+
+const { dir, authority, other } = authorities();
+const tls = authority.issue();
+const secret = 'the-secret-of-the-peers';
+const showing = (files: Files) => ({ ...pemOf({ ...files, caFile: tls.caFile }), peerName: 'holdfast-peer' });
+const failure = (text: string, code = 'TLS') => ({ code, message: expect.stringContaining(text) });
+
+describe('peers with TLS', WITHIN, () => {
+  it('replicate with a witness and a replica, and fail over', async () => {
+    await using cluster = await TestCluster.open({ tls, witness: 'c' });
+    const chained = new Authority(dir, authority).issue({ usages: 'clientAuth' });
+    const replica = await cluster.start('r', { role: 'replica', tls: chained });
+    const large = 'x'.repeat(1 << 20);
+    await replica.set('key', large);
+    await cluster.stop((await cluster.leader()).name);
+    expect(await replica.append('key', 'y')).toBe(large.length + 1);
+  });
+
+  it.each([
+    [{ secret }, true],
+    [{ tls }, false],
+    [{ secret, tls: { ...tls, optional: true } }, false],
+  ])('send readable values only without it: case %#', async (options, isReadable) => {
+    const [listen, peers] = [await freeAddress(), await freePeers(['main'])];
+    let wire = '';
+    const tap = createServer((client) => {
+      const server = connect(parseAddress(listen));
+      client.pipe(server).pipe(client);
+      for (const socket of [client, server])
+        socket
+          .on('error', () => {})
+          .on('data', (bytes) => {
+            wire += bytes.toString('latin1');
+          });
+    });
+    onTestFinished(() => void tap.close());
+    await once(tap.listen(parseAddress(peers.main ?? '')), 'listening');
+    await using _member = await open({ peers, listen, ...options });
+    await using replica = await open({ peers, role: 'replica', ...options });
+    await replica.set('key', 'confidential');
+    expect(wire.includes('confidential')).toBe(isReadable);
+  });
+
+  it('report the reason of a refusal on both sides, and reveal no secret or key', async () => {
+    await using cluster = await TestCluster.open({ names: ['a'], tls, secret, resp: { port: 0, tls } });
+    const store = cluster.store('a');
+    const seen: unknown[] = [store, store.certificates, await store.status()];
+    for (const [expected, credentials] of [
+      [failure('the port requires TLS'), { tls: undefined }],
+      [
+        failure('requires a client certificate'),
+        { tls: { ...showing(tls), cert: undefined, key: undefined } },
+      ],
+      [failure('not from a trusted authority'), { tls: showing(other.issue()) }],
+      [failure('has expired'), { tls: showing(authority.issue({ untilMs: Date.now() - DAY_MS })) }],
+      [failure('DNS:holdfast-peer'), { tls: showing(authority.issue({ names: 'IP:127.0.0.1' })) }],
+      [failure('the secret differs', 'FOREIGN'), { tls: showing(tls), secret: 'wrong' }],
+      [failure('has none', 'FOREIGN'), { tls: showing(tls), secret: undefined }],
+    ] as const) {
+      const refused = next(store, 'refused');
+      const error = await connectClient(cluster.address('a'), { secret, ...credentials }).catch((e) => e);
+      expect([error, await refused]).toMatchObject([expected, expected]);
+      seen.push(error, await refused);
+    }
+    const printed = inspect(seen, { depth: 12, showHidden: true, getters: true });
+    for (const hidden of [secret, 'PRIVATE KEY']) expect(printed).not.toContain(hidden);
+  });
+
+  it('change their authority without a restart, and survive incomplete files', async () => {
+    const { files, update } = mount(dir, tls);
+    await using cluster = await TestCluster.open({ tls: files });
+    const disconnects: unknown[] = [];
+    for (const store of cluster.stores) store.on('peer', ({ name, up }) => up || disconnects.push(name));
+    const onAll = (event: 'certificate' | 'certificateFailed') =>
+      Promise.all(cluster.stores.map((store) => next(store, event)));
+    const expiresAtMs = new Date(Date.now() + 9 * DAY_MS).setMilliseconds(0);
+    const [old, renewed] = [pemOf(tls), pemOf(other.issue({ untilMs: expiresAtMs }))];
+    const ca = old.ca + renewed.ca;
+    const ask = async (pem: typeof old) => {
+      // The worker replies after it has received the certificates.
+      await cluster.store('a').status();
+      await (await connectClient(cluster.address('a'), { tls: { ...showing(tls), ...pem } })).close();
+    };
+
+    update({ ...renewed, key: old.key });
+    expect((await onAll('certificateFailed'))[0]).toMatchObject(failure('is not the key of'));
+    await ask(old);
+    update({ ...old, ca });
+    await onAll('certificate');
+    await ask({ ...renewed, ca });
+    update(renewed);
+    await onAll('certificate');
+    await ask(renewed);
+    await expect(ask({ ...old, ca })).rejects.toMatchObject(failure('not from a trusted authority'));
+    expect(cluster.store('a').certificates).toEqual([{ option: 'tls', path: files.certFile, expiresAtMs }]);
+    expect(disconnects).toEqual([]);
+
+    // With wrong addresses, c depends on the connections that the others open.
+    await cluster.stop('c');
+    const c = await cluster.start('c', {
+      peers: { ...(await freePeers(['a', 'b'])), c: cluster.address('c') },
+    });
+    expect(await c.incr('n')).toBe(1);
+  });
+
+  it('replace peers with a secret in two rolling restarts', async () => {
+    await using cluster = await TestCluster.open({ secret, durable: true });
+    const ask = (credentials: object) => connectClient(cluster.address('a'), credentials);
+    await expect(ask({ secret, tls: showing(tls) })).rejects.toMatchObject(failure('does not use TLS'));
+    // A replica accepts no connections, so it has to fall back to plain TCP.
+    const replica = await cluster.start('r', { role: 'replica', tls: { ...tls, optional: true } });
+    let writes = 0;
+    for (const step of [{ tls: { ...tls, optional: true } }, { tls, secret: undefined }]) {
+      for (const name of cluster.names) {
+        await expect.poll(() => cluster.store(name).safeToStop(), WITHIN).toBe(true);
+        await cluster.stop(name);
+        await cluster.start(name, step);
+        expect(await replica.incr('n')).toBe(++writes);
+      }
+      await expect(ask({})).rejects.toThrow(/has none|requires TLS/);
+    }
+    await expect(ask({ secret })).rejects.toMatchObject(failure('requires TLS'));
+  });
+
+  it('serve the commands of the command line', async () => {
+    const [address, respPort, file] = [await freeAddress(), await freePort(), join(dir, 'backup.rdb')];
+    const env = { HOLDFAST_SECRET: secret, HOLDFAST_TLS_CA: tls.caFile };
+    const flags = ['--tls-cert', tls.certFile, '--tls-key', tls.keyFile];
+    const resp = ['--resp-port', `${respPort}`, ...flags.map((flag) => flag.replace(/^--/, '--resp-'))];
+    const server = start(['serve', '--name', 'a', '--peers', `a=${address}`, ...flags, ...resp], env);
+    onTestFinished(async () => void (server.child.kill() && (await server.ended)));
+    const trust = { caFile: tls.caFile, serverName: 'holdfast-peer' };
+    await using client = await open({ connect: `127.0.0.1:${respPort}`, tls: trust });
+    const succeeds = async (...args: string[]) => {
+      const ended = await run([...args, ...flags], env);
+      expect(ended).toMatchObject({ exitCode: 0, stderr: '' });
+      expect(ended.stdout + server.stdout()).not.toMatch(new RegExp(`${secret}|PRIVATE KEY`));
+    };
+    await succeeds('serve', '--help');
+    for (const command of [['status'], ['members', 'list'], ['upgrade']])
+      await succeeds(...command, '--peer', address);
+    await client.set('key', 'value');
+    await succeeds('rdb', 'backup', file, '--from', address);
+    await succeeds('rdb', 'restore', file, '--to', address, '--prefix', 'old:');
+    expect(await client.get('old:key')).toBe('value');
+    const recover = [
+      'recover',
+      join(dir, 'b'),
+      '--name',
+      'b',
+      '--backup',
+      file,
+      '--peers',
+      `a=${address},b=b:1`,
+    ];
+    expect((await run([...recover, ...flags], env)).stderr).toContain('a can be reached');
+    expect((await run(recover)).stderr).toMatch(/^holdfast: TLS: .*the port requires TLS/);
+  });
+});
