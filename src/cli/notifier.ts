@@ -16,6 +16,7 @@ const NOTIFIED: readonly string[] = [
   'disk',
   'repair',
   'backupFailed',
+  'certificateFailed',
 ] satisfies (keyof StoreEvents)[];
 
 const LIMITS = {

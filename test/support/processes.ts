@@ -161,7 +161,14 @@ export class ProcessCluster implements AsyncDisposable {
     const { durable = true, witness, release: _, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
     const role = name === witness ? { role: 'witness' } : {};
-    await peer.ask('open', { ...rest, ...role, name, peers: this.#peers, ...dir });
+    await peer.ask('open', {
+      insecure: this.#hosts !== undefined,
+      ...rest,
+      ...role,
+      name,
+      peers: this.#peers,
+      ...dir,
+    });
   }
 
   /** The name of a shard's leader, asked from `by`, which must be running. */
