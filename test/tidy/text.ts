@@ -14,6 +14,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/cluster/sockets.ts': 'gives the link its dice',
   'src/cluster/load.ts': 'tells how long a load took',
   'src/backups/schedule.ts': 'knows when a backup is due',
+  'src/net/tls-files.ts': 'checks certificates by the clock that OpenSSL uses',
   'src/commands/backoff.ts': 'spreads the attempts of competing callers',
   'src/commands/lock.ts': 'limits the wait, and starts counters at the present time',
   'src/redis-engine/servers.ts': 'limits the repetitions of a request',
