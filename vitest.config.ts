@@ -24,6 +24,7 @@ const SLOW = [
   'test/failover/slow.test.ts',
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',
+  'test/monitoring/{cluster,serve}.test.ts',
   'test/package.test.ts',
   'test/redis-engine/*.test.ts',
   'test/pubsub/*.test.ts',

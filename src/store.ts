@@ -201,6 +201,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       ...dataMetrics(this.#engine, this[METER], this.#resp?.counters),
       cluster,
       backup: this.#backups?.metrics,
+      certificates: this.certificates,
     };
   }
 

@@ -217,6 +217,9 @@ function status(finish: Finish): Command {
         .preset('60')
         .argParser(wholeNumber(0, SECONDS_MAX)),
     )
+    .addOption(
+      new Option('--watch [seconds]', 'repeat until Ctrl-C').preset('1').argParser(seconds(0.1, SECONDS_MAX)),
+    )
     .option('--json', 'print the answer as JSON')
     .addHelpText('after', examples('holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret'))
     .action(async (options: StatusOptions) => {

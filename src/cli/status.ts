@@ -16,6 +16,8 @@ export interface StatusOptions extends CredentialFlags {
   json?: boolean;
   /** Seconds to wait until the first peer may stop. */
   waitSafe?: number;
+  /** Seconds between repetitions. */
+  watch?: number;
 }
 
 async function ask(address: string, credentials: PeerCredentials, timeoutMs: number): Promise<Answer> {
@@ -32,10 +34,15 @@ async function ask(address: string, credentials: PeerCredentials, timeoutMs: num
   }
 }
 
-/** Requests the status of the given peers, and then of the peers in their replies. */
-async function askAll({ peer, timeoutMs }: StatusOptions, credentials: PeerCredentials): Promise<Answer[]> {
+/** Requests the status of the given peers, and then of the peers in their replies, or else in `earlier` ones. */
+async function askAll(
+  { peer, timeoutMs }: StatusOptions,
+  credentials: PeerCredentials,
+  earlier: readonly Answer[] = [],
+): Promise<Answer[]> {
   const answers = await Promise.all(peer.map((address) => ask(address, credentials, timeoutMs)));
-  const named = answers.flatMap((answer) => answer.status?.peers ?? []);
+  const replies = answers.some(({ status }) => status !== undefined) ? answers : earlier;
+  const named = replies.flatMap((answer) => answer.status?.peers ?? []);
   const asked = new Set(
     answers.flatMap(({ address, status }) => [address, status?.peers.find(isSelf(status))?.address]),
   );
@@ -98,6 +105,14 @@ export async function statusCommand(options: StatusOptions): Promise<number> {
   if (options.waitSafe !== undefined) {
     const request = { action: 'stop', name: options.peer[0] ?? '' } as const;
     await untilDone(request, () => mayStop(options, credentials), options.waitSafe * 1_000);
+  }
+  if (options.watch !== undefined) {
+    const { watchStatus } = await import('./status-watch.js');
+    return watchStatus({
+      ask: (earlier) => askAll(options, credentials, earlier),
+      render: options.json ? undefined : render,
+      everyMs: options.watch * 1_000,
+    });
   }
   const answers = await askAll(options, credentials);
   const picture = pictureOf(answers);

@@ -32,11 +32,19 @@ const tracing = tracingChannel<unknown, CommandTrace>('holdfast:command');
 /** Whether calls have to pass the executor, which traces them. */
 export const isTraced = (): boolean => tracing.hasSubscribers;
 
+/** Record the end of a call. */
+interface Handlers {
+  resolved(): void;
+  rejected(error: unknown): void;
+}
+
 /** The counts of one command. */
 export class CommandCounts {
   calls = 0;
   failed = 0;
   readonly durations = newDurations();
+  /** Calls that are not timed share their handlers. */
+  untimed: Handlers | undefined;
   /** The value of `calls` before the next timed call, and the number of calls that it stands for. */
   #sampleAt = 0;
   #weight = 1;
@@ -134,18 +142,29 @@ export class Meter {
     const reply = isTraced() ? tracing.tracePromise(call, { store: this.#store, command, argv }) : call();
     const weight = counts.count(startedAtMs);
     this.pending++;
-    reply.then(
-      () => {
+    const { resolved, rejected } =
+      weight === 0 ? this.#untimed(counts) : this.#handlers(counts, startedAtMs, weight);
+    reply.then(resolved, rejected);
+    return reply;
+  }
+
+  #untimed(counts: CommandCounts): Handlers {
+    counts.untimed ??= this.#handlers(counts, 0, 0);
+    return counts.untimed;
+  }
+
+  #handlers(counts: CommandCounts, startedAtMs: number, weight: number): Handlers {
+    return {
+      resolved: () => {
         this.pending--;
         counts.end(startedAtMs, weight);
       },
-      (error) => {
+      rejected: (error) => {
         this.pending--;
         // The caller's own signal can abort a blocking command with any reason.
         if (error instanceof HoldfastError) this.fail(counts, error, startedAtMs, weight);
       },
-    );
-    return reply;
+    };
   }
 }
 

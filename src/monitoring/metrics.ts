@@ -2,7 +2,7 @@
 import type { Engine } from '../cluster/engine.js';
 import type { ClusterMetrics } from '../cluster/metrics.js';
 import { METER, type Meter } from '../commands/meter.js';
-import type { StoreEvents } from '../events.js';
+import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared-counters.js';
@@ -86,6 +86,8 @@ export interface StoreMetrics {
   readonly cluster?: ClusterMetrics | undefined;
   /** With `connect` or `redis`: the number of open connections for calls. */
   readonly serverConnections?: number | undefined;
+  /** The certificates in use, as in `Store.certificates`. */
+  readonly certificates: readonly CertificateStatus[];
   /** With `backup`: the interval, and the Unix time and the size of the newest backup. Both are 0 without one. */
   readonly backup?:
     | { readonly everyMs: number; readonly savedAtMs: number; readonly bytes: number }

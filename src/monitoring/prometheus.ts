@@ -79,6 +79,11 @@ function addStore(store: StoreMetrics, add: Add): void {
   add('backup_interval_seconds', 'Time between scheduled backups.', seconds(backup?.everyMs));
   add('backup_timestamp_seconds', 'Unix time of the newest backup, or 0.', seconds(backup?.savedAtMs));
   add('backup_bytes', 'Size of the newest backup.', backup?.bytes);
+  for (const { expiresAtMs, option, path } of store.certificates)
+    add('certificate_expiry_timestamp_seconds', 'Unix time of the expiry.', seconds(expiresAtMs), {
+      option,
+      path,
+    });
   if (keyspace !== undefined) addKeyspace(keyspace, add);
   if (clients !== undefined) addClients(clients, add);
   if (cluster !== undefined) addCluster(cluster, add);

@@ -67,7 +67,9 @@ export class TlsSource {
   /** The certificate in use, or `undefined` for a client without a certificate. */
   get status(): CertificateStatus | undefined {
     const { option, certFile: path } = this.#setup;
-    return path === undefined ? undefined : { option, path, expiresAtMs: this.#expiresAtMs };
+    return path === undefined || this.#expiresAtMs === 0
+      ? undefined
+      : { option, path, expiresAtMs: this.#expiresAtMs };
   }
 
   /**

@@ -1,0 +1,97 @@
+# Alert rules for Prometheus. Use one job for each cluster, with a name that begins with "holdfast".
+# operations.md explains what to do about each alert.
+groups:
+  - name: holdfast
+    rules:
+      - alert: HoldfastDown
+        expr: up{job=~"holdfast.*"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus cannot read the metrics of {{ $labels.instance }}.
+
+      - alert: HoldfastNoQuorum
+        expr: holdfast_quorum == 0 unless holdfast_faulted == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Peer {{ $labels.peer }} is not connected to a working majority, so its calls fail.
+
+      - alert: HoldfastFaulted
+        expr: holdfast_faulted == 1
+        labels: { severity: critical }
+        annotations:
+          summary: Peer {{ $labels.peer }} is faulted and refuses all calls.
+
+      - alert: HoldfastDiskFull
+        expr: holdfast_disk_full == 1
+        labels: { severity: critical }
+        annotations:
+          summary: Peer {{ $labels.peer }} has no disk space for its log.
+
+      - alert: HoldfastMemberDown
+        expr: min by (job, remote) (holdfast_peer_up{role!="replica"}) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Member {{ $labels.remote }} is not connected to all other peers.
+
+      - alert: HoldfastFrequentElections
+        expr: max by (job, shard) (increase(holdfast_shard_elections_total[15m])) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: Shard {{ $labels.shard }} has had more than 5 elections in 15 minutes.
+
+      - alert: HoldfastReplicationLag
+        expr: holdfast_staleness_seconds > 5 and holdfast_quorum == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} has data that can be {{ $value | humanizeDuration }} old.
+
+      - alert: HoldfastSlowCommits
+        expr: histogram_quantile(0.99, rate(holdfast_commit_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its commits.
+
+      - alert: HoldfastSlowDisk
+        expr: histogram_quantile(0.99, rate(holdfast_fsync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its syncs.
+
+      - alert: HoldfastMemoryHigh
+        expr: holdfast_memory_bytes / ignoring (policy) (holdfast_memory_limit_bytes{policy="noeviction"} > 0) > 0.9
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} uses {{ $value | humanizePercentage }} of its memory limit, and evicts no keys.
+
+      - alert: HoldfastSnapshotFailed
+        expr: increase(holdfast_events_total{event="snapshotFailed"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} could not write a snapshot, so its log grows.
+
+      - alert: HoldfastBackupOverdue
+        expr: time() - holdfast_backup_timestamp_seconds > 2 * holdfast_backup_interval_seconds
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} has made no backup for two intervals.
+
+      - alert: HoldfastCertificateExpiring
+        expr: holdfast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: Peer {{ $labels.peer }} has a certificate that expires within 14 days ({{ $labels.path }}).
+
+      - alert: HoldfastUpgradeUnfinished
+        expr: max by (job) (holdfast_cluster_version_available - holdfast_cluster_version) > 0
+        for: 3d
+        labels: { severity: info }
+        annotations:
+          summary: A higher cluster version has been available for 3 days.

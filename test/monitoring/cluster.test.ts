@@ -1,0 +1,120 @@
+/** The metrics of clusters, and the files for Prometheus and Grafana that use them. */
+
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
+import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { QuorumWatch } from '../../src/cluster/quorum-watch.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { Authority } from '../support/certificates.js';
+import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+const LONG = { timeout: 60_000 };
+const clusterOf = async (store: Store) => (await store.metrics()).cluster;
+const nextQuorum = (store: Store) =>
+  new Promise<StoreEvents['quorum'][0]>((resolve) => store.on('quorum', resolve));
+
+test('metrics follow a failover, a lost majority and its return', LONG, async () => {
+  await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 4096 });
+  const first = await cluster.leader();
+  await cluster.stop(first.name);
+  const leader = await cluster.leader();
+  for (let i = 0; i < 20; i++) await leader.set(`k${i}`, 'x'.repeat(1000));
+  await expect.poll(async () => (await clusterOf(leader))?.snapshotSave.count, LONG).toBeGreaterThan(0);
+  const all = await Promise.all(cluster.stores.map(clusterOf));
+  expect(all.reduce((sum, metrics) => sum + (metrics?.commit.count ?? 0), 0)).toBeGreaterThanOrEqual(19);
+  const metrics = await clusterOf(await cluster.leader());
+  expect(metrics?.fsync.count).toBeGreaterThanOrEqual(20);
+  expect(metrics?.failover.count).toBeGreaterThan(0);
+  expect(metrics?.shards[0]?.elections).toBeGreaterThanOrEqual(2);
+  expect(metrics?.shards[0]?.lag[first.name]).toBeGreaterThanOrEqual(20);
+
+  const loss = nextQuorum(leader);
+  await cluster.stop(cluster.stores.find((store) => store !== leader)?.name ?? '');
+  expect(await loss).toMatchObject({ lost: true, missing: [{ up: false }, { up: false }] });
+  expect(await leader.metrics()).toMatchObject({ keyspace: { keys: 20 }, cluster: { hasQuorum: false } });
+  expect((await clusterOf(leader))?.stalenessMs).toBeGreaterThan(1_500);
+
+  const [regained, returned] = await Promise.all([nextQuorum(leader), cluster.start(first.name)]);
+  expect(regained.lost).toBe(false);
+  expect(await returned.metrics()).toMatchObject({ events: { quorum: 0 }, cluster: { hasQuorum: true } });
+  expect((await clusterOf(returned))?.snapshotLoad.count).toBeGreaterThan(0);
+});
+
+test('a quorum is lost once for all shards, and not by a short election', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const changes: boolean[] = [];
+  const watch = new QuorumWatch(2, TIMERS, (lost) => changes.push(lost));
+  const pass = async (ms: number, ...leaders: boolean[]) => {
+    for (const [shard, hasLeader] of leaders.entries()) watch.leaderChanged(shard, hasLeader);
+    vi.advanceTimersByTime(ms);
+    await nextTurn();
+    return watch.hasQuorum;
+  };
+  expect([
+    await pass(0),
+    await pass(0, true, true),
+    await pass(1_999, false),
+    await pass(9_000, true),
+  ]).toEqual([false, true, true, true]);
+  expect([await pass(2_000, false, false), await pass(0, true), await pass(0, true, true)]).toEqual([
+    false,
+    false,
+    true,
+  ]);
+  expect([changes, vi.getTimerCount()]).toEqual([[true, false], 0]);
+});
+
+describe('the text for Prometheus', () => {
+  const promtool = (args: string[], input = '') => spawnSync('promtool', args, { input, encoding: 'utf8' });
+  const read = (file: string) => readFileSync(`${ROOT}docs/${file}`, 'utf8');
+  let text: string;
+
+  beforeAll(async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await TestCluster.open({
+      witness: 'c',
+      shards: 2,
+      tls: new Authority(dir.path).issue(),
+    });
+    await cluster.start('copy', { role: 'replica' });
+    await using single = await open({ name: 'a "b"\n\\', resp: { port: 0 } });
+    await using saved = await open({ backup: { dir: dir.path } });
+    await new Promise((resolve) => saved.on('backup', resolve));
+    await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
+    const stores = [...cluster.stores, single, saved, client];
+    await Promise.allSettled(stores.map((store) => store.incr('n')));
+    text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));
+  }, LONG.timeout);
+
+  test('describes witnesses, replicas and backups', () => {
+    expect(text).toContain('holdfast_quorum{peer="c"} 1');
+    expect(text).not.toMatch(/holdfast_keys\{peer="c"|NaN|Infinity|undefined| -\d/);
+    expect(text).toContain('holdfast_keys{peer="copy"} 1');
+    expect(text).toContain('holdfast_peer_up{peer="a",remote="c",role="witness"} 1');
+    expect(text).toMatch(/^holdfast_backup_timestamp_seconds\S+ \d{10}\b/m);
+  });
+
+  test.each(['alerts.yml', 'grafana-dashboard.json'])('has each metric and label that %s uses', (file) => {
+    const uses = [...read(file).matchAll(/(holdfast_\w+)(\{.*?\})?/g)];
+    expect(uses.length).toBeGreaterThan(10);
+    for (const [, name, selector = ''] of uses) {
+      const series = text.split('\n').find((line) => line.startsWith(`${name}{`));
+      expect(series, name).toBeDefined();
+      for (const label of selector.match(/\b(?!job)\w+(?=!?=)/g) ?? []) expect(series).toContain(`${label}=`);
+    }
+  });
+
+  test('has exactly the documented names', () => {
+    const table = /^\| Topic .*?\n\n/ms.exec(read('monitoring.md'))?.[0] ?? '';
+    expect(table.match(/(?<=`)\w+(?=`)/g)?.sort()).toEqual(text.match(/(?<=# TYPE holdfast_)\w+/g)?.sort());
+  });
+
+  test.skipIf(promtool(['--version']).status !== 0)('and the alert rules pass promtool', LONG, () => {
+    expect(promtool(['check', 'metrics'], text)).toMatchObject({ status: 0, stderr: '' });
+    expect(promtool(['check', 'rules', `${ROOT}docs/alerts.yml`])).toMatchObject({ status: 0 });
+  });
+});
