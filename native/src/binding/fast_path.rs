@@ -48,7 +48,7 @@ pub(super) fn read<const N: usize, R>(
     Ok(Some(op(&mut db)?))
 }
 
-/// Runs a write under the lock of the key's segment.
+/// Runs a write under the lock of the key's segment. `op` must call [`Spec::run`] or [`Db::propagate`].
 #[inline]
 fn write<const N: usize, R>(
     call: &Call<'_, N>,
@@ -153,6 +153,7 @@ fn set(call: &Call<'_, 2>) -> Outcome {
     let bytes = value.read(call.env, call.args[1], Accept::Any, "value")?;
     grow(call, key, |db| {
         string::assign(db, key, bytes, Expiry::Never);
+        db.propagate(&[b"SET", key, bytes]);
         Ok(())
     })?;
     js::undefined(call.env)
@@ -162,13 +163,20 @@ fn incrby(call: &Call<'_, 2>) -> Outcome {
     let mut key = Key::new();
     let key = key.read(call.env, call.args[0], Accept::Bytes, "key")?;
     let by = integer(call.env, call.args[1], "by")?;
-    js::integer(call.env, grow(call, key, |db| string::increment(db, key, by))?)
+    let sum = grow(call, key, |db| {
+        let sum = string::increment(db, key, by)?;
+        if db.backlog().is_active() {
+            db.propagate(&[b"INCRBY", key, itoa::Buffer::new().format(by).as_bytes()]);
+        }
+        Ok(sum)
+    })?;
+    js::integer(call.env, sum)
 }
 
 /// Runs a command of the command table under the lock of its key.
 #[inline]
 fn run<const N: usize>(call: &Call<'_, N>, spec: &Spec, argv: &[&[u8]]) -> Outcome {
-    let run = |db: &mut Db<'_>| (spec.handler)(db, argv);
+    let run = |db: &mut Db<'_>| spec.run(db, argv);
     let reply = if !spec.write {
         read(call, argv[1], run)?
     } else if spec.grows(argv) {
@@ -264,6 +272,13 @@ fn copy_element(copied: &mut Copied, element: Element<'_>) {
     copied.copy_from(bytes, bytes.is_ascii());
 }
 
+#[inline]
+fn propagate_score(db: &Db<'_>, key: &[u8], score: f64, member: &[u8]) {
+    if db.backlog().is_active() {
+        db.propagate(&[b"ZADD", key, format!("{score:e}").as_bytes(), member]);
+    }
+}
+
 fn zadd(call: &Call<'_, 3>) -> Outcome {
     let (mut key, mut member) = (Key::new(), Key::new());
     let key = key_before_args(call, &mut key)?;
@@ -276,6 +291,7 @@ fn zadd(call: &Call<'_, 3>) -> Outcome {
         let old = db.upsert(key, |zset: &mut ZSetValue| zset.insert(score, member))?;
         if old != Some(score) {
             db.notify(Class::ZSet, "zadd", key);
+            propagate_score(db, key, score, member);
         }
         Ok(old.is_none())
     })?;
@@ -290,7 +306,9 @@ fn zincrby(call: &Call<'_, 3>) -> Outcome {
     if by.is_nan() {
         return Err(Status::NotFloat.into());
     }
-    let score = grow(call, key, |db| zset::increment(db, key, by, member))?;
+    let score = grow(call, key, |db| {
+        zset::increment(db, key, by, member).inspect(|&score| propagate_score(db, key, score, member))
+    })?;
     js::number(call.env, score)
 }
 

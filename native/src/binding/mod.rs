@@ -6,6 +6,7 @@
 
 mod activity;
 mod argument;
+mod backlog;
 mod blocked_clients;
 mod collection_limits;
 mod debug;

@@ -98,6 +98,12 @@ impl RdbSnapshot {
         Ok(job)
     }
 
+    /// See [`Snapshot::backlog_offset`].
+    #[napi(getter, catch_unwind)]
+    pub fn backlog_offset(&self) -> Option<f64> {
+        find(self.id).map(|snapshot| snapshot.backlog_offset() as f64)
+    }
+
     /// Releases the snapshot. If it is not complete, it is given up.
     #[napi(catch_unwind)]
     pub fn drop(&mut self) {
@@ -135,7 +141,6 @@ pub fn snapshot_cut(
     let mut ids = keyspaces;
     ids.sort_unstable();
     ids.dedup();
-    let sources = ids.into_iter().map(keyspace_of).collect::<Result<Vec<_>, _>>()?;
     let mut wanted = WriteOptions::default();
     if let Some(options) = options {
         wanted.version = options.version.unwrap_or(wanted.version);
@@ -147,7 +152,13 @@ pub fn snapshot_cut(
         let reason = format!("RDB version {} cannot be written", wanted.version);
         return Err(Refused::new("ERR_OUT_OF_RANGE", reason));
     }
-    match Snapshot::take(sources, wanted) {
+    take(ids, wanted)
+}
+
+/// Like [`snapshot_cut`], for different keyspaces and checked options.
+pub(super) fn take(ids: Vec<u32>, options: WriteOptions) -> Result<Option<RdbSnapshot>, Refused> {
+    let sources = ids.into_iter().map(keyspace_of).collect::<Result<Vec<_>, _>>()?;
+    match Snapshot::take(sources, options) {
         Ok(snapshot) => {
             let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
             SNAPSHOTS.lock().insert(id, Arc::new(snapshot));

@@ -259,5 +259,5 @@ fn run(
         db.announce_misses(&keys);
         db.expect_reads(keys.len());
     }
-    (spec.handler)(&mut db, argv)
+    spec.run(&mut db, argv)
 }

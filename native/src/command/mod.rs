@@ -23,6 +23,7 @@ mod limits;
 mod list;
 pub mod numkeys;
 mod object;
+mod propagate;
 mod pubsub;
 mod rdb;
 pub mod route;
@@ -167,8 +168,8 @@ pub struct Spec {
     pub keys: Keys,
     /// The segments that are locked.
     pub locks: Locks,
-    /// The function that runs the command.
-    pub handler: Handler,
+    /// The function of the command. Callers use [`Spec::run`].
+    handler: Handler,
     /// What `COMMAND` and ACLs need in addition to the other fields: flags, categories, tips, and the use of
     /// each key. `src/resp/reference/traits.ts` describes the words.
     pub traits: &'static str,

@@ -91,6 +91,11 @@ fn has_star(pattern: &[u8]) -> bool {
     pattern.contains(&b'*')
 }
 
+/// Returns the key after `STORE`.
+pub fn destination(argv: Args<'_>) -> Option<&[u8]> {
+    Some(argv[Options::parse(argv, true).ok()?.store?])
+}
+
 fn keys(argv: Args<'_>, store_allowed: bool) -> FoundKeys {
     match Options::parse(argv, store_allowed) {
         Ok(options) if options.looks_up() => FoundKeys::All,

@@ -9,6 +9,7 @@ mod claim;
 mod group;
 mod info;
 mod pending;
+pub(super) mod propagate;
 mod read;
 #[cfg(test)]
 mod tests;

@@ -98,7 +98,7 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
                 db.hide_due_fields(&spec.keys_of(argv));
             }
             db.expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
-            (spec.handler)(&mut db, argv)
+            spec.run(&mut db, argv)
         });
     reply_of(&specs, replies)
 }

@@ -110,6 +110,7 @@ impl Keyspace {
     fn run_cron(&self, slice: Duration) -> bool {
         self.access_s.store(seconds(self.reading_ms()), Ordering::Relaxed);
         self.skip_busy_threads();
+        self.listeners.backlog.end_if_unused();
         let evicts = self.evict_in_background();
         let is_exceeded = self.budget().is_some_and(|budget| budget.is_exceeded());
         self.cron_counters.lock().sample_limit(is_exceeded);

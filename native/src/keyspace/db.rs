@@ -54,8 +54,9 @@ pub struct Db<'k> {
     pub(super) seed: Option<u64>,
     /// Changed keys that have blocked clients.
     changed_keys: Option<Box<ChangedKeys>>,
-    /// Whether the command may have changed data.
-    changed: bool,
+    /// Above 0 if the command may have changed data.
+    pub(super) writes: usize,
+    pub(super) has_effects: Cell<bool>,
 }
 
 /// Reports the new memory use to the budget, and releases the locks. Then wakes blocked clients, so that they
@@ -63,9 +64,12 @@ pub struct Db<'k> {
 impl Drop for Db<'_> {
     #[inline]
     fn drop(&mut self) {
+        if self.has_effects.get() {
+            self.commit_effects();
+        }
         if thread::panicking() {
             // Before the locks are released, because other commands must not see an incomplete change.
-            if self.changed {
+            if self.writes > 0 {
                 self.keyspace.faulted.store(true, Ordering::Relaxed);
             }
             return;
@@ -107,7 +111,8 @@ impl<'k> Db<'k> {
             rng: None,
             seed,
             changed_keys: None,
-            changed: false,
+            writes: 0,
+            has_effects: Cell::new(false),
         };
         db.hide_due_fields(keys);
         db
@@ -215,7 +220,7 @@ impl<'k> Db<'k> {
 
     /// Returns the segment of the selected database, or `None` if it was never written.
     #[inline]
-    fn segment(&self, hash: u64) -> Option<&Segment> {
+    pub(super) fn segment(&self, hash: u64) -> Option<&Segment> {
         self.stripe(hash).get(self.database)
     }
 
@@ -252,7 +257,7 @@ impl<'k> Db<'k> {
     }
 
     pub(super) fn stripe_mut(&mut self, hash: u64) -> &mut Stripe {
-        self.changed = true;
+        self.writes += 1;
         let wanted = segment_of(hash);
         match &mut self.locked {
             LockedSegments::One(segment, guard) if *segment == wanted => guard,
@@ -283,7 +288,7 @@ impl<'k> Db<'k> {
     /// Returns all segments for a write. Panics unless the command has locked all.
     pub(super) fn all(&mut self) -> &mut [Guard<'k>] {
         self.keyspace.blocked_clients.note_all(&mut self.changed_keys);
-        self.changed = true;
+        self.writes += 1;
         match &mut self.locked {
             LockedSegments::All(guards) => guards,
             _ => not_locked(),

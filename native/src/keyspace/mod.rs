@@ -15,9 +15,11 @@
 //! - `registry`, `replica_state`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
+//! - `effects`, [`backlog`]: the command stream for Redis replicas.
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
 
 mod access;
+pub mod backlog;
 pub mod blocking;
 pub mod broker;
 mod budget;
@@ -26,6 +28,7 @@ mod cron;
 mod db;
 mod digest;
 mod duplicate;
+mod effects;
 mod entry;
 mod eviction;
 mod expiry_index;
@@ -515,6 +518,7 @@ impl Keyspace {
         }
         self.note_write();
         self.notifier(0).flushed();
+        self.listeners.backlog.invalidate();
         drop(guards);
         self.wake_for_any_change();
         drop_lazily(replaced, bytes);

@@ -2,10 +2,12 @@
 //!
 //! A change is reported while its segment is locked. So the reports of a key have the order of its changes.
 
+use super::backlog::Backlog;
 use super::broker::{Broker, Topic};
+use super::effects::propagate_removal;
 use super::history::{Cause, History};
 use super::{Database, Db, Expiry, Keyspace};
-use crate::value::Value;
+use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -97,6 +99,8 @@ pub enum Expired {
 pub struct Listeners {
     /// The subscribers. All shards of a store have the same broker.
     pub broker: Arc<Broker>,
+    /// The stream for Redis replicas. All shards of a store have the same backlog.
+    pub backlog: Arc<Backlog>,
     /// The recently changed keys.
     pub history: History,
     classes: AtomicU16,
@@ -116,7 +120,10 @@ impl Listeners {
 
     /// Whether a receiver waits for expired keys.
     pub(super) fn await_expiry(&self) -> bool {
-        self.classes() != Classes::default() || self.broker.is_tracking() || self.history.has_readers()
+        self.classes() != Classes::default()
+            || self.broker.is_tracking()
+            || self.history.has_readers()
+            || self.backlog.is_active()
     }
 }
 
@@ -168,14 +175,30 @@ impl Notifier<'_> {
     pub(super) fn expired(self, key: &[u8], part: Expired) {
         self.changed(Cause::Expiry, key, false);
         match part {
-            Expired::Key => self.announce(Class::Expired, "expired", key),
+            Expired::Key => self.removed(Class::Expired, "expired", key),
             Expired::Fields => self.announce(Class::Hash, "hexpired", key),
         }
     }
 
     pub(super) fn evicted(self, key: &[u8]) {
         self.changed(Cause::Write, key, false);
-        self.announce(Class::Evicted, "evicted", key);
+        self.removed(Class::Evicted, "evicted", key);
+    }
+
+    fn removed(self, class: Class, event: &str, key: &[u8]) {
+        self.announce(class, event, key);
+        if self.listeners.backlog.is_active() {
+            propagate_removal(&self.listeners.backlog, self.database, &[b"DEL", key]);
+        }
+    }
+
+    /// Removes the fields that have expired at `now` from the Redis replicas.
+    pub(super) fn propagate_due_fields(self, key: &[u8], hash: &HashValue, now: i64) {
+        if self.listeners.backlog.is_active() {
+            hash.for_each_due(now, |field| {
+                propagate_removal(&self.listeners.backlog, self.database, &[b"HDEL", key, field]);
+            });
+        }
     }
 
     /// All keys may have changed.
@@ -201,9 +224,10 @@ impl Keyspace {
         &self.listeners
     }
 
-    /// Uses the broker of another shard.
+    /// Uses the broker and the backlog of another shard.
     pub fn share_broker(&mut self, sibling: &Keyspace) {
         self.listeners.broker = sibling.listeners.broker.clone();
+        self.listeners.backlog = sibling.listeners.backlog.clone();
     }
 }
 

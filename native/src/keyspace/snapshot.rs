@@ -104,6 +104,8 @@ pub struct RemovedSegment(Box<Segment>);
 
 /// The snapshot of one keyspace. See the module.
 pub struct KeyspaceSnapshot {
+    /// The offset of the first command after the snapshot in the stream for Redis replicas.
+    pub backlog_offset: u64,
     /// The scripts and libraries.
     pub catalog: Arc<Catalog>,
     at_ms: i64,
@@ -269,6 +271,7 @@ pub enum BeginError {
 pub fn begin(
     keyspaces: &[&Keyspace],
     recorder: &Arc<dyn Recorder>,
+    may_drop_field_expiries: bool,
 ) -> Result<Vec<Arc<KeyspaceSnapshot>>, BeginError> {
     for (number, keyspace) in keyspaces.iter().enumerate() {
         if keyspace.is_in_snapshot.swap(true, Ordering::AcqRel) {
@@ -289,6 +292,7 @@ pub fn begin(
     locked.sort_by_key(|(number, _)| *number);
     let unsupported = locked
         .iter_mut()
+        .filter(|_| !may_drop_field_expiries)
         .find_map(|(number, guards)| find_unsupported_key(guards, keyspaces[*number], recorder));
     if let Some(key) = unsupported {
         drop(locked);
@@ -335,6 +339,8 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         bytes += segment.used();
     }
     KeyspaceSnapshot {
+        // Before the catalog, which can change without a segment lock.
+        backlog_offset: keyspace.listeners.backlog.mark(),
         catalog: keyspace.scripts.catalog(),
         at_ms,
         wall_offset: keyspace.wall_offset(),

@@ -150,6 +150,7 @@ impl Db<'_> {
 
     /// Removes all keys of one database, or of all for `None`. The command must have locked all segments.
     pub fn clear(&mut self, only: Option<Database>) {
+        self.propagate_flush(only);
         self.all()
             .iter_mut()
             .for_each(|stripe| stripe.watches.flush(only));

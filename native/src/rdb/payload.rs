@@ -29,6 +29,11 @@ pub fn dump(content: EntryView<'_>, offset: WallOffset) -> Vec<u8> {
         EntryView::Value(Value::Hash(hash)) if hash.expiring() > 0 => format::OLDEST_FIELD_EXPIRY_VERSION,
         _ => DEFAULT_VERSION,
     };
+    dump_as(content, offset, version)
+}
+
+/// Like [`dump`], in this version. A version without expiring hash fields omits their expiries.
+pub fn dump_as(content: EntryView<'_>, offset: WallOffset, version: u32) -> Vec<u8> {
     let mut encoder = Encoder::new(EncodeOptions {
         version,
         exact: false,

@@ -31,7 +31,7 @@ pub fn run(db: &mut Db<'_>, spec: &Spec, argv: Args<'_>, keys: Args<'_>, steps: 
     *steps += input_steps(db, spec.name, argv, keys);
     *steps += usize::from(spec.needs_all(argv)) * ALL_SEGMENTS_STEPS;
     db.expect_reads(if spec.write { 0 } else { keys.len() });
-    let reply = (spec.handler)(db, argv)?;
+    let reply = spec.run(db, argv)?;
     *steps += match spec.name {
         "zrangestore" | "geosearchstore" | "restore" => copy_steps(db, argv[1]),
         _ => created(db).saturating_sub(before),

@@ -40,17 +40,17 @@ pub fn keys(argv: Args<'_>) -> FoundKeys {
 }
 
 /// The parsed arguments of a request. The ids are parsed later.
-struct Request<'a> {
-    group: Option<(&'a [u8], &'a [u8])>,
+pub struct Request<'a> {
+    pub group: Option<(&'a [u8], &'a [u8])>,
     /// Maximum number of entries. 0 means no limit.
     count: usize,
     noack: bool,
-    keys: &'a [&'a [u8]],
+    pub keys: &'a [&'a [u8]],
     ids: &'a [&'a [u8]],
 }
 
 impl<'a> Request<'a> {
-    fn parse(argv: Args<'a>, of_group: bool) -> Result<Request<'a>, Status> {
+    pub fn parse(argv: Args<'a>, of_group: bool) -> Result<Request<'a>, Status> {
         let mut request = Request {
             group: None,
             count: 0,

@@ -2,7 +2,7 @@
 
 use super::{Entry, Expired, Notifier, Segment, entry_hash, has_due_field};
 use crate::keyspace::snapshot::RemovedEntry;
-use crate::value::HashValue;
+use crate::value::{HashValue, Value};
 
 /// Number of hidden fields that a command removes from a hash.
 const HIDDEN_FIELDS_PER_COMMAND: usize = 32;
@@ -27,7 +27,7 @@ impl Segment {
         let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now);
         let matches =
             |entry: &Entry| is_due(entry.next_due_field()) && !is_due(entry.due_at()) && entry.key() == key;
-        self.update_hash(hash, matches, notifier, |fields| {
+        self.update_hash(hash, matches, now, notifier, |fields| {
             let removed = fields.hide_due(now);
             removed + fields.sweep(HIDDEN_FIELDS_PER_COMMAND)
         });
@@ -60,7 +60,7 @@ impl Segment {
         let matches = has_due_field(self.hasher, at, hash);
         let due_at = self.find_where(hash, matches).and_then(Entry::due_at);
         if due_at.is_none_or(|at| at > now) {
-            return self.update_hash(hash, matches, notifier, change);
+            return self.update_hash(hash, matches, now, notifier, change);
         }
         let removed = self.expire_where(hash, matches, notifier);
         removed.into_iter().map(RemovedEntry::drop_lazily).count()
@@ -71,11 +71,15 @@ impl Segment {
         &mut self,
         hash: u64,
         matches: impl Fn(&Entry) -> bool,
+        now: i64,
         notifier: Notifier<'_>,
         change: impl FnOnce(&mut HashValue) -> usize,
     ) -> usize {
         let updated = self.update_where(hash, matches, None, |entry| {
             notifier.expired(entry.key(), Expired::Fields);
+            if let Some(Value::Hash(fields)) = entry.value() {
+                notifier.propagate_due_fields(entry.key(), fields, now);
+            }
             let Some(fields) = entry.hash_mut() else {
                 return (0, false);
             };

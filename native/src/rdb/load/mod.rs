@@ -168,6 +168,8 @@ impl Loader {
                 Fidelity::Exact => *catalog = self.catalog,
                 _ => catalog.libraries = self.catalog.libraries,
             });
+            // A replica may have taken its snapshot with the new keys and the old libraries.
+            target.listeners().backlog.invalidate();
         }
         self.complete
     }

@@ -151,14 +151,10 @@ impl ValueDigest {
                     u128::from(deliveries),
                 ],
             ),
-            StreamEvent::Consumer {
-                name,
-                seen_at_ms,
-                active_at_ms,
-            } => {
+            // The idle times of a consumer differ between a master and its replicas.
+            StreamEvent::Consumer { name, .. } => {
                 self.consumer = of_element(name);
-                let active = of_signed(active_at_ms.unwrap_or(seen_at_ms));
-                of_parts(9, [self.group, self.consumer, of_signed(seen_at_ms), active])
+                of_parts(9, [self.group, self.consumer])
             }
             StreamEvent::Owned(id) => of_parts(10, [self.group, self.consumer, of_id(id)]),
         };

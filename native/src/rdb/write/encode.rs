@@ -245,10 +245,7 @@ impl Encoder {
                 true => format::EXACT_TIMED_PACK,
                 false => format::EXACT_TIMED_TABLE,
             },
-            Value::Hash(hash) if hash.expiring() > 0 => match hash.is_packed() {
-                true => format::HASH_LISTPACK_EX,
-                false => format::HASH_METADATA,
-            },
+            Value::Hash(hash) if hash.expiring() > 0 => self.expiring_hash_type(hash.is_packed()),
             Value::Hash(hash) if has_packs && hash.is_packed() => format::HASH_LISTPACK,
             Value::Hash(_) => format::HASH,
             Value::List(_) => self.list_type(),
@@ -258,6 +255,15 @@ impl Encoder {
             Value::ZSet(zset) if has_packs && zset.as_pack().is_some() => format::ZSET_LISTPACK,
             Value::ZSet(_) => format::ZSET_2,
             Value::Stream(_) => self.stream_type(),
+        }
+    }
+
+    fn expiring_hash_type(&self, is_packed: bool) -> u8 {
+        match self.options.version {
+            ..format::OLDEST_FIELD_EXPIRY_VERSION => format::HASH,
+            format::OLDEST_VALKEY_VERSION => format::HASH_METADATA_PRE_GA,
+            _ if is_packed => format::HASH_LISTPACK_EX,
+            _ => format::HASH_METADATA,
         }
     }
 
@@ -289,7 +295,7 @@ impl Encoder {
     pub fn type_of_frozen(&self, frozen: &Frozen) -> u8 {
         match frozen {
             Frozen::Hash(hash) if self.options.exact && hash.has_expiries() => format::EXACT_TIMED_TABLE,
-            Frozen::Hash(hash) if hash.next_due().is_some() => format::HASH_METADATA,
+            Frozen::Hash(hash) if hash.next_due().is_some() => self.expiring_hash_type(false),
             Frozen::Hash(_) => format::HASH,
             Frozen::List(_) => self.list_type(),
             Frozen::Set(_) => format::SET,
@@ -376,7 +382,7 @@ impl Encoder {
     }
 
     /// Appends fields, each after its expiry. 0 means no expiry; others are relative to the earliest, plus
-    /// one. The older type byte has absolute times instead.
+    /// one. The older type byte has absolute times instead. Valkey has the time or -1 after each value.
     fn timed_fields<'a>(
         &mut self,
         rdb_type: u8,
@@ -384,6 +390,7 @@ impl Encoder {
         len: usize,
         fields: impl Iterator<Item = (Element<'a>, Element<'a>, Option<i64>)>,
     ) {
+        let is_valkey = self.options.version == format::OLDEST_VALKEY_VERSION;
         let mut base = 1;
         if rdb_type == format::HASH_METADATA {
             base = next_due.unwrap_or(0);
@@ -391,9 +398,15 @@ impl Encoder {
         }
         self.length(len as u64);
         for (field, value, expire_at) in fields {
-            self.length(expire_at.map_or(0, |at| (at - base + 1) as u64));
+            if !is_valkey {
+                self.length(expire_at.map_or(0, |at| (at - base + 1) as u64));
+            }
             self.element(field);
             self.element(value);
+            if is_valkey {
+                let wall_ms = expire_at.map_or(-1, |at| self.wall_ms(at));
+                self.out.extend_from_slice(&wall_ms.to_le_bytes());
+            }
         }
     }
 

@@ -18,6 +18,7 @@ pub use snapshot::{Role, Snapshot, SnapshotError, Source, Step};
 
 use super::format;
 use super::reader::quoted;
+use crate::keyspace::backlog::Backlog;
 
 /// The version of Redis 7.0, which all later servers read.
 pub const DEFAULT_VERSION: u32 = 10;
@@ -35,11 +36,21 @@ const EXACT_VERSION: u32 = format::OLDEST_FIELD_EXPIRY_VERSION;
 /// Default size of a chunk.
 const CHUNK_BYTES: usize = 256 * 1024;
 
+/// Returns the version for the replicas of a backlog: that of Valkey 9, or that of Redis 7.0.
+pub fn replica_version(backlog: &Backlog) -> u32 {
+    match backlog.has_field_expiries() {
+        true => format::OLDEST_VALKEY_VERSION,
+        false => DEFAULT_VERSION,
+    }
+}
+
 /// Settings of a snapshot.
 #[derive(Clone, Debug)]
 pub struct WriteOptions {
-    /// One of [`VERSIONS`].
+    /// One of [`VERSIONS`], or the result of [`replica_version`].
     pub version: u32,
+    /// Whether a version without expiring hash fields omits their expiries. Otherwise the snapshot is refused.
+    pub may_drop_field_expiries: bool,
     /// Whether the snapshot is exact, which requires version 12. See [`EXACT_FIELD`].
     pub exact: bool,
     /// Whether to compress strings of more than 20 bytes.
@@ -54,6 +65,7 @@ impl Default for WriteOptions {
     fn default() -> Self {
         WriteOptions {
             version: DEFAULT_VERSION,
+            may_drop_field_expiries: false,
             exact: false,
             compress: true,
             aux: Vec::new(),

@@ -151,17 +151,19 @@ impl<S: Source> Snapshot<S> {
     /// # Errors
     /// See [`SnapshotError`].
     pub fn take(sources: Vec<S>, options: WriteOptions) -> Result<Snapshot<S>, SnapshotError> {
-        debug_assert!(options.exact || super::VERSIONS.contains(&options.version));
         let encode_options = options.encode_options();
         let recorder: Arc<dyn Recorder> = Arc::new(encode_options);
         let keyspaces: Vec<&Keyspace> = sources.iter().map(Source::keyspace).collect();
-        let snapshots = snapshot::begin(&keyspaces, &recorder).map_err(|refusal| match refusal {
-            snapshot::BeginError::Busy => SnapshotError::Busy,
-            snapshot::BeginError::ExpiringField(key) => SnapshotError::Unwritable(Unwritable {
-                key,
-                version: encode_options.version,
-            }),
-        })?;
+        let snapshots =
+            snapshot::begin(&keyspaces, &recorder, options.may_drop_field_expiries).map_err(|refusal| {
+                match refusal {
+                    snapshot::BeginError::Busy => SnapshotError::Busy,
+                    snapshot::BeginError::ExpiringField(key) => SnapshotError::Unwritable(Unwritable {
+                        key,
+                        version: encode_options.version,
+                    }),
+                }
+            })?;
         let counts = counts(&snapshots);
         let head = head(&options, encode_options, &snapshots);
         Ok(Snapshot {
@@ -191,6 +193,11 @@ impl<S: Source> Snapshot<S> {
             keys: AtomicU64::new(0),
             given_up: AtomicBool::new(false),
         })
+    }
+
+    /// See [`KeyspaceSnapshot::backlog_offset`].
+    pub fn backlog_offset(&self) -> u64 {
+        self.sources.first().map_or(0, |(_, first)| first.backlog_offset)
     }
 
     /// Number of encoded keys.
@@ -546,9 +553,10 @@ fn head(
     snapshots: &[Arc<KeyspaceSnapshot>],
 ) -> Vec<u8> {
     let mut encoder = Encoder::new(encode_options);
-    encoder
-        .out
-        .extend_from_slice(format!("REDIS{:04}", encode_options.version).as_bytes());
+    encoder.out = match encode_options.version {
+        version @ format::OLDEST_VALKEY_VERSION => format!("VALKEY{version:03}").into(),
+        version => format!("REDIS{version:04}").into(),
+    };
     // First, because it determines how to load the rest.
     let exact = options.exact.then_some((EXACT_FIELD, &b"1"[..]));
     let others = options.aux.iter().map(|(key, value)| (&key[..], &value[..]));

@@ -33,6 +33,18 @@ impl HashValue {
         }
     }
 
+    /// Calls `visit` with each field that [`HashValue::hide_due`] would hide.
+    pub fn for_each_due(&self, now_ms: i64, mut visit: impl FnMut(&[u8])) {
+        if let Encoding::Table(table) = &self.encoding {
+            let due = table.expiring.iter().take_while(|&(.., at)| at <= now_ms);
+            return due.for_each(|(field, ..)| visit(field));
+        }
+        let due = self
+            .iter_timed()
+            .filter(|(.., at)| at.is_some_and(|at| at <= now_ms));
+        due.for_each(|(field, ..)| visit(&field.to_cow()));
+    }
+
     /// Hides fields that expire at or before `now_ms`. A table only hides them, in O(log n), and a listpack
     /// removes them. Returns the number of removed fields.
     pub fn hide_due(&mut self, now_ms: i64) -> usize {
