@@ -119,6 +119,10 @@ export const limits = {
   respPushBytesMax: 32 * MiB,
   /** How long a request of a light client waits for a changed key. */
   respChangesWaitMs: 500,
+  /** Number of Redis replicas and backups on a port. Each can have a temporary file with all data. */
+  respReplicasMax: 16,
+  /** A Redis replica is disconnected if it neither reads nor acknowledges for this time. */
+  respReplicaTimeoutMs: 60_000,
   /** Size of the commands between `MULTI` and `EXEC`, with {@link limits.respArgumentBytes} for each argument. */
   respTransactionBytesMax: 64 * MiB,
   /** Size of the keys that a transaction watches, counted in the same way. */

@@ -50,6 +50,11 @@ export interface DataServiceDeps {
 
 const BACKUP = 'holdfast-backup-';
 
+/** Returns a new path that {@link removeLeftBackups} recognizes. */
+export function temporaryBackupPath(dir: string): string {
+  return join(dir, `${BACKUP}${randomUUID()}.rdb`);
+}
+
 /**
  * Removes the temporary files of backups that an earlier process has left. Newer files belong to this
  * process.
@@ -190,7 +195,7 @@ class Backup {
 
   constructor(deps: DataServiceDeps, version: number | undefined, send: (frame: Buffer) => void) {
     this.#send = send;
-    const path = join(deps.temporary, `${BACKUP}${randomUUID()}.rdb`);
+    const path = temporaryBackupPath(deps.temporary);
     this.done = this.#run(deps, path, version)
       .catch((error) => this.#failed(error))
       .then(() => rm(path, { force: true }))

@@ -21,6 +21,7 @@ import type {
   NativeRdbRequestOptions,
   NativeRdbRequests,
 } from './addon-rdb.js';
+import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
@@ -312,6 +313,8 @@ export interface NativeSnapshotOptions {
 
 /** The state of keyspaces at a single point in time. Any thread can encode parts of it. */
 export interface NativeSnapshot {
+  /** The offset of the first command after the snapshot in the stream for Redis replicas. */
+  readonly backlogOffset: number;
   /**
    * Starts a job that writes the file, and `helpers` threads that encode values. The file replaces the one at
    * `path` when it is complete. With `inPlace`, it overwrites that file. The progress is a fraction of 1.
@@ -338,7 +341,9 @@ export interface NativeNewFile {
 }
 
 /** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native extends NativeActivity, NativeSubscribers {
+export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers {
+  /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
+  backlogSnapshot(ids: readonly number[]): NativeSnapshot | null;
   /**
    * Sets the class for errors of commands and the functions that build replies. `isMain`: whether this is the
    * main thread.

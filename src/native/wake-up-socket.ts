@@ -45,15 +45,20 @@ class WakeUpSocket {
 
   /** Creates a subscriber for the store with these keyspaces. Throws `CLOSED` or `IO`. */
   subscriber(keyspaces: readonly number[], waiter: Waiter): NativeSubscriber {
+    return this.register((socket) => native.subscriberOpen(keyspaces, socket), waiter);
+  }
+
+  /** Like {@link subscriber}, for the native object that `open` creates with the id of the socket. */
+  register<T extends { readonly id: number }>(open: (socket: number) => T, waiter: Waiter): T {
     this.#socket ??= this.#open();
-    const subscriber = native.subscriberOpen(keyspaces, this.#id);
+    const subscriber = open(this.#id);
     this.#socket.ref();
     this.#waiters.set(subscriber.id, waiter);
     return subscriber;
   }
 
   /** Closes a subscriber. Further calls do nothing. */
-  close(subscriber: NativeSubscriber): void {
+  close(subscriber: Pick<NativeSubscriber, 'id' | 'close'>): void {
     subscriber.close();
     this.remove(subscriber.id);
   }

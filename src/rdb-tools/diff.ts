@@ -47,8 +47,8 @@ export type Difference<B extends RdbBytes = Buffer> = KeyDifference<B> | Library
 
 /**
  * Compares two RDB files. Returns the different keys, ordered by database and key, and then the function
- * libraries. The order and encoding of the data do not matter. Idle times, access frequencies and empty
- * collections are ignored.
+ * libraries. The order and encoding of the data do not matter. Idle times of keys and consumers, access
+ * frequencies and empty collections are ignored.
  *
  * Two paths are read by a worker thread, other sources by the calling thread in slices. O(bytes + n log n)
  * for n keys. It stores a digest of each key: about 60 bytes and the name. Above 64 MiB it uses temporary

@@ -4,7 +4,7 @@ import { excerpt, integerOf, nameOf, SYNTAX_ERROR } from './command.js';
 import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';
 
-/** Peers do not connect to the port for Redis clients, so the last three types select no client. */
+/** Peers do not connect to the port for Redis clients, so `MASTER` selects no client. */
 const TYPES: readonly string[] = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA', 'SLAVE'];
 
 /** A client must match all given properties. */
@@ -17,6 +17,11 @@ interface ClientFilter {
   readonly skipsCaller?: boolean;
 }
 
+function typeOf({ replica, subscriptions }: Client): string {
+  if (replica) return 'REPLICA';
+  return subscriptions ? 'PUBSUB' : 'NORMAL';
+}
+
 function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Client[] {
   const connectedUntilMs = nowMs() - (filter.olderThanMs ?? 0);
   const fits = <T>(wanted: T | undefined, value: T) => wanted === undefined || wanted === value;
@@ -24,7 +29,7 @@ function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Clie
     (client) =>
       !client.isKilled &&
       fits(filter.id, client.id) &&
-      fits(filter.type, client.subscriptions ? 'PUBSUB' : 'NORMAL') &&
+      fits(filter.type, typeOf(client)) &&
       fits(filter.address, client.address) &&
       fits(filter.localAddress, client.localAddress) &&
       client.connectedAtMs <= connectedUntilMs,
@@ -33,6 +38,7 @@ function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Clie
 
 function flagsOf(client: Client): string {
   const flags = {
+    S: client.replica,
     O: client.stopMonitor,
     P: client.subscriptions,
     x: client.queued >= 0,
@@ -76,7 +82,7 @@ function parseFilter(option: string, value: Buffer | undefined): ClientFilter | 
     case 'ID':
       return number > 0 ? { id: number } : encode.error('ERR client-id should be greater than 0');
     case 'TYPE':
-      return TYPES.includes(word) ? { type: word } : encode.error(`ERR Unknown client type '${text}'`);
+      return TYPES.includes(word) ? { type: word.replace('SLAVE', 'REPLICA') } : encode.error(`ERR Unknown client type '${text}'`);
     case 'ADDR':
       return { address: text };
     case 'LADDR':

@@ -25,6 +25,8 @@ export interface ClientConnection {
    * blocking command. A client with more than `respPushBytesMax` unread bytes is disconnected.
    */
   push(message: Encoded): void;
+  /** Resolves when the socket accepts more output, or is closed. */
+  drained(): Promise<void>;
   /** Dispatches a deferred request again. */
   resume(): void;
   /** Accepts no further requests, and closes the connection after the last reply. */
@@ -66,6 +68,8 @@ export class Client {
   isPaused = false;
   /** Whether `CLIENT KILL` has begun to close its connection. */
   isKilled = false;
+  /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
+  replica: { acknowledge(offset: number): void } | undefined;
   /** Ends `MONITOR`. `undefined` if the client is no monitor. */
   stopMonitor: (() => void) | undefined;
   /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */

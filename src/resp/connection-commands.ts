@@ -23,6 +23,7 @@ import { LATENCY, SLOWLOG } from './latency.js';
 import { MEMORY } from './memory.js';
 import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
+import { REPLICATION } from './replication/commands.js';
 import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
 import { wait } from './wait.js';
@@ -91,6 +92,7 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['WAIT', { arity: 3, run: wait }],
   ['LOLWUT', { arity: -1, run: lolwut }],
   ...Object.entries(PERSISTENCE),
+  ...Object.entries(REPLICATION),
   [
     'INFO',
     {

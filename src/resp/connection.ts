@@ -106,6 +106,17 @@ export class Connection implements ClientConnection {
     this.#advanceSoon();
   }
 
+  async drained(): Promise<void> {
+    if (!this.#socket.writableNeedDrain) return;
+    await new Promise<void>((resolve) => {
+      const done = (): void => {
+        this.#socket.off('drain', done).off('close', done);
+        resolve();
+      };
+      this.#socket.on('drain', done).on('close', done);
+    });
+  }
+
   resume(): void {
     this.#advanceSoon();
   }

@@ -56,6 +56,9 @@ const ORDERED = new Set([
   'CONFIG',
   'DEBUG',
   'WAIT',
+  'HOLDFAST.WAITREPLICAS',
+  'PSYNC',
+  'SYNC',
   'SAVE',
   'BGSAVE',
   'BGREWRITEAOF',
@@ -63,7 +66,8 @@ const ORDERED = new Set([
   ...SUBSCRIPTION_COMMANDS.keys(),
 ]);
 /** Commands of the server that block the client. */
-const WAITING = ['wait', 'debug|sleep'];
+const WAITING = ['wait', 'holdfast.waitreplicas', 'debug|sleep'];
+const NOT_IN_TRANSACTIONS = ['SAVE', 'SHUTDOWN', 'PSYNC', 'SYNC', 'REPLCONF'];
 
 /** The dispatcher of a connection. */
 export class Dispatcher {
@@ -188,7 +192,7 @@ export class Dispatcher {
 
   #runOwn(name: string, argv: readonly Buffer[], own: BoundCommand): Dispatched {
     if (this.#queue !== undefined) {
-      if (name !== 'SAVE' && name !== 'SHUTDOWN') return this.#enqueue(this.#queue, argv, own);
+      if (!NOT_IN_TRANSACTIONS.includes(name)) return this.#enqueue(this.#queue, argv, own);
       return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
     }
     const isOrdered = ORDERED.has(name) || this.#client.lastCommand === 'client|tracking';

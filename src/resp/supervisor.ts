@@ -63,6 +63,7 @@ export class Supervisor {
       refuse === undefined &&
       this.#pause.isActive &&
       mayPause(name, argv, command) &&
+      client.replica === undefined &&
       this.#pause.defers(this.#writes(name))
     ) {
       return undefined;

@@ -234,6 +234,12 @@ MODULE|LIST
   - Returns an empty list, because modules cannot be loaded. (unordered)
 MONITOR
   - Receives the commands of all Redis clients of this process. (admin noscript loading stale)
+HOLDFAST.WAITREPLICAS replicas milliseconds
+  - Waits until a number of Redis replicas have all acknowledged writes. (admin noscript)
+PSYNC replication-id offset
+  - Starts or continues the command stream for a Redis replica. (admin noscript no_async_loading no_multi)
+REPLCONF [argument...]
+  - Declares the properties or the offset of a Redis replica. (admin noscript loading stale allow_busy)
 ROLE
   - Returns whether this peer leads the first shard. (noscript loading stale fast @admin @dangerous)
 SAVE
@@ -250,6 +256,8 @@ SLOWLOG|RESET
   - Removes all entries. (all_nodes/all_succeeded)
 SWAPDB index index
   - Exchanges the keys of two databases.
+SYNC
+  - Sends a snapshot, and then all writes. (admin noscript no_async_loading no_multi)
 TIME
   - Returns the Unix time as seconds and microseconds.
 `,

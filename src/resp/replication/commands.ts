@@ -1,0 +1,109 @@
+/** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../limits.js';
+import { native } from '../../native/addon.js';
+import type { Client, ServerContext } from '../client.js';
+import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, SYNTAX_ERROR, timeoutOf } from '../command.js';
+import * as encode from '../encode.js';
+import { activityId } from '../statistics.js';
+import { catchUp, ReplicaLink, type ReplicaOptions, type StreamPosition } from './link.js';
+
+const POLL_MS_MAX = 100;
+/** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
+const FIELD_EXPIRY_VERSION = 9;
+
+const DECLARED = new WeakMap<Client, ReplicaOptions>();
+
+/** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
+function parseOption(name: Buffer | undefined, value: Buffer | undefined): ReplicaOptions | string {
+  const [text, number] = [value?.toString('latin1', 0, 256) ?? '', Number(integerOf(value))];
+  switch (nameOf(name)) {
+    case 'LISTENING-PORT':
+      return number >= 0 && number <= 65_535 ? { port: number } : NOT_INTEGER;
+    case 'IP-ADDRESS':
+      return /^[\w.:%-]{1,255}$/.test(text) ? { host: text } : 'ERR ip-address must be a host name or an IP address';
+    case 'CAPA':
+      return {};
+    case 'VERSION':
+      return { hasFieldExpiries: Number.parseInt(text, 10) >= FIELD_EXPIRY_VERSION };
+    case 'RDB-ONLY':
+      return number === 0 || number === 1 ? { isBackup: number === 1 } : NOT_INTEGER;
+    case 'RDB-FILTER-ONLY':
+      if (nameOf(value) === 'FUNCTIONS') return { only: 'functions' };
+      return text === '' ? { only: 'nothing' } : `ERR Unsupported rdb-filter-only option: ${excerpt(value)}`;
+    default:
+      return `ERR Unrecognized REPLCONF option: ${excerpt(name)}`;
+  }
+}
+
+function replconf(argv: readonly Buffer[], client: Client): string {
+  if (argv.length % 2 === 0) return SYNTAX_ERROR;
+  const first = nameOf(argv[1]);
+  if (first === 'ACK') client.replica?.acknowledge(Number(integerOf(argv[2])));
+  if (first === 'ACK' || first === 'GETACK') return '';
+  for (let at = 1; at < argv.length; at += 2) {
+    const option = parseOption(argv[at], argv[at + 1]);
+    if (typeof option === 'string') return encode.error(option);
+    DECLARED.set(client, { ...DECLARED.get(client), ...option });
+  }
+  return encode.OK;
+}
+
+function startLink(client: Client, server: ServerContext, wanted?: StreamPosition): string {
+  if (client.replica !== undefined) return '';
+  if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
+    return encode.error(`NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`);
+  }
+  // Any other output would become a part of the stream.
+  client.stopListening();
+  client.stopMonitor?.();
+  client.replies = 'OFF';
+  client.replica = new ReplicaLink(client, server, DECLARED.get(client) ?? {}, wanted);
+  return '';
+}
+
+function psync(argv: readonly Buffer[], client: Client, server: ServerContext): string {
+  if (argv.length > 3) return encode.error('ERR PSYNC FAILOVER is not supported; use REPLICAOF NO ONE');
+  const next = integerOf(argv[2]);
+  if (next === undefined) return encode.error(NOT_INTEGER);
+  return startLink(client, server, { id: excerpt(argv[1]), offset: Number(next) - 1 });
+}
+
+/** Counts the Redis replicas of this peer that have all writes that any peer has acknowledged before the call. */
+async function waitForReplicas(
+  argv: readonly Buffer[],
+  _: Client,
+  server: ServerContext,
+  signal?: AbortSignal,
+): Promise<string> {
+  const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
+  if (wanted === undefined) return encode.error(NOT_INTEGER);
+  if (typeof timeoutMs === 'string') return timeoutMs;
+  const deadlineMs = server.nowMs() + (timeoutMs || Number.POSITIVE_INFINITY);
+  await catchUp(server);
+  const id = activityId(server);
+  const end = native.backlogSend(id, ['REPLCONF', 'GETACK', '*']);
+  for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
+    const count = native.backlogState(id).replicas.filter(({ offset = -1 }) => offset >= end).length;
+    const remainingMs = deadlineMs - server.nowMs();
+    if (count >= wanted || remainingMs <= 0 || signal?.aborted !== false) return countReply(count, server);
+    await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
+  }
+}
+
+function countReply(count: number, { keyspaces }: ServerContext): string {
+  const key = count > 0 && keyspaces.map((id) => native.backlogIncompleteHash(id)).find(Boolean);
+  if (!key) return encode.integer(count);
+  return encode.error(
+    `ERR all writes have reached ${count} of the replicas, but the fields of '${excerpt(key)}' would never expire there; ` +
+      'use only Valkey 9 or later as replicas, or restore a backup',
+  );
+}
+
+/** The commands of this file. */
+export const REPLICATION: CommandTable = {
+  REPLCONF: { arity: -1, run: replconf },
+  PSYNC: { arity: -3, run: psync },
+  SYNC: { arity: 1, run: (_, client, server) => startLink(client, server) },
+  'HOLDFAST.WAITREPLICAS': { arity: 3, run: waitForReplicas },
+};

@@ -1,0 +1,195 @@
+/** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/backlog.rs`. */
+import { randomBytes } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { requestOf } from '../../commands/client-api.js';
+import { HoldfastError, messageOf } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { native } from '../../native/addon.js';
+import type { NativeBacklogReader } from '../../native/addon-backlog.js';
+import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import type { Client, ServerContext } from '../client.js';
+import * as encode from '../encode.js';
+import { activityId } from '../statistics.js';
+import { saveSnapshotFile } from './snapshot-file.js';
+
+const TICK_MS = 1_000;
+/** An idle stream gets a `PING` after this number of ticks. */
+const PING_TICKS = 3;
+/** Maximum size of the stream that is written in one turn of the event loop. */
+const TURN_BYTES = 4 * 1024 * 1024;
+const SHORT_BYTES = 4 * 1024;
+
+/** What a client has declared with `REPLCONF`. */
+export interface ReplicaOptions {
+  host?: string;
+  port?: number;
+  hasFieldExpiries?: boolean;
+  /** The client wants no stream. */
+  isBackup?: boolean;
+  /** The client wants no keys in the snapshot. */
+  only?: 'functions' | 'nothing';
+}
+
+/** The arguments of `PSYNC`. `offset` is the number of bytes that the replica has. */
+export interface StreamPosition {
+  readonly id: string;
+  readonly offset: number;
+}
+
+/** Resolves when this process has applied all acknowledged writes of all shards. */
+export async function catchUp({ executor }: ServerContext): Promise<void> {
+  const reply = String(await executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
+  if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
+}
+
+/** Serves a connection after `PSYNC` or `SYNC`, until it is closed. */
+export class ReplicaLink {
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  readonly #options: ReplicaOptions;
+  /** `undefined` after `SYNC`, whose clients acknowledge nothing. */
+  readonly #wanted: StreamPosition | undefined;
+  readonly #closed = new AbortController();
+  #reader: NativeBacklogReader | undefined;
+  #phase: 'preparing' | 'snapshot' | 'stream' = 'preparing';
+  /** The offset of the next byte to send. */
+  #offset = 0;
+  #progressAtMs: number;
+  #idleTicks = 0;
+  #wake = (): void => {};
+
+  constructor(client: Client, server: ServerContext, options: ReplicaOptions, wanted?: StreamPosition) {
+    this.#client = client;
+    this.#server = server;
+    this.#options = options;
+    this.#wanted = wanted;
+    this.#progressAtMs = server.nowMs();
+    const timer = setInterval(() => this.#tick(), TICK_MS);
+    client.connection.onClose(() => {
+      clearInterval(timer);
+      this.#closed.abort();
+      if (this.#reader !== undefined) wakeUpSocket.close(this.#reader);
+      this.#wake();
+    });
+    this.#serve().catch((error) => this.#fail(error));
+  }
+
+  /** Handles `REPLCONF ACK`. */
+  acknowledge(offset: number): void {
+    if (this.#phase !== 'preparing' && offset <= this.#offset) this.#reader?.acknowledge(offset);
+  }
+
+  async #serve(): Promise<void> {
+    // A peer that lags must not replace the newer data of a replica.
+    await catchUp(this.#server);
+    this.#closed.signal.throwIfAborted();
+    const newId = randomBytes(20).toString('hex');
+    if (this.#options.isBackup) {
+      await this.#sendSnapshot(newId);
+      return this.#client.connection.end();
+    }
+    const reader = this.#attach(newId);
+    this.#reader = reader;
+    if (!this.#resume(reader)) await this.#sendSnapshot(reader.replicationId);
+    this.#phase = 'stream';
+    await this.#sendStream(reader);
+    this.#client.connection.destroy();
+  }
+
+  #attach(newId: string): NativeBacklogReader {
+    const { address, connection } = this.#client;
+    const { host = address.replace(/:\d+$/, ''), port = 0, hasFieldExpiries = false } = this.#options;
+    return wakeUpSocket.register(
+      (socket) => native.backlogAttach(activityId(this.#server), socket, `${host}:${port}`, newId, hasFieldExpiries),
+      { ready: () => this.#wake(), failed: () => connection.destroy() },
+    );
+  }
+
+  /** Accepts a partial resynchronization. Returns false if the replica needs a snapshot. */
+  #resume(reader: NativeBacklogReader): boolean {
+    const { id = '?', offset = 0 } = this.#wanted ?? {};
+    const canResume = id === reader.replicationId && reader.read(offset) !== null;
+    if (id !== '?') this.#server.counters.add(canResume ? 'partialSyncs' : 'refusedPartialSyncs', 1);
+    if (!canResume) return false;
+    this.#offset = offset;
+    this.#client.connection.push(encode.status(`CONTINUE ${id}`));
+    return true;
+  }
+
+  async #sendSnapshot(id: string): Promise<void> {
+    const { only, isBackup = false } = this.#options;
+    const { connection } = this.#client;
+    const { signal } = this.#closed;
+    const { offset, bytes, content } =
+      only === undefined ? await saveSnapshotFile(this.#server, isBackup, signal) : this.#withoutKeys();
+    this.#server.counters.add('fullSyncs', 1);
+    this.#phase = 'snapshot';
+    this.#offset = offset;
+    if (this.#wanted !== undefined) connection.push(encode.status(`FULLRESYNC ${id} ${offset}`));
+    connection.push(`$${bytes}\r\n`);
+    for await (const piece of content) {
+      signal.throwIfAborted();
+      this.#send(piece);
+      await this.#drain();
+    }
+  }
+
+  #withoutKeys(): { offset: number; bytes: number; content: Buffer[] } {
+    const id = activityId(this.#server);
+    const offset = native.backlogMark(id);
+    const file = native.rdbWithoutKeys(id, this.#options.only === 'functions');
+    return { offset, bytes: file.length, content: [file] };
+  }
+
+  /** Returns when the connection is closed, or the backlog no longer has the next byte. */
+  async #sendStream(reader: NativeBacklogReader): Promise<void> {
+    for (let piece = reader.read(this.#offset); piece !== null; piece = reader.read(this.#offset)) {
+      if (piece.length === 0) {
+        await new Promise<void>((resolve) => {
+          this.#wake = resolve;
+        });
+        continue;
+      }
+      this.#offset += piece.length;
+      this.#send(piece);
+      // After a short piece, further writes can collect for the next turn.
+      if (this.#client.connection.outputBytes >= TURN_BYTES) await this.#drain();
+      else if (piece.length < SHORT_BYTES) await nextTurn();
+    }
+  }
+
+  #send(piece: Buffer): void {
+    this.#idleTicks = 0;
+    this.#server.counters.add('replicationBytes', piece.length);
+    this.#client.connection.push(piece);
+  }
+
+  async #drain(): Promise<void> {
+    await this.#client.connection.drained();
+    this.#progressAtMs = this.#server.nowMs();
+    await nextTurn();
+  }
+
+  #tick(): void {
+    const { connection, lastCommandAtMs } = this.#client;
+    const nowMs = this.#server.nowMs();
+    const awaitsReplica = connection.outputBytes > 0 || (this.#phase === 'stream' && this.#wanted !== undefined);
+    if (!awaitsReplica) this.#progressAtMs = nowMs;
+    const isSilent = nowMs - Math.max(this.#progressAtMs, lastCommandAtMs) > limits.respReplicaTimeoutMs;
+    // Replicas skip empty lines before the snapshot.
+    if (this.#phase === 'preparing') connection.push('\n');
+    else if (isSilent || this.#reader?.read(this.#offset) === null) connection.destroy();
+    else if (this.#phase === 'stream' && ++this.#idleTicks === PING_TICKS) {
+      native.backlogSend(activityId(this.#server), ['PING']);
+    }
+  }
+
+  /** A replica tries again after `NOMASTERLINK`. After other errors, it would fall back to `SYNC`. */
+  #fail(error: unknown): void {
+    const { connection } = this.#client;
+    if (this.#phase === 'preparing') {
+      connection.push(encode.error(`NOMASTERLINK this peer cannot send its data: ${messageOf(error)}`));
+    }
+    connection.end();
+  }
+}

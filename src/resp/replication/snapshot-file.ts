@@ -1,0 +1,62 @@
+/** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
+import { closeSync, createReadStream, openSync, type ReadStream, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { temporaryBackupPath } from '../../cluster/data-service.js';
+import { type NativeSnapshot, native } from '../../native/addon.js';
+import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
+import type { ServerContext } from '../client.js';
+
+const PIECE_BYTES = 512 * 1024;
+
+/** An RDB file without a name. It exists until `content` is destroyed. */
+export interface SnapshotFile {
+  /** The offset of the first command after the snapshot. */
+  readonly offset: number;
+  readonly bytes: number;
+  readonly content: ReadStream;
+}
+
+/** A backup omits nothing, so expiring hash fields need the version of Redis 7.4. */
+function takeBackup(keyspaces: readonly number[]): NativeSnapshot | undefined {
+  try {
+    return takeSnapshot(keyspaces, {});
+  } catch {
+    return takeSnapshot(keyspaces, { version: 12 });
+  }
+}
+
+/** Saves all shards at a single point in time, for the attached replicas or as a backup. */
+export async function saveSnapshotFile(
+  { keyspaces, settings }: ServerContext,
+  isBackup: boolean,
+  signal: AbortSignal,
+): Promise<SnapshotFile> {
+  const path = temporaryBackupPath(settings.get('dir') || tmpdir());
+  let offset = 0;
+  const take = () => {
+    const snapshot = isBackup ? takeBackup(keyspaces) : native.backlogSnapshot(keyspaces);
+    if (!snapshot) return undefined;
+    offset = snapshot.backlogOffset;
+    return { snapshot, path, inPlace: true };
+  };
+  // The calls are synchronous, because this thread may end directly after its last connection.
+  const fd = openSync(path, 'wx+', 0o600);
+  const unlink = (): void => {
+    try {
+      rmSync(path);
+    } catch {
+      // The next start removes a file that is left in the data directory.
+    }
+  };
+  signal.addEventListener('abort', unlink);
+  try {
+    const { bytes } = await saveSnapshot(keyspaces, take, { signal });
+    return { offset, bytes, content: createReadStream(path, { fd, highWaterMark: PIECE_BYTES }) };
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  } finally {
+    signal.removeEventListener('abort', unlink);
+    unlink();
+  }
+}
