@@ -27,6 +27,7 @@ const SLOW = [
   'test/monitoring/{cluster,serve}.test.ts',
   'test/package.test.ts',
   'test/redis-engine/*.test.ts',
+  'test/replication/*.test.ts',
   'test/pubsub/*.test.ts',
   'test/versions/releases.test.ts',
   'test/remote/{redis,restore}.test.ts',

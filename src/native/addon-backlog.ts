@@ -28,7 +28,13 @@ export interface BacklogState {
 /** A part of the addon. `id` is the keyspace of the first shard. All functions throw `CLOSED`. */
 export interface NativeBacklog {
   /** Adds a replica. A new stream gets `newId`. `fieldExpiries`: whether the replica supports those of Valkey 9. */
-  backlogAttach(id: number, socket: number, address: string, newId: string, fieldExpiries: boolean): NativeBacklogReader;
+  backlogAttach(
+    id: number,
+    socket: number,
+    address: string,
+    newId: string,
+    fieldExpiries: boolean,
+  ): NativeBacklogReader;
   /** Returns an offset at which a replica can begin without a snapshot. */
   backlogMark(id: number): number;
   /** Appends a command without keys, and returns the offset before it. */

@@ -7,6 +7,7 @@ import { createRequire } from 'node:module';
 import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import type { NativeActivity } from './addon-activity.js';
+import type { NativeBacklog } from './addon-backlog.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -21,7 +22,6 @@ import type {
   NativeRdbRequestOptions,
   NativeRdbRequests,
 } from './addon-rdb.js';
-import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';

@@ -82,7 +82,9 @@ function parseFilter(option: string, value: Buffer | undefined): ClientFilter | 
     case 'ID':
       return number > 0 ? { id: number } : encode.error('ERR client-id should be greater than 0');
     case 'TYPE':
-      return TYPES.includes(word) ? { type: word.replace('SLAVE', 'REPLICA') } : encode.error(`ERR Unknown client type '${text}'`);
+      return TYPES.includes(word)
+        ? { type: word.replace('SLAVE', 'REPLICA') }
+        : encode.error(`ERR Unknown client type '${text}'`);
     case 'ADDR':
       return { address: text };
     case 'LADDR':

@@ -9,11 +9,35 @@ import { integerOf } from './command.js';
 import * as encode from './encode.js';
 import { activityId } from './statistics.js';
 
+interface LocalSetting {
+  readonly min: number;
+  readonly max: number;
+  get(id: number): number;
+  set(id: number, value: number): void;
+}
+
+function threshold(field: keyof SlowThresholds, min: number, max: number): LocalSetting {
+  return {
+    min,
+    max,
+    get: (id) => native.slowThresholds(id)[field],
+    set: (id, value) => native.slowThresholds(id, { ...native.slowThresholds(id), [field]: value }),
+  };
+}
+
+const BACKLOG_SIZE: LocalSetting = {
+  min: 16_384,
+  max: Number.MAX_SAFE_INTEGER,
+  get: (id) => native.backlogState(id).capacity,
+  set: (id, bytes) => native.backlogResize(id, bytes),
+};
+
 /** Integers that apply to this process. The settings of keyspaces are in `keyspace/settings.rs`. */
-const LOCAL_SETTINGS = new Map<string, { field: keyof SlowThresholds; min: number; max: number }>([
-  ['slowlog-log-slower-than', { field: 'slowMicros', min: -1, max: Number.MAX_SAFE_INTEGER }],
-  ['slowlog-max-len', { field: 'entriesMax', min: 0, max: 100_000 }],
-  ['latency-monitor-threshold', { field: 'spikeMs', min: 0, max: 2 ** 31 - 1 }],
+const LOCAL_SETTINGS = new Map([
+  ['repl-backlog-size', BACKLOG_SIZE],
+  ['slowlog-log-slower-than', threshold('slowMicros', -1, Number.MAX_SAFE_INTEGER)],
+  ['slowlog-max-len', threshold('entriesMax', 0, 100_000)],
+  ['latency-monitor-threshold', threshold('spikeMs', 0, 2 ** 31 - 1)],
 ]);
 
 /** The checked options of a store that Redis has a setting for, and that never change. */
@@ -62,8 +86,7 @@ export function settingsOf({ dir, fsync }: StoreConfig): Settings {
 function allSettings(server: ServerContext): Settings {
   const id = activityId(server);
   const settings = new Map([...server.settings, ...native.settings(id)]);
-  for (const [name, { field }] of LOCAL_SETTINGS)
-    settings.set(name, String(native.slowThresholds(id)[field]));
+  for (const [name, local] of LOCAL_SETTINGS) settings.set(name, String(local.get(id)));
   for (const [old, name] of OLD_NAMES) settings.set(old, settings.get(name) ?? '');
   return settings;
 }
@@ -127,9 +150,8 @@ export async function configSet(argv: readonly Buffer[], _: Client, server: Serv
     if (reply !== encode.OK) return String(reply);
   }
   const id = activityId(server);
-  for (const [name, { field }] of LOCAL_SETTINGS) {
-    if (changes.has(name))
-      native.slowThresholds(id, { ...native.slowThresholds(id), [field]: Number(changes.get(name)) });
+  for (const [name, local] of LOCAL_SETTINGS) {
+    if (changes.has(name)) local.set(id, Number(changes.get(name)));
   }
   return encode.OK;
 }

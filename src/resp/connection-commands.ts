@@ -112,7 +112,7 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
     'HOLDFAST.STATUS',
     { arity: 1, run: async (_, __, { status }) => encode.bulk(JSON.stringify(await status())) },
   ],
-  ['ROLE', { arity: 1, run: async (_, __, { status }) => roleReply(await status()) }],
+  ['ROLE', { arity: 1, run: async (_, __, server) => roleReply(server, await server.status()) }],
 ]);
 
 /** A command with its arguments. See {@link ConnectionCommand}. */

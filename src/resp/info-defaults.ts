@@ -12,14 +12,13 @@ const DEFAULTS: Readonly<Record<string, string>> = {
     current_save_keys_processed current_save_keys_total rdb_last_cow_size rdb_last_load_keys_expired
     rdb_last_load_keys_loaded aof_rewrite_scheduled aof_last_cow_size module_fork_in_progress
     module_fork_last_cow_size`,
-  Stats: `total_net_repl_input_bytes total_net_repl_output_bytes instantaneous_input_repl_kbps=0.00
-    instantaneous_output_repl_kbps=0.00 sync_full sync_partial_ok sync_partial_err expired_stale_perc=0.00
+  Stats: `total_net_repl_input_bytes instantaneous_input_repl_kbps=0.00
+    instantaneous_output_repl_kbps=0.00 expired_stale_perc=0.00
     evicted_clients latest_fork_usec total_forks migrate_cached_sockets slave_expires_tracked_keys
     active_defrag_hits active_defrag_misses active_defrag_key_hits active_defrag_key_misses
     total_active_defrag_time current_active_defrag_time unexpected_error_replies io_threaded_reads_processed
     io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands`,
-  Replication: `master_failover_state=no-failover master_replid2=${'0'.repeat(40)} second_repl_offset=-1
-    repl_backlog_active repl_backlog_size repl_backlog_first_byte_offset repl_backlog_histlen`,
+  Replication: `master_failover_state=no-failover master_replid2=${'0'.repeat(40)} second_repl_offset=-1`,
   CPU: 'used_cpu_sys_children=0.000000 used_cpu_user_children=0.000000',
 };
 

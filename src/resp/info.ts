@@ -11,6 +11,7 @@ import { array, bulk, integer } from './encode.js';
 import { withDefaults } from './info-defaults.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
+import { redisReplicas, replicaFields } from './replication/info.js';
 import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
 
 /** The implemented version of Redis. */
@@ -60,7 +61,7 @@ export function roleOf(status: StoreStatus): RedisRole {
 }
 
 /** Returns the reply to `ROLE`. */
-export function roleReply(status: StoreStatus): string {
+export function roleReply(server: ServerContext, status: StoreStatus): string {
   const { master, leaderHost, leaderPort, offset, replicas } = roleOf(status);
   if (!master) {
     const state = leaderHost === '' ? 'connect' : 'connected';
@@ -70,8 +71,8 @@ export function roleReply(status: StoreStatus): string {
     ]);
   }
   const connected = replicas.filter(({ up }) => up);
-  const entries = connected.map(({ host, port, offset }) =>
-    array([bulk(host), bulk(port), bulk(String(offset))]),
+  const entries = [...connected, ...redisReplicas(server)].map(({ host, port, offset }) =>
+    array([bulk(host), bulk(String(port)), bulk(String(offset))]),
   );
   return array([bulk('master'), integer(offset), array(entries)]);
 }
@@ -149,22 +150,15 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
       ['master_sync_in_progress', 0],
       ['slave_repl_offset', offset],
       ['slave_read_only', 0],
-      ['connected_slaves', 0],
+      ...replicaFields(server, []),
       ['master_replid', replicationId(server, status)],
       ['master_repl_offset', offset],
     ];
   }
   const connected = replicas.filter(({ up }) => up);
-  const entries = connected.map(
-    ({ host, port, offset }, i): Field => [
-      `slave${i}`,
-      `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
-    ],
-  );
   return [
     ['role', 'master'],
-    ['connected_slaves', connected.length],
-    ...entries,
+    ...replicaFields(server, connected),
     ['master_replid', replicationId(server, status)],
     ['master_repl_offset', offset],
   ];

@@ -108,5 +108,7 @@ export function resetStatistics({ keyspaces, counters }: ServerContext): string 
   for (const id of keyspaces) native.resetActivity(id, 'counts');
   counters.set('connectionsReceived', 0);
   counters.set('connectionsRejected', 0);
+  for (const name of ['fullSyncs', 'partialSyncs', 'refusedPartialSyncs', 'replicationBytes'] as const)
+    counters.set(name, 0);
   return OK;
 }

@@ -3,7 +3,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { Client, ServerContext } from '../client.js';
-import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, SYNTAX_ERROR, timeoutOf } from '../command.js';
+import {
+  type CommandTable,
+  excerpt,
+  integerOf,
+  NOT_INTEGER,
+  nameOf,
+  SYNTAX_ERROR,
+  timeoutOf,
+} from '../command.js';
 import * as encode from '../encode.js';
 import { activityId } from '../statistics.js';
 import { catchUp, ReplicaLink, type ReplicaOptions, type StreamPosition } from './link.js';
@@ -21,7 +29,9 @@ function parseOption(name: Buffer | undefined, value: Buffer | undefined): Repli
     case 'LISTENING-PORT':
       return number >= 0 && number <= 65_535 ? { port: number } : NOT_INTEGER;
     case 'IP-ADDRESS':
-      return /^[\w.:%-]{1,255}$/.test(text) ? { host: text } : 'ERR ip-address must be a host name or an IP address';
+      return /^[\w.:%-]{1,255}$/.test(text)
+        ? { host: text }
+        : 'ERR ip-address must be a host name or an IP address';
     case 'CAPA':
       return {};
     case 'VERSION':
@@ -52,7 +62,9 @@ function replconf(argv: readonly Buffer[], client: Client): string {
 function startLink(client: Client, server: ServerContext, wanted?: StreamPosition): string {
   if (client.replica !== undefined) return '';
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
-    return encode.error(`NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`);
+    return encode.error(
+      `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
+    );
   }
   // Any other output would become a part of the stream.
   client.stopListening();

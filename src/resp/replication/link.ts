@@ -2,7 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { requestOf } from '../../commands/client-api.js';
-import { HoldfastError, messageOf } from '../../errors.js';
+import { HoldfastError } from '../../errors.js';
+import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { NativeBacklogReader } from '../../native/addon-backlog.js';
@@ -100,7 +101,8 @@ export class ReplicaLink {
     const { address, connection } = this.#client;
     const { host = address.replace(/:\d+$/, ''), port = 0, hasFieldExpiries = false } = this.#options;
     return wakeUpSocket.register(
-      (socket) => native.backlogAttach(activityId(this.#server), socket, `${host}:${port}`, newId, hasFieldExpiries),
+      (socket) =>
+        native.backlogAttach(activityId(this.#server), socket, `${host}:${port}`, newId, hasFieldExpiries),
       { ready: () => this.#wake(), failed: () => connection.destroy() },
     );
   }
@@ -173,7 +175,8 @@ export class ReplicaLink {
   #tick(): void {
     const { connection, lastCommandAtMs } = this.#client;
     const nowMs = this.#server.nowMs();
-    const awaitsReplica = connection.outputBytes > 0 || (this.#phase === 'stream' && this.#wanted !== undefined);
+    const awaitsReplica =
+      connection.outputBytes > 0 || (this.#phase === 'stream' && this.#wanted !== undefined);
     if (!awaitsReplica) this.#progressAtMs = nowMs;
     const isSilent = nowMs - Math.max(this.#progressAtMs, lastCommandAtMs) > limits.respReplicaTimeoutMs;
     // Replicas skip empty lines before the snapshot.

@@ -1,0 +1,117 @@
+/** After any writes, a real replica has the same data. `HOLDFAST_FUZZ_RUNS` sets the number of random batches. */
+import { open } from 'holdfast';
+import type { Redis } from 'ioredis';
+import { describe, expect, test } from 'vitest';
+import type { Family, Request } from '../differential/families/family.js';
+import { FAMILIES } from '../differential/families/index.js';
+import { Generator } from '../differential/generate.js';
+import { ask, infoOf } from '../resp/ask.js';
+import { freePeers } from '../support/cluster.js';
+import { SeededRandom } from '../support/random.js';
+import { redisVersion } from '../support/redis.js';
+import { library, PATIENT, RESP, replicaOf } from './support.js';
+
+const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 25);
+const BATCH = 300;
+const FIELDS = ['a', 'b', 'c'];
+
+/** Writes whose replies cannot be compared with those of Redis 7.0. */
+const unpredictable = (fieldLives: readonly string[]): Family => ({
+  name: 'unpredictable',
+  weight: 4,
+  keys: ['{u}1', '{u}2', '{u}3', '{u}4'],
+  rows: (
+    [
+      (w) => ['PEXPIRE', w.key(), w.pick('1', '3', '9000000')],
+      (w) => ['SET', w.key(), '1', ...w.pick(['PX', '1'], ['PXAT', '1'], ['IFEQ', '1'])],
+      (w) => ['DELIFEQ', w.key(), '1'],
+      (w) => ['SADD', w.key(), ...w.words(3, 9)],
+      (w) => ['SPOP', w.key(), ...w.maybe('2')],
+      (w) => ['SUNIONSTORE', ...w.keys(3, 3)],
+      (w) => ['XADD', w.key(), ...w.maybe('MAXLEN', '~', '2'), '*', 'f', w.word()],
+      (w) => ['HINCRBYFLOAT', w.key(), w.pick(...FIELDS), '0.1'],
+      (w) => ['HPEXPIRE', w.key(), w.pick(...fieldLives), 'FIELDS', '1', w.pick(...FIELDS)],
+      (w) => ['HPERSIST', w.key(), 'FIELDS', '1', w.pick(...FIELDS)],
+      (w) => ['MOVE', w.key(), w.pick('0', '1')],
+      (w) => ['COPY', w.key(), w.key(), 'DB', w.pick('0', '1')],
+      (w) =>
+        w.random.once(12) ? w.pick(['SWAPDB', '0', '1'], ['FLUSHDB']) : ['SELECT', w.pick('0', '0', '1')],
+      (w) => ['FUNCTION', ...w.pick(['LOAD', library(w.pick('f', 'g'))], ['DELETE', 'f'])],
+      (w) => ['FCALL', 'f', '1', w.key()],
+    ] satisfies Family['rows']
+  ).map((make) => ({ make, fixed: true })),
+});
+
+/** Sends random requests: alone, in transactions and in scripts. */
+function sendBatch(client: Redis, generator: Generator, random: SeededRandom): Promise<unknown> {
+  const requests = Array.from({ length: BATCH }, () => generator.next()).flatMap((request): Request[] => {
+    const mayBlock = /^(B[LRZ]|XREAD)/i.test(String(request[0]));
+    if (mayBlock || random.once(10))
+      return [['MULTI'], request, ...random.some(0, 2, () => generator.next()), ['EXEC']];
+    return [
+      random.once(10) ? ['EVAL', 'redis.call(unpack(ARGV))', '1', request[1] ?? '', ...request] : request,
+    ];
+  });
+  return Promise.allSettled(
+    requests.map(([name, ...args]) => client.callBuffer(String(name).toUpperCase(), ...args)),
+  );
+}
+
+for (const program of ['redis-server', 'valkey-server']) {
+  const version = redisVersion(program);
+  const hasFieldExpiries = program === 'valkey-server' && Number.parseInt(version ?? '', 10) >= 9;
+
+  describe.skipIf(version === undefined)(program, { timeout: 60_000 + 200 * BATCHES }, () => {
+    test.each([0, 1, 3])('has the effects of random commands, with %i logs', async (shards) => {
+      await using store = await open({
+        ...RESP,
+        ...(shards > 0 && { shards, name: 'a', peers: await freePeers(['a']) }),
+      });
+      await using replica = await replicaOf(store, program);
+      const random = new SeededRandom(shards + 1);
+      const lives = ['0', '1', hasFieldExpiries ? '9000000' : '3'];
+      const generator = new Generator(random, [...FAMILIES, unpredictable(lives)]);
+      for (let batch = 0; batch < BATCHES; batch++) {
+        await sendBatch(replica.source, generator, random);
+        await replica.expectEqual();
+      }
+      expect((await infoOf(replica.source)).sync_full).toBe('1');
+    });
+
+    test('removes expired hash fields, and has the other expiries or is reported', async () => {
+      await using store = await open(RESP);
+      for (const length of [3, 5000]) {
+        await store.hset(`h${length}`, Object.fromEntries(Array.from({ length }, (_, i) => [`f${i}`, i])));
+        await store.call('HEXPIRE', `h${length}`, 9000, 'FIELDS', 1, 'f1');
+      }
+      await using replica = await replicaOf(store, program);
+      expect(await replica.caughtUp()).toEqual(
+        hasFieldExpiries ? 1 : expect.stringContaining('would never expire'),
+      );
+      await replica.source.restore('copy', 0, await replica.source.dumpBuffer('h3'));
+      if (hasFieldExpiries) await replica.expectEqual();
+      for (const key of ['h3', 'h5000', 'copy']) await store.call('HPEXPIRE', key, 5, 'FIELDS', 1, 'f1');
+      await expect.poll(replica.caughtUp, PATIENT).toBe(1);
+      await replica.expectEqual();
+    });
+
+    test('has the deliveries of consumer groups, and loses expired sources before a write', async () => {
+      await using store = await open(RESP);
+      await using replica = await replicaOf(store, program);
+      await replica.caughtUp();
+      const lines = `XGROUP CREATE s g $ MKSTREAM; XADD s 1 f v; XADD s 2 f v; XADD s 3 f v; XADD s * f v;
+        XREADGROUP GROUP g ann COUNT 3 STREAMS s >; XREADGROUP GROUP g bob NOACK STREAMS s >; XDEL s 2;
+        XREADGROUP GROUP g ann STREAMS s 0; XCLAIM s g bob 0 1 IDLE 5000; XAUTOCLAIM s g cid 0 0;
+        EVAL redis.call('SET','old','x','PXAT',1)redis.call('APPEND','old','y') 0`;
+      for (const line of lines.split(/;\s+/)) {
+        expect(String(await ask(replica.source, line))).not.toMatch(/^ERR/);
+        await replica.expectEqual();
+      }
+      await store.set('new', 'a');
+      await store.call('SET', 'old', 'x', 'PX', 2);
+      await expect.poll(() => store.get('old'), { ...PATIENT, interval: 1 }).toBeNull();
+      await store.call('BITOP', 'OR', 'result', 'old', 'new');
+      await replica.expectEqual();
+    });
+  });
+}

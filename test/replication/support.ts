@@ -1,0 +1,54 @@
+/** A real Redis or Valkey that follows a store. */
+import { join } from 'node:path';
+import type { Store } from 'holdfast';
+import { diffRdb } from 'holdfast/rdb';
+import { Redis } from 'ioredis';
+import { expect } from 'vitest';
+import { ask, infoOf } from '../resp/ask.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { startRedis } from '../support/redis.js';
+
+export const RESP = { resp: { port: 0 } };
+export const PATIENT = { timeout: 20_000, interval: 20 };
+export const library = (name: string): string =>
+  `#!lua name=${name}\nredis.register_function('${name}', function(keys) return redis.call('INCR', keys[1]) end)`;
+
+export function clientOf(port: number | undefined): Redis & Disposable {
+  const client = new Redis({ host: '127.0.0.1', port: port ?? 0 });
+  return Object.assign(client, { [Symbol.dispose]: () => client.disconnect() });
+}
+
+/** Starts a replica. `source` and `target` are clients of the store and of the replica. */
+export async function replicaOf(store: Store, program = 'redis-server') {
+  const dir = temporaryDirectory();
+  const server = await startRedis(['--dir', dir.path], undefined, program);
+  const [source, target] = [clientOf(store.respAddress?.port), clientOf(server.port)];
+  await target.replicaof('127.0.0.1', store.respAddress?.port ?? 0);
+  const caughtUp = () => ask(source, 'HOLDFAST.WAITREPLICAS 1 20000');
+  const differences = async (): Promise<unknown[]> => {
+    const [ours, theirs] = [join(dir.path, 'store.rdb'), join(dir.path, 'dump.rdb')];
+    await Promise.all([store.save(ours, { version: 12 }), target.save()]);
+    const found = [];
+    for await (const difference of diffRdb(ours, theirs, { strings: true })) found.push(difference);
+    return found;
+  };
+  return {
+    server,
+    source,
+    target,
+    caughtUp,
+    differences,
+    /** Keys can expire between the two saves. A wrong command causes a difference that remains. */
+    async expectEqual(): Promise<void> {
+      await caughtUp();
+      await expect.poll(differences, { timeout: 10_000 }).toEqual([]);
+      expect((await infoOf(target)).unexpected_error_replies).toBe('0');
+    },
+    async [Symbol.asyncDispose](): Promise<void> {
+      source.disconnect();
+      target.disconnect();
+      await server[Symbol.asyncDispose]();
+      dir.remove();
+    },
+  };
+}
