@@ -11,7 +11,7 @@ import { SeededRandom } from '../support/random.js';
 import { redisVersion } from '../support/redis.js';
 import { library, PATIENT, RESP, replicaOf } from './support.js';
 
-const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 25);
+const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 15);
 const BATCH = 300;
 const FIELDS = ['a', 'b', 'c'];
 

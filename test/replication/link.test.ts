@@ -13,6 +13,12 @@ import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { clientOf, library, PATIENT, RESP, replicaOf } from './support.js';
 
+/** Attaches to the keyspace of the store that was opened last. Ids are consecutive. */
+function newestKeyspace(): Keyspace {
+  using next = new Keyspace();
+  return Keyspace.attach(next.id - 1);
+}
+
 describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 }, () => {
   test('follows a follower under load and through a failover, and takes over', async () => {
     await using cluster = await TestCluster.open({ ...RESP, shards: 2 });
@@ -38,6 +44,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
   test('is visible, continues after a lost connection, and starts again after a load', async () => {
     using dir = temporaryDirectory();
     await using store = await open(RESP);
+    using keyspace = newestKeyspace();
     await store.set('saved', 1);
     await store.save(join(dir.path, 'old.rdb'));
     await using replica = await replicaOf(store);
@@ -54,7 +61,8 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
     process.kill(server.pid, 'SIGCONT');
     await replica.expectEqual();
     expect(await infoOf(source)).toMatchObject({ sync_full: '1', sync_partial_ok: '1' });
-    await store.load(join(dir.path, 'old.rdb'));
+    // A peer installs the snapshot of its leader in the same way.
+    await keyspace.load(join(dir.path, 'old.rdb'));
     await replica.expectEqual();
     expect((await infoOf(source)).sync_full).toBe('2');
   });
@@ -84,9 +92,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
     expect(await store.dbsize()).toBeLessThan(400);
     await replica.expectEqual();
     await store.flushall();
-    // Ids are consecutive, and the store has opened the previous keyspace.
-    using next = new Keyspace();
-    using keyspace = Keyspace.attach(next.id - 1);
+    using keyspace = newestKeyspace();
     keyspace.set('n', 1);
     keyspace.incrby('n', 5);
     keyspace.pexpire('n', 9_000_000);

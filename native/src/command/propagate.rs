@@ -21,12 +21,11 @@ type Rule = fn(&Db<'_>, Args<'_>, &Reply);
 fn rule_of(name: &str) -> Option<Rule> {
     Some(match name {
         "append" | "setrange" | "incr" | "decr" | "incrby" | "decrby" | "mset" | "msetnx"
-        | "setbit" | "bitop" | "bitfield" | "pfadd" | "geoadd" | "hset" | "hmset" | "hsetnx" | "hdel"
+        | "setbit" | "bitop" | "bitfield" | "pfadd" | "hset" | "hmset" | "hsetnx" | "hdel"
         | "lpush" | "rpush" | "lpushx" | "rpushx" | "lpop" | "rpop" | "lmpop" | "lset" | "lrem" | "ltrim"
         | "linsert" | "lmove" | "rpoplpush"
         | "sadd" | "srem" | "smove" | "sunionstore" | "sinterstore" | "sdiffstore"
-        | "zadd" | "zincrby" | "zrem" | "zpopmin" | "zpopmax" | "zmpop" | "zdiffstore"
-        | "zremrangebyrank" | "zremrangebyscore" | "zremrangebylex"
+        | "zrem" | "zpopmin" | "zpopmax" | "zmpop" | "zdiffstore"
         | "xdel" | "xsetid" | "xgroup" | "xack"
         | "del" | "unlink" | "persist" | "rename" | "renamenx" | "copy" | "move" | "swapdb"
         | "publish" | "spublish" => |db, argv, _| db.propagate(argv),
@@ -42,6 +41,8 @@ fn rule_of(name: &str) -> Option<Rule> {
         "expire" | "pexpire" | "expireat" | "pexpireat" | "getex" => expiry,
         "hincrby" | "hincrbyfloat" => field,
         "hexpire" | "hpexpire" | "hexpireat" | "hpexpireat" | "hpersist" => field_expiries,
+        "zadd" | "zincrby" => |db, argv, _| scores(db, argv, 2),
+        "geoadd" => |db, argv, _| scores(db, argv, 3),
         "spop" => popped_members,
         // The name without its first letter is that of the command that does not block.
         "blpop" | "brpop" | "bzpopmin" | "bzpopmax" => {
@@ -57,8 +58,8 @@ fn rule_of(name: &str) -> Option<Rule> {
         "function" => libraries,
         // The commands that they call are propagated.
         "eval" | "evalsha" | "fcall" | "holdfast.as" | "holdfast.follow"
-        // `Db::clear` propagates them, because it needs the keys.
-        | "flushall" | "flushdb"
+        // Their functions propagate them, because that needs the state before the change.
+        | "flushall" | "flushdb" | "zremrangebyrank" | "zremrangebyscore" | "zremrangebylex"
         // Redis does not replicate this state.
         | "script" | "holdfast.config" | "holdfast.watch" | "holdfast.unwatch" => |_, _, _| {},
         _ => return None,
@@ -196,6 +197,25 @@ fn field_expiry(db: &Db<'_>, key: &[u8], field: &[u8]) {
         Some(_) if !db.backlog().has_field_expiries() => {}
         Some(None) => db.propagate(&[b"HPERSIST", key, b"FIELDS", b"1", field]),
         Some(Some(ms)) => db.propagate(&[b"HPEXPIREAT", key, &wall_time(db, ms), b"FIELDS", b"1", field]),
+    }
+}
+
+/// Sends the resulting scores, because Valkey accepts fewer notations of numbers. Every `step`th argument from the
+/// end is a member. If an option is also the name of a member, its unchanged score is sent.
+fn scores(db: &Db<'_>, argv: Args<'_>, step: usize) {
+    let Some(EntryView::Value(Value::ZSet(zset))) = db.peek_view(argv[1]) else {
+        return;
+    };
+    let members = argv[2..].iter().rev().step_by(step);
+    let scored: Vec<_> = members
+        .filter_map(|&member| Some((format!("{:e}", zset.score(member)?), member)))
+        .collect();
+    let pairs: Vec<_> = scored
+        .iter()
+        .flat_map(|(score, member)| [score.as_bytes(), member])
+        .collect();
+    if !pairs.is_empty() {
+        joined(db, &[b"ZADD", argv[1]], &pairs);
     }
 }
 

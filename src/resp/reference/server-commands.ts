@@ -236,7 +236,7 @@ MONITOR
   - Receives the commands of all Redis clients of this process. (admin noscript loading stale)
 HOLDFAST.WAITREPLICAS replicas milliseconds
   - Waits until a number of Redis replicas have all acknowledged writes. (admin noscript)
-PSYNC replication-id offset
+PSYNC replication-id offset [FAILOVER]
   - Starts or continues the command stream for a Redis replica. (admin noscript no_async_loading no_multi)
 REPLCONF [argument...]
   - Declares the properties or the offset of a Redis replica. (admin noscript loading stale allow_busy)

@@ -248,15 +248,20 @@ fn remove(db: &mut Db<'_>, argv: Args<'_>, by: By) -> CommandResult {
             Selection::Within(bounds) => zset.ranks(&bounds),
             Selection::Ranks(start, stop) => index_range::indexes((start, stop), zset.len()),
         };
-        zset.remove_range(ranks)
+        (ranks.start, zset.remove_range(ranks))
     })?;
+    let (first, removed) = removed.unwrap_or_default();
+    if removed > 0 && db.backlog().is_active() {
+        let [first, last] = [first, first + removed - 1].map(|rank| rank.to_string());
+        db.propagate(&[b"ZREMRANGEBYRANK", argv[1], first.as_bytes(), last.as_bytes()]);
+    }
     let event = match by {
         By::Rank => "zremrangebyrank",
         By::Score => "zremrangebyscore",
         By::Lex => "zremrangebylex",
     };
-    db.notify_removal(Class::ZSet, event, argv[1], removed.unwrap_or(0));
-    Ok(Reply::count(removed.unwrap_or(0)))
+    db.notify_removal(Class::ZSet, event, argv[1], removed);
+    Ok(Reply::count(removed))
 }
 
 pub(super) fn zremrangebyrank(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
