@@ -41,7 +41,7 @@ export interface NativeBacklog {
   backlogSend(id: number, argv: readonly string[]): number;
   backlogResize(id: number, bytes: number): void;
   backlogState(id: number): BacklogState;
-  /** Returns a hash of any shard's keyspace whose field expiries the replicas lack. */
+  /** Returns a hash of a shard with field expiries that the replicas lack. */
   backlogIncompleteHash(keyspace: number): Buffer | null;
   /** Returns an RDB file that is empty, or has only the function libraries. */
   rdbWithoutKeys(id: number, withFunctions: boolean): Buffer;

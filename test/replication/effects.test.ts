@@ -15,7 +15,7 @@ const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 15);
 const BATCH = 300;
 const FIELDS = ['a', 'b', 'c'];
 
-/** Writes whose replies cannot be compared with those of Redis 7.0. */
+/** Writes with replies that cannot be compared with those of Redis 7.0. */
 const unpredictable = (fieldLives: readonly string[]): Family => ({
   name: 'unpredictable',
   weight: 4,

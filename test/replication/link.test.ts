@@ -157,7 +157,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
   });
 });
 
-test('random handshakes leave no replica behind', { timeout: 60_000 }, async () => {
+test('random handshakes leave no attached replica', { timeout: 60_000 }, async () => {
   await using store = await open(RESP);
   const option = fc.constantFrom(
     'ack',

@@ -166,7 +166,7 @@ pub fn backlog_state(id: u32) -> Result<BacklogState, Refused> {
     })
 }
 
-/// Returns a hash of this shard whose field expiries the replicas lack.
+/// Returns a hash of this shard with field expiries that the replicas lack.
 #[napi(catch_unwind)]
 pub fn backlog_incomplete_hash(id: u32) -> Result<Option<Buffer>, Refused> {
     if backlog_of(id)?.has_field_expiries() {

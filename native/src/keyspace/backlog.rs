@@ -1,7 +1,7 @@
 //! The replication backlog: the newest bytes of the command stream for Redis replicas.
 //!
 //! All shards of a store append to the same backlog. It is inactive until a replica attaches. Writers never
-//! wait for a replica: a replica whose next byte was dropped has to start again with a snapshot.
+//! wait for a replica: if its next byte was dropped, it has to start again with a snapshot.
 
 use super::Database;
 use super::broker::Inbox;

@@ -135,7 +135,7 @@ impl<'k> Db<'k> {
 }
 
 impl Keyspace {
-    /// Returns a hash with a field that will expire, or whose expiry is not propagated yet.
+    /// Returns a hash with a field that will expire, or has expired but was not removed yet.
     pub fn key_with_expiring_field(&self) -> Option<Vec<u8>> {
         (0..SEGMENTS).find_map(|number| {
             let stripe = self.lock(number);

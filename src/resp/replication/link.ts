@@ -48,7 +48,7 @@ export class ReplicaLink {
   readonly #client: Client;
   readonly #server: ServerContext;
   readonly #options: ReplicaOptions;
-  /** `undefined` after `SYNC`, whose clients acknowledge nothing. */
+  /** `undefined` after `SYNC`, which has no acknowledgements. */
   readonly #wanted: StreamPosition | undefined;
   readonly #closed = new AbortController();
   #reader: NativeBacklogReader | undefined;
