@@ -133,7 +133,7 @@ export class Leadership {
   }
 
   get #transferEndsAt(): Milliseconds {
-    return (this.#transfer?.since ?? Number.POSITIVE_INFINITY) + this.#core.timers.electionTimeoutMs;
+    return (this.#transfer?.since ?? Number.POSITIVE_INFINITY) + 2 * this.#core.timers.electionTimeoutMs;
   }
 
   tick(): TickResult {
@@ -168,7 +168,7 @@ export class Leadership {
   /** E10: how long entries may wait for a commit. Slow disks and large values need more time. */
   get #commitMs(): Milliseconds {
     const { timers, output, now } = this.#core;
-    return 4 * (timers.electionTimeoutMs + output.syncMs(now)) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
+    return 8 * timers.electionTimeoutMs + 4 * output.syncMs(now) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
   }
 
   /** G2: a multiple of `heartbeatMs`, so that the heartbeats of all shards leave together. */

@@ -13,12 +13,12 @@ export const LIMITS: Limits = {
 
 /**
  * Default timers. A new leader waits for promises, so `leaseMs` bounds the outage after a crash. A process
- * may pause for `electionTimeoutMs` without causing an election.
+ * may pause for `electionTimeoutMs - heartbeatMs` without causing an election.
  */
 export const TIMERS: Timers = {
   heartbeatMs: 50,
-  leaseMs: 300,
-  electionTimeoutMs: 600,
+  leaseMs: 150,
+  electionTimeoutMs: 300,
   stepDownMs: 600,
   drift: 0.1,
 };
@@ -39,7 +39,7 @@ export const CAMPAIGN_DELAY_MS = { min: 5, max: 60 } as const;
 export const COMMIT_DELAY_MS = 2;
 
 /** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
-export const RECOVERY_TIMEOUTS = { vote: 5, campaign: 10 } as const;
+export const RECOVERY_TIMEOUTS = { vote: 10, campaign: 20 } as const;
 
 /** Throws if the timers contradict each other. */
 export function checkTimers(timers: Timers): void {

@@ -254,7 +254,7 @@ export class Replication {
     const progress = this.progress(id);
     if (progress?.state !== 'snapshot') return;
     progress.becomeProbe(mark.index + 1, this.#core.now);
-    progress.loadingUntil = this.#core.now + 10 * this.#core.timers.electionTimeoutMs;
+    progress.loadingUntil = this.#core.now + 20 * this.#core.timers.electionTimeoutMs;
   }
 
   snapshotFailed(id: MemberId): void {

@@ -180,10 +180,10 @@ export interface Timers {
   readonly heartbeatMs: Milliseconds;
   /**
    * How long a voter promises support after each message of the leader. Bounds the outage after a crash.
-   * Default: 300.
+   * Default: 150.
    */
   readonly leaseMs: Milliseconds;
-  /** A follower campaigns after a random silence of one to two times this value. Default: 600. */
+  /** A follower campaigns after a random silence of one to two times this value. Default: 300. */
   readonly electionTimeoutMs: Milliseconds;
   /** A leader steps down when its lease has been over for this time. Default: 600. */
   readonly stepDownMs: Milliseconds;

@@ -159,7 +159,7 @@ describe('a directory', () => {
       await expect(reopen(path, { shards: 2 })).rejects.toMatchObject({ code: 'FOREIGN' });
       await expect(reopen(path, { timers: { leaseMs: 400 } })).rejects.toMatchObject({
         code: 'FOREIGN',
-        message: expect.stringContaining('timers.leaseMs: 300, which cannot be changed to 400'),
+        message: expect.stringContaining('timers.leaseMs: 150, which cannot be changed to 400'),
       });
       await using store = await reopen(path);
       expect(await store.get('k49')).toBe('value 49');

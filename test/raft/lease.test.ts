@@ -239,7 +239,7 @@ describe('stepping down (E10)', () => {
     const cluster = led();
     for (const id of [2, 3]) cluster.member(id).autoSync = false;
     cluster.propose(1, 'x');
-    cluster.run(4 * TIMERS.electionTimeoutMs + 100);
+    cluster.run(8 * TIMERS.electionTimeoutMs + 100);
     expect(cluster.raft(1).status().role).not.toBe('leader');
   });
 

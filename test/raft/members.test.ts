@@ -153,8 +153,8 @@ describe('a change of the voters', () => {
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
     cluster.deliver(from(1));
-    cluster.pass(300);
-    cluster.deliver(to(4));
+    cluster.pass(200);
+    cluster.deliver(between(1, 4));
     cluster.crash(1);
     cluster.disconnect(1);
     cluster.run(5_000);

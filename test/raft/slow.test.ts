@@ -50,7 +50,7 @@ describe('a cluster with slow disks', () => {
     const random = new SeededRandom(seed);
     const cluster = new Cluster({ draws: Array.from({ length: 1_000 }, () => random.below(1_000) / 1_000) });
     const disks = new SlowDisks(cluster, syncMs);
-    disks.run(20 * TIMERS.electionTimeoutMs + 10 * syncMs);
+    disks.run(40 * TIMERS.electionTimeoutMs + 10 * syncMs);
     const [leader] = leaders(cluster);
     expect(leader).toBeDefined();
     const { term } = cluster.raft(leader ?? 0).status();
@@ -66,7 +66,7 @@ describe('a cluster with slow disks', () => {
     const cluster = new Cluster();
     for (const member of cluster.members) member.autoSync = false;
     for (let round = 0; round < 20; round++) {
-      cluster.pass(700, [1]);
+      cluster.pass(TIMERS.electionTimeoutMs + 50, [1]);
       for (const id of cluster.ids) cluster.sync(id);
       cluster.deliver();
     }
@@ -106,7 +106,7 @@ it('elects a leader soon after a long suspension, also if a write was under way 
   cluster.deliver(ofType('vote'));
   cluster.crash(1);
   cluster.disconnect(1);
-  cluster.run(20 * TIMERS.electionTimeoutMs);
+  cluster.run(40 * TIMERS.electionTimeoutMs);
   expect(cluster.raft(3).status().role).toBe('leader');
 });
 
@@ -117,7 +117,7 @@ describe('a leader', () => {
     cluster.run(400);
     for (const member of cluster.members) member.autoSync = false;
     cluster.propose(1, 'x');
-    cluster.run(20 * TIMERS.electionTimeoutMs);
+    cluster.run(40 * TIMERS.electionTimeoutMs);
     expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1 });
     for (const id of cluster.ids) cluster.sync(id);
     cluster.run(400);
@@ -135,7 +135,7 @@ describe('a leader', () => {
       }
     };
     cluster.propose(1, 'x'.repeat(3_000 * MIN_BYTES_PER_MS));
-    deliver(4 * TIMERS.electionTimeoutMs + 2_900);
+    deliver(8 * TIMERS.electionTimeoutMs + 2_900);
     expect(cluster.raft(1).status()).toMatchObject({ role: 'leader', term: 1 });
     deliver(1_000);
     expect(cluster.raft(1).status().role).toBe('follower');

@@ -29,7 +29,7 @@ describe('a witness', () => {
 
   it('waits for the lease of the failed leader before the transfer (E9)', () => {
     const cluster = afterFailure();
-    cluster.run(300);
+    cluster.run(150);
     expect(cluster.log(COPY)).toBe('1 1');
     expect(cluster.propose(WITNESS, 'refused')).toBe('notLeader');
     expect(cluster.raft(WITNESS).status()).toMatchObject({ role: 'candidate', leader: 0, term: 2 });

@@ -119,7 +119,7 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   // Processes that were paused make the calls of their clients now.
   await world.run(began + 1);
   const hasLeaders = () => shards.every((shard) => world.leader(shard) !== undefined);
-  await runUntil(world, began + 20 * Math.max(swarm.timers.electionTimeoutMs, 600), hasLeaders);
+  await runUntil(world, began + 40 * Math.max(swarm.timers.electionTimeoutMs, 300), hasLeaders);
   check(hasLeaders(), 'liveness', () => 'no leader');
   const call = () => world.clients.find((client) => client.waitsFor !== undefined)?.waitsFor;
   const lagging = () =>

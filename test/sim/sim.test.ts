@@ -126,11 +126,11 @@ describe('the outage after a crash', () => {
     }
   }
 
-  it('is well under 600 ms at default timers when the links close', { timeout: 60_000 }, async () => {
+  it('is about 200 ms at default timers when the links close', { timeout: 60_000 }, async () => {
     const outages: number[] = [];
     for (let seed = 1; seed <= 15; seed++) outages.push(await outage(seed));
     outages.sort((a, b) => a - b);
-    expect(outages[7]).toBeLessThan(400);
-    expect(outages[14]).toBeLessThan(550);
+    expect(outages[7]).toBeLessThan(200);
+    expect(outages[14]).toBeLessThan(300);
   });
 });
