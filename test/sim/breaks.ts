@@ -105,7 +105,7 @@ const defects = {
   },
   'lease-from-ack-arrival': {
     text: 'E8: the lease counts from the arrival of acks instead of the sending of frames',
-    seed: 541,
+    seed: 724,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -117,7 +117,7 @@ const defects = {
   },
   'lease-too-long': {
     text: 'E8: the lease lasts as long as the promise, without regard to clock rates',
-    seed: 11,
+    seed: 92,
     rules: rules({ leaseLength: (timers: Timers) => timers.leaseMs }),
     flavour: 'usurpers',
   },
@@ -128,7 +128,7 @@ const defects = {
   },
   'restart-forgets-promise': {
     text: 'E5: a restarted voter reports no promise',
-    seed: 160,
+    seed: 213,
     rules: rules({
       promiseRemaining: (until: Milliseconds, _forgotten: Milliseconds, now: Milliseconds) =>
         Math.max(0, until - now),
@@ -137,7 +137,7 @@ const defects = {
   },
   'vote-not-durable': {
     text: 'E2: a restarted voter has forgotten its vote',
-    seed: 14,
+    seed: 32,
     install: () =>
       replace(LogFile, 'open', (original) => (dir, options) => {
         const opened = original.call(LogFile, dir, options);
@@ -147,7 +147,7 @@ const defects = {
   },
   'term-not-durable': {
     text: '2.11: replies leave in a term that is not on disk',
-    seed: 22,
+    seed: 32,
     install: sentEarly('heartbeatReply'),
     flavour: 'duels',
   },
@@ -168,7 +168,7 @@ const defects = {
   },
   'read-before-noop': {
     text: 'E8: a lease serves reads before the no-op of its term is applied',
-    seed: 2,
+    seed: 10,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, applied: view.noopIndex }, now),
@@ -177,7 +177,7 @@ const defects = {
   },
   'lease-after-transfer': {
     text: 'E9: the lease goes on after leadership was handed over',
-    seed: 2,
+    seed: 5,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, relinquished: false }, now),
@@ -186,7 +186,7 @@ const defects = {
   },
   'transfer-before-barrier': {
     text: 'E9: leadership is handed over before the own barrier ends',
-    seed: 202,
+    seed: 232,
     rules: rules({ mayTransfer: () => true }),
     flavour: 'usurpers',
   },
@@ -199,7 +199,7 @@ const defects = {
   },
   'commit-old-term': {
     text: 'R5: entries of an earlier term commit by count',
-    seed: 40,
+    seed: 62,
     rules: rules({
       mayCommit: (_entry: Term, _term: Term, barrierUntil: Milliseconds, now: Milliseconds) =>
         now >= barrierUntil,
@@ -208,7 +208,7 @@ const defects = {
   },
   'announce-before-apply': {
     text: 'R6: the leader announces a commit that it has not applied',
-    seed: 4,
+    seed: 6,
     install: afterReady((ready, raft, now) => {
       const last = ready.committed.at(-1);
       if (last !== undefined) raft.applied(now, last.index);
@@ -217,7 +217,7 @@ const defects = {
   },
   'no-session-dedup': {
     text: 'X2: a request that comes twice is executed twice',
-    seed: 3,
+    seed: 5,
     install: forgetfulLeader,
   },
   'snapshot-without-sessions': {
@@ -233,7 +233,7 @@ const defects = {
   },
   'snapshot-keeps-conflict': {
     text: 'S3: a snapshot is published without dropping the log that contradicts it',
-    seed: 1072,
+    seed: 1112,
     install: () =>
       replace(LogState.prototype, 'matchTerm', () => {
         return function (this: LogState, mark: SnapshotMark) {
@@ -244,7 +244,7 @@ const defects = {
   },
   'install-refused-snapshot': {
     text: 'S3: a host loads a snapshot that is behind what it has applied',
-    seed: 267,
+    seed: 281,
     install: () =>
       replace(Raft.prototype, 'installSnapshot', (original) => {
         return function (this: Raft, now, mark) {
@@ -256,17 +256,17 @@ const defects = {
   },
   'truncate-without-compare': {
     text: 'R1: an append truncates what it overlaps, equal or not',
-    seed: 11,
+    seed: 12,
     rules: rules({ sameEntry: () => false }),
   },
   'vote-without-log-check': {
     text: 'E2: votes are given to candidates with a shorter log',
-    seed: 11,
+    seed: 24,
     rules: rules({ upToDate: () => true }),
   },
   'read-index-unconfirmed': {
     text: '2.10: any echo confirms a round of reads',
-    seed: 226,
+    seed: 229,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -307,7 +307,7 @@ const defects = {
   },
   'truncation-keeps-members': {
     text: 'C1: the members stay changed when the entry of the change is truncated',
-    seed: 85,
+    seed: 103,
     install: () => replace(ConfigurationHistory.prototype, 'truncate', () => () => {}),
     flavour: 'memberChanges',
   },
@@ -327,7 +327,7 @@ const defects = {
   },
   'snapshot-without-members': {
     text: 'C1: a process that loads a snapshot keeps the members that it knew before',
-    seed: 91,
+    seed: 158,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
         return function (this: Raft, now, mark) {
@@ -338,7 +338,7 @@ const defects = {
   },
   'witness-only-votes': {
     text: 'W2: a witness never wins an election, so a copy cannot get the entries that it lacks',
-    seed: 9,
+    seed: 14,
     install: afterReady((ready, raft) => {
       const messages = ready.messages.filter(({ type }) => type !== 'preVote');
       return raft.isWitness ? { ...ready, messages } : ready;
@@ -347,7 +347,7 @@ const defects = {
   },
   'witness-ignores-its-log': {
     text: 'W1: a witness votes for a copy that lacks entries of its log',
-    seed: 12,
+    seed: 45,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -359,7 +359,7 @@ const defects = {
   },
   'witness-keeps-nothing': {
     text: 'W3: a witness removes all entries that it has applied, as a copy does',
-    seed: 10,
+    seed: 14,
     install: () =>
       replace(Raft.prototype, 'lowestIndexWithin', (original) => {
         return function (this: Raft, index, bytes) {
@@ -370,7 +370,7 @@ const defects = {
   },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
-    seed: 3,
+    seed: 10,
     install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
     flavour: 'deployments',
   },
