@@ -134,8 +134,10 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   );
   check(call() === undefined, 'liveness', () => `${call()}, which does not end`);
   check(lagging() === undefined, 'liveness', () => `${lagging()?.id} does not catch up`);
-  await runUntil(world, scheduler.now + TIMEOUT_MS, () => world.isSettled);
-  check(world.isSettled, 'liveness', () => 'a change of the members does not end');
+  // A restarted peer that stays in trouble cannot learn that its configuration is committed.
+  const isSettled = () => world.isSettledAmong(healthy);
+  await runUntil(world, scheduler.now + TIMEOUT_MS, isSettled);
+  check(isSettled(), 'liveness', () => 'a change of the members does not end');
   await runUntil(world, scheduler.now + TIMEOUT_MS, () => !world.releases.mustRise);
   check(!world.releases.mustRise, 'liveness', () => 'the cluster version does not rise');
 }

@@ -188,14 +188,21 @@ export class World {
   }
 
   /** The newest configurations, as the running peers know them. */
-  configurations(shard: number): readonly { configuration: Configuration; committed: boolean }[] {
-    return this.peers.flatMap((peer) => peer.host(shard)?.raft.members ?? []);
+  configurations(
+    shard: number,
+    peers: readonly Peer[] = this.peers,
+  ): readonly { configuration: Configuration; committed: boolean }[] {
+    return peers.flatMap((peer) => peer.host(shard)?.raft.members ?? []);
   }
 
   /** Whether all peers know the same members, no change is in progress, and each voter still has its data. */
   get isSettled(): boolean {
+    return this.isSettledAmong(this.peers);
+  }
+
+  isSettledAmong(peers: readonly Peer[]): boolean {
     return this.truths.every((_, shard) => {
-      const known = this.configurations(shard);
+      const known = this.configurations(shard, peers);
       const isDone = ({ configuration, committed }: (typeof known)[number]) =>
         committed &&
         electorateOf(configuration).every((id) => !this.peer(id).isGone) &&
