@@ -157,9 +157,9 @@ describe('a directory', () => {
         message: expect.stringContaining('belongs to peer solo'),
       });
       await expect(reopen(path, { shards: 2 })).rejects.toMatchObject({ code: 'FOREIGN' });
-      await expect(reopen(path, { timers: { leaseMs: 400 } })).rejects.toMatchObject({
+      await expect(reopen(path, { timers: { leaseMs: 200 } })).rejects.toMatchObject({
         code: 'FOREIGN',
-        message: expect.stringContaining('timers.leaseMs: 150, which cannot be changed to 400'),
+        message: expect.stringContaining('timers.leaseMs: 150, which cannot be changed to 200'),
       });
       await using store = await reopen(path);
       expect(await store.get('k49')).toBe('value 49');
