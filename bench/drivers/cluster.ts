@@ -99,7 +99,7 @@ export class Cluster implements AsyncDisposable {
     const open = (peer: PeerProcess): Promise<void> => {
       const durable =
         directory === undefined ? {} : { dir: join(directory, peer.name), fsync: 'always' as const };
-      return peer.ask('open', { name: peer.name, peers, ...durable });
+      return peer.ask('open', { name: peer.name, peers, insecure: true, ...durable });
     };
     try {
       await Promise.all(cluster.#peers.map(open));
