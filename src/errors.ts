@@ -58,7 +58,13 @@ export type ErrorCode =
   | 'TLS'
   /** The other process does not use the protocol of the peers. */
   | 'PROTOCOL'
-  /** A restore was aborted by its signal. */
+  /** `upstream.follow`: a copy of the server would replace other data. */
+  | 'NOT_EMPTY'
+  /** A command of the followed server has failed in the store, so a new copy is necessary. */
+  | 'DIVERGED'
+  /** `upstream.takeOver`: this process does not follow the server, so writes may be missing. */
+  | 'DETACHED'
+  /** A restore was aborted by its signal, or `upstream.follow` by a later call. */
   | 'ABORTED'
   /** An optional package is missing. The message contains its name. */
   | 'NEEDS_PACKAGE'

@@ -79,6 +79,8 @@ export interface StoreEvents {
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
   certificateFailed: [{ readonly option: string; readonly code: string; readonly message: string }];
+  /** This process has stopped following a Redis server because of an error. See `Store.upstream`. */
+  followFailed: [{ readonly code: string; readonly message: string }];
   /** A scheduled backup is complete. */
   backup: [
     {
@@ -120,6 +122,7 @@ export const EVENTS = [
   'repair',
   'certificate',
   'certificateFailed',
+  'followFailed',
   'backup',
   'backupFailed',
   'snapshotFailed',

@@ -12,6 +12,7 @@ export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
 export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
 export type { SnapshotCounts } from './cluster/snapshot-statistics.js';
+export type { UpstreamStatus } from './cluster/upstream-status.js';
 export type { VersionStatus } from './cluster/version-changes.js';
 export { AsyncCommands } from './commands/async.js';
 export type {
@@ -155,3 +156,4 @@ export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { RespAddress } from './resp/endpoint.js';
 export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';
+export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

@@ -36,6 +36,7 @@ import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb
 import type { Settings, StoreServices } from './resp/client.js';
 import { settingsOf } from './resp/config.js';
 import type { Endpoint, RespAddress } from './resp/endpoint.js';
+import { Upstream } from './upstream/index.js';
 
 /** Options of {@link Store.save}. */
 export type StoreSaveOptions = Omit<SaveOptions, 'aux' | 'exact'>;
@@ -70,6 +71,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly leased: StoreReads;
   /** Lists and changes the members of the cluster. */
   readonly members: Members;
+  /** Follows a running Redis or Valkey server, and takes over from it. */
+  readonly upstream: Upstream;
   readonly #engine: Engine;
   readonly #events: StoreEmitter;
   readonly #timeoutMs: number;
@@ -95,6 +98,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       (request) =>
         this.#unlessClosed(() => untilDone(request, (asked) => engine.changeMembers(asked), timeoutMs)),
     );
+    this.upstream = new Upstream(name, engine, events);
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
@@ -316,7 +320,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
     const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
-    return this.#engine.close(Promise.all([...others, this.#feeds.close()]));
+    return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }
 
   /** Runs `ask`, or rejects with `CLOSED`. Only misuse is thrown at once. */
@@ -380,6 +384,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
         this.#engine.compactLogs?.();
         return this.#engine.compactLogs !== undefined;
       },
+      ...this.upstream.services(),
       requestShutdown: async (client) => {
         queueMicrotask(() => this.#events.emit('shutdown', { client }));
         return this.#events.listenerCount('shutdown') > 0;

@@ -10,7 +10,7 @@ import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
-import type { Argument, NativeHandle } from '../native/addon.js';
+import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
@@ -146,6 +146,8 @@ export interface Engine {
   /** Resolves when the store is ready. */
   start(): Promise<void>;
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult>;
+  /** With a copy of the data: runs a write on one shard, whatever its keys. */
+  writeShard?(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
   status(): Promise<StoreStatus>;
   /** With a log: starts a snapshot of each shard, which shortens the log. */
   compactLogs?(): void;

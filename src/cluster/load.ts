@@ -119,7 +119,8 @@ class PendingRequests {
   }
 }
 
-function* records(piece: Buffer): Generator<KeyRequest> {
+/** Returns the records in a chunk of `requests`. */
+export function* records(piece: Buffer): Generator<KeyRequest> {
   let at = 0;
   while (at < piece.length) {
     const start = at + RECORD_HEADER_BYTES;

@@ -34,6 +34,7 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
     sources: () => localSources([id]),
     start: async () => {},
     load: (path, options) => loadKeys(path, 1, async (_, resp) => buffers.call(argvOfRequest(resp)), options),
+    writeShard: async (_, argv) => answered(strings.call(argv)),
     status: async () => {
       native.statistics(id);
       return {

@@ -9,9 +9,16 @@ import { HoldfastError } from '../errors.js';
 import type { PeerStatus, StoreEvents } from '../events.js';
 import { localSources } from '../feeds/local-sources.js';
 import type { Sources } from '../feeds/sources.js';
-import { type HandleMode, type NativeHandle, native } from '../native/addon.js';
+import {
+  type Argument,
+  type HandleMode,
+  type NativeHandle,
+  native,
+  type ReplyValue,
+} from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
 import { saveFile } from '../rdb/index.js';
+import { decodeText } from './client.js';
 import { type Engine, StoreReads, type StoreStatus, type Why } from './engine.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from './load.js';
@@ -99,6 +106,10 @@ export class PeerEngine implements Engine {
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
     const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
     return loadKeys(path, this.#peer.clients.length, send, options);
+  }
+
+  writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue> {
+    return this.#peer.client(shard).request(argv, decodeText);
   }
 
   executor(bytes: boolean): Executor {

@@ -29,6 +29,7 @@ const SESSIONS = 'holdfast-sessions';
 /** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
 const FIELDS: ReadonlySet<string> = new Set([
   'holdfast-exact',
+  'holdfast-upstream',
   'holdfast-version',
   'holdfast-cluster',
   'holdfast-shard',

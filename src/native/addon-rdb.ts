@@ -25,6 +25,7 @@ export interface NativeRdbRequestOptions {
   hasModules?: boolean;
   /** Whether function libraries become records with the slot `LIBRARY_SLOT`. */
   withLibraries?: boolean;
+  withExpired?: boolean;
 }
 
 /** Numbers of processed keys. */

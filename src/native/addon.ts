@@ -362,6 +362,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   statistics(id: number): NativeStatistics;
   /** The settings of a keyspace that `CONFIG SET` can change, with the names of Redis. */
   settings(id: number): [name: string, value: string][];
+  /** The encoded position in the stream of the Redis server that a keyspace follows. Empty if there is none. */
+  upstreamPosition(id: number): string;
   /** The number of keys, and the number of keys with an expiry, for each database. */
   databaseSizes(id: number): [keys: number, expires: number][];
   /** A digest of the content as 32 hex digits, independent of the order of insertion. Not atomic. */

@@ -3,6 +3,7 @@
 import type { StoreStatus } from '../cluster/engine.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
+import type { ReplicaOfSettings, UpstreamServices } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { Tracking } from './tracking.js';
@@ -114,7 +115,7 @@ export class Client {
  * Functions of the store. They run on the application's thread, and wait while it is busy. Arguments and results
  * are structured clones.
  */
-export interface StoreServices {
+export interface StoreServices extends UpstreamServices {
   /** Saves all acknowledged writes as an RDB file. */
   save(path: string): Promise<void>;
   /** Starts a snapshot of each shard. Returns false if the store has no log. */
@@ -143,6 +144,7 @@ export interface ServerContext {
   readonly executor: EncodedExecutor;
   /** The settings that never change. */
   readonly settings: Settings;
+  readonly replicaOf: ReplicaOfSettings;
   readonly port: number;
   readonly startedAtMs: number;
 }

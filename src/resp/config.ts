@@ -85,7 +85,7 @@ export function settingsOf({ dir, fsync }: StoreConfig): Settings {
 
 function allSettings(server: ServerContext): Settings {
   const id = activityId(server);
-  const settings = new Map([...server.settings, ...native.settings(id)]);
+  const settings = new Map([...server.settings, ...server.replicaOf.visible, ...native.settings(id)]);
   for (const [name, local] of LOCAL_SETTINGS) settings.set(name, String(local.get(id)));
   for (const [old, name] of OLD_NAMES) settings.set(old, settings.get(name) ?? '');
   return settings;
@@ -111,6 +111,7 @@ function refusalOf(name: string, value: string, { settings }: ServerContext): st
   if (ALWAYS_OFF.has(name) && value !== '0') return `only 0 is supported, because ${ALWAYS_OFF.get(name)}`;
   // Tools set values such as `save ""` without reading them first.
   if (settings.has(name)) return settings.get(name) === value ? undefined : "can't set immutable config";
+  if (name === 'tls-replication' && !/^(yes|no)$/.test(value)) return "argument must be 'yes' or 'no'";
   const local = LOCAL_SETTINGS.get(name);
   if (local === undefined) return undefined;
   const number = integerOf(Buffer.from(value));
@@ -143,12 +144,14 @@ function changesOf(argv: readonly Buffer[], server: ServerContext): Settings | s
 export async function configSet(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
   const changes = changesOf(argv, server);
   if (typeof changes === 'string') return changes;
-  const replicated = [...changes].filter(([name]) => !LOCAL_SETTINGS.has(name) && !server.settings.has(name));
+  const ofKeyspace = new Map(native.settings(activityId(server)));
+  const replicated = [...changes].filter(([name]) => ofKeyspace.has(name));
   if (replicated.length > 0) {
     const request = requestOf(['HOLDFAST.CONFIG', ...replicated.flat()]);
     const reply = await server.executor.execute(request, 2, 'quickest');
     if (reply !== encode.OK) return String(reply);
   }
+  server.replicaOf.change(changes);
   const id = activityId(server);
   for (const [name, local] of LOCAL_SETTINGS) {
     if (changes.has(name)) local.set(id, Number(changes.get(name)));

@@ -23,6 +23,7 @@ import { LATENCY, SLOWLOG } from './latency.js';
 import { MEMORY } from './memory.js';
 import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
+import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';
 import { REPLICATION } from './replication/commands.js';
 import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
@@ -88,6 +89,8 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['SLOWLOG', family(SLOWLOG)],
   ['MEMORY', family(MEMORY)],
   ['MODULE', family({ LIST: { arity: 2, run: () => encode.array([]) } })],
+  ['REPLICAOF', { arity: -3, run: replicaOf }],
+  ['SLAVEOF', { arity: -3, run: replicaOf }],
   ['MONITOR', { arity: 1, run: monitor }],
   ['WAIT', { arity: 3, run: wait }],
   ['LOLWUT', { arity: -1, run: lolwut }],
@@ -112,7 +115,14 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
     'HOLDFAST.STATUS',
     { arity: 1, run: async (_, __, { status }) => encode.bulk(JSON.stringify(await status())) },
   ],
-  ['ROLE', { arity: 1, run: async (_, __, server) => roleReply(server, await server.status()) }],
+  [
+    'ROLE',
+    {
+      arity: 1,
+      run: async (_, __, server) =>
+        upstreamRole(await upstreamOf(server)) ?? roleReply(server, await server.status()),
+    },
+  ],
 ]);
 
 /** A command with its arguments. See {@link ConnectionCommand}. */

@@ -11,6 +11,7 @@ import { array, bulk, integer } from './encode.js';
 import { withDefaults } from './info-defaults.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
+import { upstreamOf, withUpstream } from './replicaof.js';
 import { redisReplicas, replicaFields } from './replication/info.js';
 import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
 
@@ -19,7 +20,7 @@ export const REDIS_VERSION = '7.2.0';
 /** The runs of the cron thread in a second. */
 const CRON_HZ = 10;
 
-type Section = (server: ServerContext, status: StoreStatus) => readonly Field[];
+type Section = (server: ServerContext, status: StoreStatus) => readonly Field[] | Promise<readonly Field[]>;
 
 /** Splits the address of a peer. It is for other peers, not for Redis clients. */
 function placeOf(address: string): { host: string; port: string } {
@@ -198,7 +199,10 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Memory', memoryFields],
   ['Persistence', persistenceFields],
   ['Stats', totalFields],
-  ['Replication', replication],
+  [
+    'Replication',
+    async (server, status) => withUpstream(replication(server, status), await upstreamOf(server)),
+  ],
   ['CPU', cpu],
   ['Modules', () => []],
   ['Commandstats', commandFields],
@@ -219,9 +223,11 @@ export async function infoText(server: ServerContext, wanted: readonly string[])
       ? !NOT_DEFAULT.includes(title)
       : ['all', 'everything', title.toLowerCase()].includes(name);
   const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
-  const texts = chosen.map(([title, section]) => {
-    const lines = withDefaults(title, section(server, status)).map(([name, value]) => `${name}:${value}\r\n`);
+  const texts = chosen.map(async ([title, section]) => {
+    const lines = withDefaults(title, await section(server, status)).map(
+      ([name, value]) => `${name}:${value}\r\n`,
+    );
     return `# ${title}\r\n${lines.join('')}`;
   });
-  return texts.join('\r\n');
+  return (await Promise.all(texts)).join('\r\n');
 }

@@ -9,6 +9,7 @@ import { Client, type ServerContext, type Settings, type StoreServices } from '.
 import { Connection } from './connection.js';
 import { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
+import { ReplicaOfSettings } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
 import { activityId } from './statistics.js';
 import { runTask } from './threads.js';
@@ -36,6 +37,7 @@ export interface RespDependencies extends SharedSetup {
 export class RespServer {
   readonly #dependencies: RespDependencies;
   readonly #clients = new Map<number, Client>();
+  readonly #replicaOf = new ReplicaOfSettings();
   readonly #connections = new Map<number, Connection>();
   readonly #counters: SharedCounters;
 
@@ -99,6 +101,7 @@ export class RespServer {
       ...this.#dependencies,
       nowMs: () => native.boottimeMs(),
       clients: this.#clients,
+      replicaOf: this.#replicaOf,
       port: this.#counters.get('port'),
     };
   }

@@ -39,6 +39,7 @@ const UNTYPED: Readonly<Record<string, string>> = {
   spublish: 'for clients of the Redis endpoint',
   memory: 'answers differ by subcommand: call',
   object: 'answers differ by subcommand: call',
+  'holdfast.follow': 'for Store.upstream',
   'holdfast.config': 'for CONFIG SET',
   dump: 'a payload for other servers, of bytes only: call',
   restore: 'a payload from other servers, of bytes only: call',

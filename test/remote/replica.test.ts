@@ -74,11 +74,12 @@ describe('a dump', () => {
     const head = Buffer.from(`$${dump.length}\r\n`);
     const { result, asked } = await backup({ PSYNC: ['\n', '\n', resync, '\n', '\n', head, dump] }, 'length');
     expect(result).toMatchObject({ keys: 5, bytes: dump.length, checksum: 'right' });
-    expect(asked.slice(-6)).toEqual([
+    expect(asked.slice(-7)).toEqual([
       'AUTH user secret',
       'PING',
       'REPLCONF listening-port 0',
       'REPLCONF capa eof capa psync2',
+      'REPLCONF version 9.0.0',
       'REPLCONF rdb-only 1',
       'PSYNC ? -1',
     ]);

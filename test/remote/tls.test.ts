@@ -56,6 +56,16 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
     expect(await store.incr('through TLS')).toBe(1);
   });
 
+  it('is followed by a store', { timeout: WITHIN_MS }, async () => {
+    const url = `rediss://localhost:${tlsPort}`;
+    await using primary = await open({ redis: url, tls });
+    await using store = await open();
+    await store.upstream.follow(url, { tls });
+    await primary.set('followed', 'yes');
+    await store.upstream.takeOver();
+    expect(await store.get('followed')).toBe('yes');
+  });
+
   it('is reached by the command line', { timeout: WITHIN_MS }, async () => {
     const from = ['--from', `rediss://127.0.0.1:${tlsPort}`];
     const out = path('cli.rdb');

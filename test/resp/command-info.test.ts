@@ -148,6 +148,8 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       ...['lcs specs', 'pubsub|help categories'],
       // PFCOUNT only reads, SINTERSTORE overwrites, and the key after STORE has a specification.
       ...['pfcount specs', 'sinterstore specs', 'sort specs', 'sort_ro specs', 'sort_ro flags'],
+      // They have the options REPLACE and FORCE.
+      ...['replicaof arity', 'slaveof arity'],
     ];
     expect(shared.filter((fact) => own.get(fact) !== other.get(fact)).sort()).toEqual(intended.sort());
   });

@@ -9,6 +9,7 @@ import { decodeReply } from '../../src/native/reply.js';
 import { Client, type StoreServices } from '../../src/resp/client.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
 import { failure, thrownBy } from '../../src/resp/encode.js';
+import { ReplicaOfSettings } from '../../src/resp/replicaof.js';
 import { SharedCounters } from '../../src/resp/shared-counters.js';
 
 /** Records requests with their strategies, and replies when the test requests it. */
@@ -51,7 +52,14 @@ function connection() {
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
     store: {} as StoreServices,
     counters: new SharedCounters(),
-    ...{ keyspaces: [], clients: new Map(), settings: new Map(), port: 0, startedAtMs: 0 },
+    ...{
+      keyspaces: [],
+      replicaOf: new ReplicaOfSettings(),
+      clients: new Map(),
+      settings: new Map(),
+      port: 0,
+      startedAtMs: 0,
+    },
   };
   const dispatcher = new Dispatcher(executor, client, around);
   const ask = (line: string): Dispatched =>

@@ -15,7 +15,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['options', 'rdb-tools'],
   ['cluster'],
   ['resp'],
-  ['light-client'],
+  ['light-client', 'upstream'],
   ['redis-engine', 'monitoring'],
   ['store'],
   ['index', 'ioredis', 'cli'],

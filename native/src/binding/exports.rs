@@ -163,6 +163,11 @@ fn database_sizes(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     })
 }
 
+fn upstream_position(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    let position = in_use(env, id)?.keyspace.upstream().position();
+    text(env, &String::from_utf8_lossy(&position))
+}
+
 fn settings(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     let settings = Vec::from_iter(in_use(env, id)?.keyspace.settings());
     array(env, &settings, |(name, value)| {
@@ -284,6 +289,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"statistics" statistics;
         c"databaseSizes" database_sizes;
         c"settings" settings;
+        c"upstreamPosition" upstream_position;
         c"digest" digest;
         c"commandTable" command_table;
         c"slotOf" slot;

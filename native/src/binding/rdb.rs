@@ -77,6 +77,8 @@ pub struct RdbRequestOptions {
     pub has_modules: Option<bool>,
     /// Whether the output contains records for function libraries.
     pub with_libraries: Option<bool>,
+    /// Whether the output contains expired keys.
+    pub with_expired: Option<bool>,
 }
 
 /// The numbers of converted and skipped keys. See `RequestStats`.
@@ -114,7 +116,11 @@ impl RdbRequests {
         RdbRequests {
             reader: Reader::default(),
             requests: Requests::with(RequestOptions {
-                now_ms: clock::wall_ms(),
+                now_ms: if options.with_expired == Some(true) {
+                    0
+                } else {
+                    clock::wall_ms()
+                },
                 filter: options.filter.unwrap_or_default().into(),
                 prefix: options.prefix.map(bytes_of).unwrap_or_default(),
                 version: options.version,

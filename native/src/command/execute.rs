@@ -251,6 +251,7 @@ fn run(
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };
+    super::upstream::check_write(&db, spec, argv)?;
     if database != 0 {
         db.select(database);
         db.hide_due_fields(&keys);

@@ -40,7 +40,7 @@ pub fn absolute(number: i64, unit: Unit, db: &Db<'_>, command: &'static str) -> 
         Unit::Milliseconds | Unit::UnixMilliseconds => Some(number),
     };
     let at = match unit {
-        Unit::Seconds | Unit::Milliseconds => ms.and_then(|ms| ms.checked_add(db.now_ms())),
+        Unit::Seconds | Unit::Milliseconds => ms.and_then(|ms| ms.checked_add(db.clock_ms())),
         Unit::UnixSeconds | Unit::UnixMilliseconds => ms.map(|ms| db.wall_offset().to_keyspace(ms)),
     };
     at.ok_or(Status::InvalidExpire(command))

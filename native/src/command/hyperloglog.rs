@@ -82,6 +82,17 @@ fn pfcount(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::Int(sketch::cardinality_of(&registers) as i64))
 }
 
+/// Stores the count in the value, as `PFCOUNT` does in Redis.
+pub fn cache_cardinality(db: &mut Db<'_>, key: &[u8]) -> CommandResult {
+    if let Some(bytes) = db.string(key)? {
+        let (len, count) = (bytes.len(), sketch::cardinality(bytes).map_err(refused)?);
+        db.edit_string(key, len, from_ref(&(0..len)), |bytes| {
+            sketch::set_cardinality(bytes, count)
+        })?;
+    }
+    Ok(Reply::OK)
+}
+
 fn pfmerge(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut registers = [0; REGISTERS];
     let mut dense = false;

@@ -39,6 +39,7 @@ mod subcommand;
 #[cfg(test)]
 pub mod testing;
 mod transaction;
+mod upstream;
 mod watch;
 pub mod zset;
 
@@ -263,6 +264,7 @@ const FAMILIES: &[(&str, &[Spec])] = &[
     ("@keyspace", rdb::COMMANDS),
     ("", server::COMMANDS),
     ("@scripting", script::COMMANDS),
+    ("@admin", upstream::COMMANDS),
 ];
 
 /// The commands of a cluster version.

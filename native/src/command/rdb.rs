@@ -87,7 +87,7 @@ fn expiry_of(ttl: i64, absolute: bool, db: &Db<'_>) -> Result<Expiry, Status> {
         ..0 => Err(Status::Text("ERR Invalid TTL value, must be >= 0")),
         ms if absolute => Ok(Expiry::At(db.wall_offset().to_keyspace(ms))),
         ms => db
-            .now_ms()
+            .clock_ms()
             .checked_add(ms)
             .map(Expiry::At)
             .ok_or(Status::InvalidExpire("restore")),

@@ -78,7 +78,7 @@ fn xadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 /// For a missing stream, `resolve` never fails, so an error does not leave an empty stream.
 fn op_add(db: &mut Db<'_>, key: &[u8], options: &Options<'_>) -> CommandResult {
-    let wall_ms = db.wall_offset().to_wall(db.now_ms());
+    let wall_ms = db.wall_offset().to_wall(db.clock_ms());
     let pairs: Vec<_> = options
         .fields
         .chunks_exact(2)

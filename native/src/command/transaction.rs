@@ -87,6 +87,9 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
         Some((now_ms, seed)) => keyspace.db_at(scope, now_ms, seed),
         None => keyspace.db(scope),
     };
+    for (spec, argv) in specs.iter().zip(requests) {
+        super::upstream::check_write(&db, spec, argv)?;
+    }
     let replies = specs
         .iter()
         .zip(requests)

@@ -105,7 +105,7 @@ impl Keyspace {
 
     /// Estimates the average milliseconds until an expiry for each database, from one key of each segment.
     pub fn average_ttls(&self) -> [f64; DATABASES as usize] {
-        let now = self.now_ms();
+        let now = self.clock_ms();
         let mut sums = [(0.0, 0); DATABASES as usize];
         for number in 0..SEGMENTS {
             for (database, segment) in self.lock(number).iter() {

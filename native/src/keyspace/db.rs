@@ -176,21 +176,26 @@ impl<'k> Db<'k> {
         entry.next_due_field().is_none_or(|at| at > self.now_ms())
     }
 
-    /// Returns the time of the command in Unix milliseconds.
+    /// Returns the time that decides which keys have expired: [`Db::clock_ms`], unless a Redis server is followed.
     pub fn now_ms(&self) -> i64 {
+        self.upstream().expiry_ms(self.clock_ms())
+    }
+
+    /// Returns the time of the command in Unix milliseconds.
+    pub fn clock_ms(&self) -> i64 {
         if let Some(now_ms) = self.now_ms.get() {
             return now_ms;
         }
-        let now_ms = self.keyspace.now_ms();
+        let now_ms = self.keyspace.clock_ms();
         self.now_ms.set(Some(now_ms));
         now_ms
     }
 
     /// Returns the time for values such as `TTL` (see [`Keyspace::reading_ms`]). For log entries it equals
-    /// [`Db::now_ms`].
+    /// [`Db::clock_ms`].
     pub fn reading_ms(&self) -> i64 {
         match self.seed {
-            Some(_) => self.now_ms(),
+            Some(_) => self.clock_ms(),
             None => self.keyspace.reading_ms(),
         }
     }

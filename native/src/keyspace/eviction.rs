@@ -193,6 +193,9 @@ impl Keyspace {
     ) -> (bool, Option<Arc<KeyspaceSnapshot>>) {
         let hash = self.hash_of(key);
         let mut guard = self.lock(segment_of(hash));
+        if self.upstream.is_followed() {
+            return (false, None);
+        }
         let segment = guard.get_mut(database);
         if expiring
             && segment
@@ -228,7 +231,7 @@ impl Keyspace {
     /// Returns the best key to evict, from new and previous samples. Skips the keys in `taken`.
     fn draw(&self, pool: &mut Pool, budget: &Budget, taken: &HashSet<(Database, u64)>) -> Option<Victim> {
         let limit = budget.limit();
-        if limit.policy == Policy::NoEviction {
+        if limit.policy == Policy::NoEviction || self.upstream.is_followed() {
             return None;
         }
         for _ in 0..DRAWS_MAX {

@@ -50,6 +50,7 @@ mod statistics;
 mod strings;
 mod stripe;
 mod time;
+mod upstream;
 mod usage;
 mod watch;
 
@@ -68,6 +69,7 @@ pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
 pub use stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
+pub use upstream::Upstream;
 pub use usage::{NO_TOUCH, Usage};
 pub use watch::Watch;
 
@@ -177,6 +179,7 @@ pub struct Keyspace {
     /// See [`locking`].
     gate: Mutex<()>,
     scripts: Scripts,
+    upstream: Upstream,
     hasher: CurrentHasher,
     budget: Budget,
     /// The clock for access times of keys, in seconds. Updated by the cron thread and by the log.
@@ -238,6 +241,7 @@ impl Keyspace {
             segments: (0..SEGMENTS).map(|_| Padded::default()).collect(),
             gate: Mutex::default(),
             scripts: Scripts::default(),
+            upstream: Upstream::default(),
             hasher: CurrentHasher::default(),
             budget,
             access_s: AtomicU32::new(seconds(clock::wall_ms())),
@@ -422,7 +426,7 @@ impl Keyspace {
             let Some((_, table)) = guard.iter_mut().find(|(other, _)| *other == database) else {
                 return;
             };
-            table.hide_due_fields(now, self.notifier(database));
+            table.hide_due_fields(self.upstream.expiry_ms(now), self.notifier(database));
             let (entries, next_page) = table.page_from(position);
             for (_, entry) in entries.into_iter().filter(|(_, entry)| is_visible(entry)) {
                 visit(entry.key(), entry.view(), entry.expire_at());
@@ -460,6 +464,8 @@ impl Keyspace {
         let gate = (!self.follows_log()).then(|| self.lock_gate());
         let mut guard = self.lock(segment);
         drop(gate);
+        // The keyspace may have begun to follow a server since the caller has read the time.
+        let now = self.upstream.expiry_ms(now);
         let (mut reclaimed, mut expires) = (0, false);
         for (database, segment) in guard.iter_mut() {
             reclaimed += segment.reclaim(
@@ -483,7 +489,7 @@ impl Keyspace {
 
     /// Returns the next time at which a key or field expires. Skips locked segments.
     pub fn next_due(&self) -> Option<i64> {
-        let now = self.now_ms();
+        let now = (!self.upstream.is_followed()).then(|| self.now_ms())?;
         let free = self.segments.iter().filter_map(|segment| segment.0.try_lock());
         free.filter_map(|stripe| {
             stripe

@@ -113,6 +113,8 @@ pub struct KeyspaceSnapshot {
     counts: BTreeMap<Database, (usize, usize)>,
     /// The settings that were changed before the start.
     pub settings: SettingTexts,
+    /// See [`super::Upstream::position`].
+    pub upstream_position: Vec<u8>,
     recorder: Arc<dyn Recorder>,
     preimages: PreimageQueue,
     is_cancelled: AtomicBool,
@@ -346,6 +348,7 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         wall_offset: keyspace.wall_offset(),
         counts,
         settings: keyspace.changed_settings.lock().clone(),
+        upstream_position: keyspace.upstream.position(),
         recorder: recorder.clone(),
         preimages: PreimageQueue::new(
             PREIMAGE_BYTES_MIN.max(bytes / DATA_PER_PREIMAGE_BYTES),

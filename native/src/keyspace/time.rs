@@ -84,8 +84,13 @@ impl Keyspace {
         self.clock.log_ms.load(Ordering::Relaxed) != WALL
     }
 
-    /// Returns the time that decides which keys have expired: the log's clock, or else the wall clock.
+    /// Returns the time that decides which keys have expired: [`Keyspace::clock_ms`], unless a Redis server is followed.
     pub fn now_ms(&self) -> i64 {
+        self.upstream.expiry_ms(self.clock_ms())
+    }
+
+    /// Returns the time of the log's clock, or else of the wall clock.
+    pub fn clock_ms(&self) -> i64 {
         match self.clock.log_ms.load(Ordering::Acquire) {
             WALL => clock::wall_ms(),
             ms => ms,

@@ -106,7 +106,7 @@ impl Watches {
 impl Db<'_> {
     /// Begins to watch a key.
     pub fn watch(&mut self, watcher: i64, key: &[u8]) {
-        let (hash, now_ms, entry) = (self.hash_of(key), self.now_ms(), self.peek(key));
+        let (hash, now_ms, entry) = (self.hash_of(key), self.clock_ms(), self.peek(key));
         let expiries = entry.map_or([None; 2], |entry| [entry.expire_at(), entry.next_due_field()]);
         let watch = Watch {
             hash,
@@ -126,7 +126,7 @@ impl Db<'_> {
     pub fn unwatch(&mut self, watcher: i64, key: &[u8]) -> bool {
         let (hash, database) = (self.hash_of(key), self.database());
         let watch = self.stripe_mut(hash).watches.take(hash, database, watcher);
-        watch.is_some_and(|watch| watch.until_ms > self.now_ms())
+        watch.is_some_and(|watch| watch.until_ms > self.clock_ms())
     }
 
     /// Ends the watches of a key that the command has changed.
@@ -161,7 +161,7 @@ impl Db<'_> {
 impl Keyspace {
     /// Returns the watches that have not ended, for a snapshot.
     pub fn watches(&self) -> Vec<Watch> {
-        let (now_ms, mut all) = (self.now_ms(), Vec::new());
+        let (now_ms, mut all) = (self.clock_ms(), Vec::new());
         for segment in 0..SEGMENTS {
             if let Some(table) = &self.lock(segment).watches.0 {
                 all.extend(table.by_key.values().filter(|watch| watch.until_ms > now_ms));
@@ -178,7 +178,9 @@ impl Keyspace {
             .for_each(|guard| guard.watches = Watches::default());
         for watch in watches {
             self.has_watched.store(true, Ordering::Relaxed);
-            guards[segment_of(watch.hash)].watches.add(*watch, self.now_ms());
+            guards[segment_of(watch.hash)]
+                .watches
+                .add(*watch, self.clock_ms());
         }
     }
 }

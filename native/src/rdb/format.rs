@@ -1,5 +1,8 @@
 //! Constants of the format.
 
+/// The metadata field of an exact snapshot with the position in the stream of a Redis server.
+pub const UPSTREAM_FIELD: &[u8] = b"holdfast-upstream";
+
 /// The family of servers that wrote the file. Some type bytes and opcodes have different meanings in the two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Magic {

@@ -21,7 +21,7 @@ export interface DumpOptions extends ReachOptions {
 }
 
 /** Errors of a server that cannot send its data yet. */
-const PASSING: ReadonlySet<string> = new Set(['LOADING', 'NOMASTERLINK', 'MASTERDOWN', 'BUSY']);
+export const PASSING: ReadonlySet<string> = new Set(['LOADING', 'NOMASTERLINK', 'MASTERDOWN', 'BUSY']);
 const RETRY_EVERY_MS = 250;
 /** Maximum number of bytes that are read at once. */
 const PIECE_BYTES = 1024 * 1024;
@@ -38,15 +38,24 @@ type Length = { readonly bytes: number } | { readonly mark: Buffer };
 export async function takeDump(address: RedisAddress, path: string, options: DumpOptions): Promise<number> {
   const source = await synchronizing(address, options);
   try {
-    const length = await lengthOf(source);
-    const file = await openForWriting(path);
-    try {
-      return await receive(source, length, (piece) => writeAll(file, piece), options.onProgress);
-    } finally {
-      await file.close();
-    }
+    return await receiveFile(source, path, options.onProgress);
   } finally {
     source.close();
+  }
+}
+
+/** Writes the RDB file that follows `FULLRESYNC` to `path`, and returns its size. */
+export async function receiveFile(
+  source: ByteSource,
+  path: string,
+  onProgress: DumpOptions['onProgress'],
+): Promise<number> {
+  const length = await lengthOf(source);
+  const file = await openForWriting(path);
+  try {
+    return await receive(source, length, (piece) => writeAll(file, piece), onProgress);
+  } finally {
+    await file.close();
   }
 }
 
@@ -55,7 +64,7 @@ function synchronizing(address: RedisAddress, options: DumpOptions): Promise<Byt
   return patiently(options, async () => {
     const source = await connectedTo(address, options);
     try {
-      await introduce(source);
+      await introduce(source, ['rdb-only', '1']);
       source.send(['PSYNC', '?', '-1']);
       // With diskless replication, the server replies when the transfer starts, which can take long.
       options.onSnapshot();
@@ -119,11 +128,13 @@ export async function connectedTo(address: RedisAddress, options: ReachOptions):
  * Sends the capabilities of a replica. The port is 0, because nothing listens. Errors are ignored: servers
  * before Redis 7 do not know all options.
  */
-async function introduce(source: ByteSource): Promise<void> {
+export async function introduce(source: ByteSource, ...more: string[][]): Promise<void> {
   const facts = [
     ['listening-port', '0'],
     ['capa', 'eof', 'capa', 'psync2'],
-    ['rdb-only', '1'],
+    // Valkey sends hash fields with an expiry only to replicas of this version or later.
+    ['version', '9.0.0'],
+    ...more,
   ];
   for (const fact of facts) {
     source.send(['REPLCONF', ...fact]);
@@ -134,7 +145,7 @@ async function introduce(source: ByteSource): Promise<void> {
 }
 
 /** Returns a status reply without its `+`. Throws error replies. */
-async function statusLine(source: ByteSource): Promise<string> {
+export async function statusLine(source: ByteSource): Promise<string> {
   const line = await nextLine(source);
   if (line.startsWith('+')) return line.slice(1);
   if (!line.startsWith('-'))

@@ -240,12 +240,16 @@ PSYNC replication-id offset [FAILOVER]
   - Starts or continues the command stream for a Redis replica. (admin noscript no_async_loading no_multi)
 REPLCONF [argument...]
   - Declares the properties or the offset of a Redis replica. (admin noscript loading stale allow_busy)
+REPLICAOF host port [REPLACE|FORCE]
+  - Follows a Redis server, or takes over from it with NO ONE. (admin noscript stale no_async_loading)
 ROLE
   - Returns whether this peer leads the first shard. (noscript loading stale fast @admin @dangerous)
 SAVE
   - Writes dump.rdb, while other clients continue. (admin noscript no_async_loading no_multi)
 SHUTDOWN [NOSAVE|SAVE] [NOW] [FORCE] [ABORT]
   - Asks the application to close the store. (admin noscript loading stale no_multi allow_busy)
+SLAVEOF host port [REPLACE|FORCE]
+  - The older name of REPLICAOF. (admin noscript stale no_async_loading)
 SLOWLOG
   - Shows the commands that took long. (admin loading stale)
 SLOWLOG|GET [count]

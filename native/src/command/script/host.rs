@@ -209,6 +209,7 @@ impl Commands<'_, '_> {
                 "ERR Write commands are not allowed from read-only scripts.",
             ));
         }
+        crate::command::upstream::check_write(self.db, spec, argv)?;
         if self.is_full && spec.grows(argv) {
             return Err(OUT_OF_MEMORY);
         }

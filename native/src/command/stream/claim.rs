@@ -82,7 +82,7 @@ struct Claim {
 
 impl Claim {
     fn parse(argv: Args<'_>, db: &Db<'_>) -> Result<Claim, Status> {
-        let now_ms = db.now_ms();
+        let now_ms = db.clock_ms();
         let min_idle_ms = int_or(argv[4], "ERR Invalid min-idle-time argument for XCLAIM")?;
         let ids: Vec<_> = argv[5..].iter().map_while(|arg| id(arg, 0).ok()).collect();
         let mut rest = &argv[5 + ids.len()..];
@@ -123,7 +123,7 @@ impl Claim {
             rest = tail;
         }
         // An impossible time is replaced by the present time: clients compute it from their own clocks.
-        let sensible = delivered_at_ms.filter(|at| (0..=now_ms).contains(at));
+        let sensible = delivered_at_ms.filter(|at| (0..=now_ms).contains(at) || db.upstream().is_followed());
         claim.terms.delivered_at_ms = sensible.unwrap_or(now_ms);
         Ok(claim)
     }
@@ -244,7 +244,7 @@ fn next_pending(group: &Group, from: Option<StreamId>) -> Option<(StreamId, Pend
 }
 
 pub fn xautoclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let claim = AutoClaim::parse(argv, db.now_ms())?;
+    let claim = AutoClaim::parse(argv, db.clock_ms())?;
     check_group(db, argv)?;
     let result = consume(db, argv[1], argv[2], |log, group| claim.run(log, group, argv[3]))?;
     let AutoClaimed {

@@ -172,7 +172,7 @@ fn destroy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn create_consumer(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let now_ms = db.now_ms();
+    let now_ms = db.clock_ms();
     let (_, created) = edit(db, argv, |_, group| group.create_consumer(argv[4], now_ms))?;
     if created {
         db.announce(Class::Stream, "xgroup-createconsumer", argv[2]);

@@ -212,7 +212,7 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
         asked.push(From::parse(arg)?);
     }
-    let now_ms = db.now_ms();
+    let now_ms = db.clock_ms();
     let mut found = Vec::new();
     for (key, from) in request.keys.iter().zip(asked) {
         let served = consume(db, key, group, |log, group| {

@@ -159,6 +159,14 @@ impl Loader {
                     .configure(&settings)
                     .expect("the settings were checked");
             }
+            if target.follows_log() {
+                let field = self
+                    .aux
+                    .iter()
+                    .find(|(name, _)| name == super::format::UPSTREAM_FIELD);
+                let position = field.map_or(&[][..], |(_, position)| position);
+                target.db(Scope::All).upstream().set_position(position);
+            }
             let staging_tables = match self.pool {
                 Some(pool) => pool.into_staging_tables(),
                 None => self.target.staging_tables(),

@@ -572,6 +572,11 @@ fn head(
             encoder.text(format!("{SETTING_PREFIX}{name}").as_bytes());
             encoder.text(value.as_bytes());
         }
+        if options.exact && !first.upstream_position.is_empty() {
+            encoder.out.push(format::AUX);
+            encoder.text(format::UPSTREAM_FIELD);
+            encoder.text(&first.upstream_position);
+        }
         encode_catalog(&mut encoder, &first.catalog, encode_options);
     }
     if let Some((database, (keys, expires))) = counts(snapshots).pop_first() {

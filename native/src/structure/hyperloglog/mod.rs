@@ -116,6 +116,11 @@ pub fn raise_dense(bytes: &mut [u8], register: usize, value: u8) -> bool {
     true
 }
 
+/// Sets the cached cardinality.
+pub fn set_cardinality(bytes: &mut [u8], count: u64) {
+    bytes[8..16].copy_from_slice(&count.to_le_bytes());
+}
+
 /// Marks the cached cardinality as outdated.
 pub fn invalidate_cardinality(bytes: &mut [u8]) {
     bytes[CARDINALITY_AT + 7] |= STALE;

@@ -1,0 +1,167 @@
+//! `HOLDFAST.FOLLOW` applies the replication stream of a Redis server.
+//!
+//! Without arguments, it returns the position. `HOLDFAST.FOLLOW expected next [REPLACE | RUN requests]` changes the
+//! position from `expected` to `next`, together with the keys. So a repeated or late request has no effect.
+
+use super::args::{self, int, is_option};
+use super::{Args, CommandResult, Grows, Keys, Locks, Spec, hyperloglog, resolve, split_database, write};
+use crate::keyspace::{DATABASES, Db, Scope};
+use crate::reply::Reply;
+use crate::resp::{self, Progress};
+use crate::status::Status;
+use crate::value::HashValue;
+
+/// The family's rows. `FUNCTION LOAD` needs the script engine, so the command locks as a script does.
+pub const COMMANDS: &[Spec] = &[Spec {
+    locks: Locks::OnDemand,
+    grows: Grows::Some(|argv| argv.len() > 4),
+    ..write("holdfast.follow", -1, Keys::All, follow)
+}];
+
+/// Precedes the position after a command has failed. The keys then belong to no position.
+const FAILED: &[u8] = b"!";
+
+const READ_ONLY: Status = Status::Text(
+    "READONLY You can't write against a read only replica. The store follows a Redis server until it takes over.",
+);
+
+/// # Errors
+/// `READONLY` if the keyspace follows a server, and the request would change keys or libraries.
+#[inline]
+pub fn check_write(db: &Db<'_>, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
+    if spec.write && db.upstream().is_followed() && changes_data(spec, argv) {
+        return Err(READ_ONLY);
+    }
+    Ok(())
+}
+
+/// Returns false for scripts, because each of their commands is checked.
+#[cold]
+fn changes_data(spec: &Spec, argv: Args<'_>) -> bool {
+    match spec.name {
+        "publish" | "spublish" | "script" => false,
+        "function" => ["LOAD", "DELETE", "FLUSH", "RESTORE"]
+            .iter()
+            .any(|name| is_option(argv[1], name)),
+        _ => !is_wrapper_or_internal(spec),
+    }
+}
+
+fn is_wrapper_or_internal(spec: &Spec) -> bool {
+    spec.locks == Locks::OnDemand || spec.name.starts_with("holdfast.")
+}
+
+fn follow(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    db.lock_more(Scope::All);
+    let upstream = db.upstream();
+    let position = upstream.position();
+    let (expected, next, replaces, requests): (&[u8], &[u8], bool, &[u8]) = match argv[1..] {
+        [] => return Ok(Reply::Bulk(position)),
+        // Ends following at any position.
+        [b"*", b""] if position.is_empty() => return Ok(Reply::OK),
+        [b"*", b""] => (&position, b"", false, b""),
+        [expected, next] => (expected, next, false, b""),
+        [expected, next, b"REPLACE"] => (expected, next, true, b""),
+        [expected, next, b"RUN", requests] if !next.is_empty() => (expected, next, false, requests),
+        _ => return Err(Status::Syntax),
+    };
+    if position != expected {
+        let conflict = Status::Text("CONFLICT another call has followed the server or has taken over");
+        return (position == next).then_some(Reply::OK).ok_or(conflict);
+    }
+    if position.is_empty() && !replaces && has_data(db) {
+        return Err(Status::Text("NOT_EMPTY the store has keys or function libraries"));
+    }
+    // An empty keyspace can contain expired keys, which must not become visible again.
+    if replaces || (position.is_empty() && !next.is_empty()) {
+        run(db, &[b"FLUSHALL"])?;
+        run(db, &[b"FUNCTION", b"FLUSH"])?;
+    }
+    upstream.set_position(next);
+    run_all(db, requests).inspect_err(|_| upstream.set_position(&[FAILED, expected].concat()))
+}
+
+fn has_data(db: &mut Db<'_>) -> bool {
+    db.scripts().catalog().libraries.iter().next().is_some()
+        || (0..DATABASES).any(|database| db.in_database(database, |db| db.len()) > 0)
+}
+
+/// Runs encoded requests until the first error.
+fn run_all(db: &mut Db<'_>, mut requests: &[u8]) -> CommandResult {
+    while !requests.is_empty() {
+        let Ok(Progress::Done(argv, consumed)) = resp::parse_request(requests) else {
+            return Err(Status::Syntax);
+        };
+        requests = &requests[consumed..];
+        let (database, argv) = split_database(&argv);
+        db.select(database);
+        run(db, argv).map_err(|status| {
+            let start: Vec<_> = argv.iter().take(2).map(|arg| args::quoted(arg)).collect();
+            let (start, reason) = (start.join(" "), status.text());
+            Status::Owned(format!(
+                "DIVERGED {start:?} failed in database {database}: {reason}"
+            ))
+        })?;
+    }
+    Ok(Reply::OK)
+}
+
+fn run(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    match argv {
+        [name, key, rest @ ..] if is_option(name, "HSETEX") => return hsetex(db, key, rest),
+        [name, key] if is_option(name, "PFCOUNT") => return hyperloglog::cache_cardinality(db, key),
+        _ => {}
+    }
+    let spec = resolve(argv, db.version)?;
+    if is_wrapper_or_internal(spec) {
+        return Err(Status::Text(
+            "ERR a replication stream must contain only the effects of this command",
+        ));
+    }
+    spec.run(db, argv)
+}
+
+/// `HSETEX` as Valkey 9 and Redis 8 propagate it: its conditions were met, and its time is absolute.
+fn hsetex(db: &mut Db<'_>, key: &[u8], mut rest: Args<'_>) -> CommandResult {
+    let (mut expire_at, mut keeps) = (None, false);
+    let pairs = loop {
+        rest = match rest {
+            [option, _, pairs @ ..] if is_option(option, "FIELDS") && pairs.len() % 2 == 0 => break pairs,
+            [option, time, tail @ ..] if is_option(option, "PXAT") => {
+                expire_at = Some(int(time)?);
+                tail
+            }
+            [option, tail @ ..]
+                if ["NX", "XX", "FNX", "FXX", "KEEPTTL"]
+                    .iter()
+                    .any(|name| is_option(option, name)) =>
+            {
+                keeps |= is_option(option, "KEEPTTL");
+                tail
+            }
+            _ => return Err(Status::Syntax),
+        };
+    };
+    for pair in pairs.chunks(2) {
+        let old = db
+            .get::<HashValue>(key)?
+            .and_then(|hash| hash.expiry(pair[0]))
+            .flatten();
+        let kept = old.filter(|_| keeps).map(|at| db.wall_offset().to_wall(at));
+        run(db, &[b"HSET", key, pair[0], pair[1]])?;
+        if let Some(at) = expire_at.or(kept) {
+            run(
+                db,
+                &[
+                    b"HPEXPIREAT",
+                    key,
+                    at.to_string().as_bytes(),
+                    b"FIELDS",
+                    b"1",
+                    pair[0],
+                ],
+            )?;
+        }
+    }
+    Ok(Reply::OK)
+}

@@ -1,0 +1,56 @@
+//! The state of a keyspace that follows a Redis server. With a log it is replicated, and exact snapshots contain it.
+//!
+//! Only that server changes the keys. So other writes are refused, and no key expires or is evicted.
+
+use super::{Db, Keyspace};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// See the module.
+#[derive(Default)]
+pub struct Upstream {
+    position: Mutex<Vec<u8>>,
+    /// Whether `position` is not empty.
+    is_followed: AtomicBool,
+}
+
+impl Upstream {
+    /// Whether the keyspace follows a server.
+    #[inline]
+    pub fn is_followed(&self) -> bool {
+        self.is_followed.load(Ordering::Relaxed)
+    }
+
+    /// The position in the replication stream, which `src/upstream` encodes. Empty if no server is followed.
+    pub fn position(&self) -> Vec<u8> {
+        self.position.lock().clone()
+    }
+
+    /// Sets the position. The caller must have locked all segments.
+    pub fn set_position(&self, position: &[u8]) {
+        *self.position.lock() = position.to_vec();
+        self.is_followed.store(!position.is_empty(), Ordering::Relaxed);
+    }
+
+    /// Returns the time that decides which keys have expired. It is 0 while a server is followed, because a
+    /// command that extends the life of a key may still arrive.
+    #[inline]
+    pub(super) fn expiry_ms(&self, clock_ms: i64) -> i64 {
+        if self.is_followed() { 0 } else { clock_ms }
+    }
+}
+
+impl Keyspace {
+    /// The server that the keyspace follows.
+    pub fn upstream(&self) -> &Upstream {
+        &self.upstream
+    }
+}
+
+impl<'k> Db<'k> {
+    /// The server that the keyspace follows.
+    #[inline]
+    pub fn upstream(&self) -> &'k Upstream {
+        &self.keyspace.upstream
+    }
+}

@@ -1,0 +1,71 @@
+/** The state of a store that follows a Redis server. `upstream/` changes it, and `resp/` shows it. */
+import { native } from '../native/addon.js';
+
+/** A place in the replication stream of a server. */
+export interface StreamPosition {
+  readonly replicationId: string;
+  /** Bytes of the stream up to this place. */
+  readonly offset: number;
+  /** The database that the stream has selected. */
+  readonly database: number;
+}
+
+/** The record that a shard stores together with each batch of commands. */
+export interface ShardPosition
+  extends StreamPosition,
+    Pick<UpstreamStatus, 'host' | 'port' | 'peer' | 'isComplete' | 'appliedAtMs'> {
+  /** Distinguishes a repeated request from any other one. */
+  readonly batchId: string;
+}
+
+/** The result of `store.upstream.status()`. */
+export interface UpstreamStatus {
+  /**
+   * The work of this process. `receiving` and `loading` are the steps of a full copy. `detached`: this process
+   * has no connection. Either `peer` has it, or following has stopped.
+   */
+  readonly state: 'connecting' | 'receiving' | 'loading' | 'streaming' | 'detached';
+  /** Address of the server. */
+  readonly host: string;
+  readonly port: number;
+  /** Name of the peer that has applied the last commands. */
+  readonly peer: string;
+  /** Whether the store refuses writes. */
+  readonly isReadOnly: boolean;
+  /** Whether the store has all data up to `offset`. False while it loads, and after a command has failed. */
+  readonly isComplete: boolean;
+  /** The replication offset that all shards have committed. */
+  readonly offset: number;
+  /** Unix time of the last batch in milliseconds, or 0. An idle server sends a `PING` every 10 seconds. */
+  readonly appliedAtMs: number;
+  /** While streaming: bytes that are not committed yet. The offset of the server is read once a second. */
+  readonly lagBytes?: number;
+  /** During a full copy: the received or loaded bytes of the RDB file, and its size if that is known. */
+  readonly progress?: { readonly bytes: number; readonly totalBytes: number | undefined };
+  /** Why this process reconnects or has stopped. */
+  readonly error?: { readonly code: string; readonly message: string };
+}
+
+/** Decodes a position. Returns `undefined` if the shard follows no server. */
+export function decodePosition(text: string): ShardPosition | undefined {
+  // `native/src/command/upstream.rs` adds this prefix when a command fails.
+  if (text.startsWith('!')) return { ...JSON.parse(text.slice(1)), isComplete: false };
+  return text === '' ? undefined : JSON.parse(text);
+}
+
+/** Returns the earliest position. It is complete only if all shards have a complete copy of the same stream. */
+export function earliestOf(positions: readonly (ShardPosition | undefined)[]): ShardPosition | undefined {
+  const [first] = positions.filter((each) => each !== undefined).sort((a, b) => a.offset - b.offset);
+  const isComplete = positions.every(
+    (each) => each?.isComplete && each.replicationId === first?.replicationId,
+  );
+  return first && { ...first, isComplete };
+}
+
+/** Returns the status in the memory of this process, or `undefined` if the keyspaces follow no server. */
+export function storedStatus(keyspaces: readonly number[]): UpstreamStatus | undefined {
+  const earliest = earliestOf(keyspaces.map((id) => decodePosition(native.upstreamPosition(id))));
+  if (earliest === undefined) return undefined;
+  const { host, port, peer, isComplete, offset, appliedAtMs } = earliest;
+  return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
+}

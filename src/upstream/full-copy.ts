@@ -1,0 +1,58 @@
+/** Replaces the data of a store by the RDB file of a full synchronization. */
+import { records } from '../cluster/load.js';
+import { shardOfSlot } from '../cluster/router.js';
+import type { StreamPosition } from '../cluster/upstream-status.js';
+import { HoldfastError } from '../errors.js';
+import { LIBRARY_SLOT, type RequestsOptions, requests } from '../rdb/index.js';
+import { readRdb } from '../rdb-tools/read.js';
+import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.js';
+
+/** Options of {@link loadCopy}. */
+export interface CopyOptions extends Required<Pick<RequestsOptions, 'onProgress' | 'signal'>> {
+  /** Whether the store may lose data that is no copy of the server. */
+  readonly replace: boolean;
+}
+
+/** Loads a file, and returns its position. If it is damaged, or has unsupported keys, nothing changes. */
+export async function loadCopy(
+  path: string,
+  start: Omit<StreamPosition, 'database'>,
+  writer: ShardWriter,
+  { replace, onProgress, signal }: CopyOptions,
+): Promise<StreamPosition> {
+  // The stream may extend the life of a key that has expired by the clock of this process.
+  const options = { withExpired: true, withLibraries: true, signal };
+  await verify(path, options);
+  const position = { ...start, database: await selectedDatabase(path, signal) };
+  await writer.begin(position, replace);
+  let batch: RoutedRequest[] = [];
+  let bytes = 0;
+  for await (const piece of requests(path, { ...options, onProgress })) {
+    for (const { slot, resp } of records(piece)) {
+      batch.push({ shard: slot === LIBRARY_SLOT ? 'all' : shardOfSlot(slot, writer.shards), resp });
+      bytes += resp.length;
+      if (bytes < BATCH_BYTES * writer.shards) continue;
+      await writer.commit(batch, position, false);
+      [batch, bytes] = [[], 0];
+    }
+  }
+  await writer.commit(batch, position, true);
+  return position;
+}
+
+/** Converts the whole file without using the requests. */
+async function verify(path: string, options: RequestsOptions): Promise<void> {
+  for await (const piece of requests(path, options)) {
+    for (const { resp } of records(piece)) {
+      if (resp.length > REQUEST_BYTES_MAX)
+        throw new HoldfastError('TOO_LARGE', `a key exceeds ${REQUEST_BYTES_MAX} bytes`);
+    }
+  }
+}
+
+/** A server that is a replica itself does not begin its stream with `SELECT`. The file names the database. */
+async function selectedDatabase(path: string, signal: AbortSignal): Promise<number> {
+  const reading = readRdb(path, { oversized: 'omit', valueBytesMax: BATCH_BYTES, signal });
+  for await (const _ of reading) break;
+  return Number(new Map(reading.aux).get('repl-stream-db') ?? 0);
+}

@@ -1,0 +1,255 @@
+/** The public `Upstream`: a store follows a Redis or Valkey server, and then takes over. */
+
+import type { EventEmitter } from 'node:events';
+import type { Engine } from '../cluster/engine.js';
+import { storedStatus, type UpstreamStatus } from '../cluster/upstream-status.js';
+import { checkNames, checkSignal } from '../commands/options.js';
+import { HoldfastError } from '../errors.js';
+import type { StoreEvents } from '../events.js';
+import { messageOf } from '../kinds.js';
+import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
+import { parseRedisAddress, type RedisAddress, redisAt } from '../rdb-tools/remote/redis-address.js';
+import type { UpstreamServices } from '../resp/replicaof.js';
+import type { UpstreamLink } from './link.js';
+import { release, type ShardAccess } from './shards.js';
+
+const FOLLOW_TYPES = {
+  replace: 'boolean',
+  tls: 'object',
+  tmpDir: 'string',
+  onProgress: 'function',
+  signal: 'object',
+};
+const TAKE_OVER_MS = 30_000;
+const TAKE_OVER_MS_MAX = 2 ** 31 - 1;
+
+/** Options of {@link Upstream.follow}. */
+export interface FollowOptions {
+  /** Begins with a new copy, which replaces all keys and function libraries of the store. Default: false. */
+  replace?: boolean;
+  /** Certificates for a `rediss://` address. Default: the authorities that Node.js trusts. */
+  tls?: ClientTlsOptions;
+  /** Directory for the RDB file of a full copy. Default: that of the system. */
+  tmpDir?: string;
+  /** Called when the state changes, and once a second while connected. An exception in it is an uncaught exception. */
+  onProgress?: (status: UpstreamStatus) => void;
+  /** Closes the connection at any time. A store that has begun to load remains read-only. */
+  signal?: AbortSignal;
+}
+
+/** Options of {@link Upstream.takeOver}. */
+export interface TakeOverOptions {
+  /** Does not ask the server, and accepts that data may be missing. Works on any peer. Default: false. */
+  force?: boolean;
+  /** How long to wait for the last writes of the server. Default: 30,000. */
+  timeoutMs?: number;
+}
+
+/** A call of {@link Upstream.follow}. */
+interface Following {
+  readonly address: RedisAddress;
+  readonly ending: AbortController;
+  readonly started: Promise<UpstreamLink>;
+  readonly ended: Promise<void>;
+  link?: UpstreamLink;
+  error?: UpstreamStatus['error'];
+}
+
+/** Moves the data of a running Redis or Valkey server to a store. See `Store.upstream`. */
+export class Upstream {
+  readonly #peer: string;
+  readonly #engine: Engine;
+  readonly #events: EventEmitter<StoreEvents>;
+  #following: Following | undefined;
+  #closed: HoldfastError | undefined;
+
+  /** @internal */
+  constructor(peer: string, engine: Engine, events: EventEmitter<StoreEvents>) {
+    this.#peer = peer;
+    this.#engine = engine;
+    this.#events = events;
+  }
+
+  /**
+   * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves when the store has a
+   * copy, and applies further writes. Until {@link takeOver}, all peers refuse other writes with `READONLY`.
+   *
+   * This process reconnects by itself. The event `followFailed` reports an error that stops it. A further call, also
+   * on another peer or after a restart, continues at the committed offset.
+   *
+   * @throws TypeError at once, for an invalid address or option.
+   * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
+   * as `WRONGPASS`; `ABORTED` after another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its reason.
+   */
+  follow(url: string, options: FollowOptions = {}): Promise<void> {
+    checkTypes('follow', options, FOLLOW_TYPES);
+    checkSignal(options.signal);
+    checkClientTls(options.tls);
+    const address = parseRedisAddress(url);
+    if (address.db)
+      throw new TypeError('a store follows all databases; remove the database from the address');
+    if (options.tls && !address.tls) throw new TypeError('the option tls needs a rediss:// address');
+    return new Promise((resolve, reject) => this.#start(url, options, resolve, reject));
+  }
+
+  /**
+   * Returns the progress, or `undefined` if the store follows no server. Needs neither the server nor a majority.
+   *
+   * @throws HoldfastError `NOT_PEER`, `CLOSED`.
+   */
+  status(): UpstreamStatus | undefined {
+    const stored = storedStatus(this.#access().keyspaces);
+    if (this.#following === undefined) return stored;
+    const { address, ending, link, error } = this.#following;
+    const server = { host: address.host, port: address.port };
+    const base = stored ?? {
+      ...server,
+      peer: this.#peer,
+      isReadOnly: false,
+      isComplete: false,
+      offset: 0,
+      appliedAtMs: 0,
+    };
+    if (!ending.signal.aborted) return { ...base, ...server, state: 'connecting', ...link?.status };
+    return error === undefined ? stored : { ...base, state: 'detached', error };
+  }
+
+  /**
+   * Waits until the store has committed all writes of the server. Then disconnects, and makes the store writable.
+   * **Stop the writes to the server first**: later ones are not copied. Returns false if the store follows no server.
+   *
+   * @throws TypeError or RangeError at once, for an invalid option.
+   * @throws HoldfastError `TIMEOUT` or `IO`, and following continues; `DETACHED` if this process does not follow;
+   * `NOT_PEER`; the errors of a write.
+   */
+  takeOver(options: TakeOverOptions = {}): Promise<boolean> {
+    checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });
+    const { force = false, timeoutMs = TAKE_OVER_MS } = options;
+    if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > TAKE_OVER_MS_MAX)
+      throw new RangeError(`timeoutMs must be an integer from 1 to ${TAKE_OVER_MS_MAX}`);
+    return this.#takeOver(force, timeoutMs);
+  }
+
+  /** @internal Returns the functions for `REPLICAOF`. */
+  services(): UpstreamServices {
+    return {
+      follow: (url, replace) =>
+        new Promise((resolve, reject) => {
+          const onProgress = ({ state }: UpstreamStatus) => state === 'connecting' || resolve();
+          this.follow(url, { replace, onProgress }).catch(reject);
+        }),
+      takeOver: (force) => this.takeOver({ force }),
+      upstreamStatus: async () => this.status(),
+    };
+  }
+
+  /** @internal Closes the connections. */
+  close(reason: HoldfastError): Promise<void> {
+    this.#closed = reason;
+    return this.#stop(reason);
+  }
+
+  #start(url: string, options: FollowOptions, resolve: () => void, reject: (error: unknown) => void): void {
+    const access = this.#access();
+    const { replace = false, tmpDir } = options;
+    const ending = new AbortController();
+    const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
+    const onProgress = (): void => {
+      const status = signal.aborted ? undefined : this.status();
+      if (status !== undefined) queueMicrotask(() => options.onProgress?.(status));
+      if (status?.state === 'streaming') resolve();
+    };
+    const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
+      const { UpstreamLink } = await import('./link.js');
+      const address = await redisAt(url, options.tls);
+      following.link = new UpstreamLink(access, {
+        address,
+        peer: this.#peer,
+        replace,
+        tmpDir,
+        signal,
+        onProgress,
+      });
+      return following.link;
+    });
+    const onEnd = (error: HoldfastError): void => {
+      if (!signal.aborted) {
+        const failure = { code: error.code, message: error.message };
+        following.error = failure;
+        queueMicrotask(() => this.#events.emit('followFailed', failure));
+      }
+      ending.abort(error);
+      reject(error);
+    };
+    const following: Following = {
+      address: parseRedisAddress(url),
+      ending,
+      started,
+      ended: started.then((link) => link.run()).catch(onEnd),
+    };
+    this.#following = following;
+  }
+
+  async #takeOver(force: boolean, timeoutMs: number): Promise<boolean> {
+    const access = this.#access();
+    const following = this.#following;
+    if (!force) {
+      const status = this.status();
+      if (status === undefined) return false;
+      if (following === undefined || status.state === 'detached') throw detached(status);
+      await caughtUp(following, timeoutMs);
+    }
+    await this.#stop(new HoldfastError('ABORTED', 'the store has taken over'));
+    if (this.#following === following) this.#following = undefined;
+    return release(access, force);
+  }
+
+  async #stop(reason: HoldfastError): Promise<void> {
+    this.#following?.ending.abort(reason);
+    await this.#following?.ended;
+  }
+
+  #access(): ShardAccess {
+    if (this.#closed !== undefined) throw this.#closed;
+    const writeShard = this.#engine.writeShard?.bind(this.#engine);
+    if (writeShard === undefined)
+      throw new HoldfastError('NOT_PEER', 'only a store with a copy of the data can follow a server');
+    return { keyspaces: this.#engine.keyspaces, writeShard };
+  }
+}
+
+async function caughtUp({ started, ending }: Following, timeoutMs: number): Promise<void> {
+  const timeout = AbortSignal.timeout(timeoutMs);
+  const link = await started;
+  try {
+    await link.catchUp(AbortSignal.any([ending.signal, timeout]));
+  } catch (cause) {
+    ending.signal.throwIfAborted();
+    if (!timeout.aborted) {
+      const text = `cannot read the offset of ${messageOf(cause)}; if the server is lost, take over with force`;
+      throw new HoldfastError(cause instanceof HoldfastError ? cause.code : 'IO', text, { cause });
+    }
+    throw new HoldfastError(
+      'TIMEOUT',
+      `the store has not caught up within ${timeoutMs} ms, and is ${link.status.state}; stop all writers, and try again`,
+    );
+  }
+}
+
+function detached({ peer, error }: UpstreamStatus): HoldfastError {
+  const reason = error?.message ?? `peer ${peer} had the connection last`;
+  return new HoldfastError(
+    'DETACHED',
+    `this process does not follow the server (${reason}). Follow it first, or use force to accept missing writes`,
+  );
+}
+
+/** Checks the names of options, and the result of `typeof` for each. */
+function checkTypes<O extends object>(method: string, options: O, types: Record<keyof O, string>): void {
+  checkNames(method, options, Object.keys(types));
+  for (const [name, value] of Object.entries(options)) {
+    const type = types[name as keyof O];
+    if (value !== undefined && typeof value !== type)
+      throw new TypeError(`option '${name}' of ${method} must have the type ${type}`);
+  }
+}

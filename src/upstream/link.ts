@@ -1,0 +1,260 @@
+/** The connections to a server that a store follows. They are opened again until an error needs an operator. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StreamPosition, UpstreamStatus } from '../cluster/upstream-status.js';
+import { HoldfastError, protocolError } from '../errors.js';
+import { messageOf } from '../kinds.js';
+import { limits } from '../limits.js';
+import type { ByteSource } from '../rdb-tools/remote/byte-source.js';
+import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
+import {
+  connectedTo,
+  introduce,
+  PASSING,
+  receiveFile,
+  serverError,
+  statusLine,
+} from '../rdb-tools/remote/replica.js';
+import { loadCopy } from './full-copy.js';
+import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
+import { StreamDecoder } from './stream.js';
+
+const CONNECT_MS = 5_000;
+/** Time without data after which a connection is closed, as the default `repl-timeout` of Redis. */
+const SILENCE_MS = 60_000;
+/** Interval of acknowledgements on an idle connection, and of reading the server's offset. */
+const HEARTBEAT_MS = 1_000;
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 2_000;
+const CATCH_UP_POLL_MS = 2;
+
+const HINTS: Readonly<Record<string, string>> = {
+  NOT_EMPTY: 'use the option replace to discard the data of the store',
+  OOM: 'raise maxMemory, and follow again',
+  DIVERGED: 'follow again with the option replace for a new copy',
+  NOT_SUPPORTED: 'remove its use, and follow again with the option replace',
+  CROSSSLOT: 'use hash tags or one shard, and follow again with the option replace',
+};
+
+/** The part of the status that only the process with the link knows. */
+export type LinkStatus = Pick<UpstreamStatus, 'state' | 'lagBytes' | 'progress' | 'error'>;
+
+/** Options of an {@link UpstreamLink}. */
+export interface LinkOptions {
+  readonly address: RedisAddress;
+  readonly peer: string;
+  readonly replace: boolean;
+  readonly tmpDir: string | undefined;
+  readonly signal: AbortSignal;
+  /** Called when the state changes, and once a second. Must not throw. */
+  readonly onProgress: () => void;
+}
+
+/** Follows one server. */
+export class UpstreamLink {
+  readonly #options: LinkOptions;
+  readonly #writer: ShardWriter;
+  #status: LinkStatus = { state: 'connecting' };
+  #hasStreamed = false;
+  #serverOffset: number | undefined;
+
+  constructor(access: ShardAccess, options: LinkOptions) {
+    const { address, peer, signal } = options;
+    this.#options = options;
+    this.#writer = new ShardWriter(access, { host: address.host, port: address.port, peer }, signal);
+  }
+
+  get status(): LinkStatus {
+    if (this.#status.state !== 'streaming' || this.#serverOffset === undefined) return this.#status;
+    return {
+      ...this.#status,
+      lagBytes: Math.max(0, this.#serverOffset - (this.#writer.committed?.offset ?? 0)),
+    };
+  }
+
+  /** Follows until the signal aborts or an error occurs. Rejects with the reason. */
+  async run(): Promise<never> {
+    const { replace, signal } = this.#options;
+    try {
+      await this.#writer.open(replace);
+      for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+        const error = await this.#session().catch((thrown: unknown) => thrown);
+        signal.throwIfAborted();
+        if (!this.#hasStreamed || !isTemporary(error)) throw error;
+        if (this.#status.state === 'streaming') waitMs = RETRY_MS_MIN;
+        this.#report({ state: 'connecting', error: { code: error.code, message: error.message } });
+        await sleep(waitMs, undefined, { signal });
+      }
+    } catch (thrown) {
+      signal.throwIfAborted();
+      throw this.#explained(thrown);
+    }
+  }
+
+  /** Resolves when the server has nothing that the store has not committed. */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const source = await this.#connect(signal);
+    try {
+      for (;;) {
+        const server = await positionOf(source);
+        const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
+        if (own?.replicationId === server.replicationId && own.offset === server.offset) return;
+        await sleep(CATCH_UP_POLL_MS, undefined, { signal });
+      }
+    } finally {
+      source.close();
+    }
+  }
+
+  /** Uses one connection for the stream, until it fails. */
+  async #session(): Promise<never> {
+    const ending = new AbortController();
+    const signal = AbortSignal.any([ending.signal, this.#options.signal]);
+    try {
+      const source = await this.#connect(signal);
+      // A missing permission for `INFO` must not appear only at the take-over.
+      this.#serverOffset = (await positionOf(source)).offset;
+      void this.#measureLag(signal);
+      const heartbeat = setInterval(() => this.#heartbeat(source), HEARTBEAT_MS);
+      return await this.#synchronize(source)
+        .then((position) => this.#stream(source, position))
+        .finally(() => clearInterval(heartbeat));
+    } finally {
+      ending.abort();
+    }
+  }
+
+  #connect(signal: AbortSignal): Promise<ByteSource> {
+    return connectedTo(this.#options.address, { timeoutMs: CONNECT_MS, silenceMs: SILENCE_MS, signal });
+  }
+
+  /** Reads the offset of the server through another connection. Its errors do not affect the stream. */
+  async #measureLag(signal: AbortSignal): Promise<void> {
+    for (let source: ByteSource | undefined; !signal.aborted; ) {
+      try {
+        await sleep(HEARTBEAT_MS, undefined, { signal });
+        source ??= await this.#connect(signal);
+        this.#serverOffset = (await positionOf(source)).offset;
+      } catch {
+        source?.close();
+        [source, this.#serverOffset] = [undefined, undefined];
+      }
+    }
+  }
+
+  #heartbeat(source: ByteSource): void {
+    this.#options.onProgress();
+    // The offset 0 keeps the connection open, and satisfies no `WAIT`.
+    if (this.#status.state === 'loading') source.send(['REPLCONF', 'ACK', '0']);
+    if (this.#status.state === 'streaming') this.#acknowledge(source);
+  }
+
+  #acknowledge(source: ByteSource): void {
+    source.send(['REPLCONF', 'ACK', String(this.#writer.committed?.offset ?? 0)]);
+  }
+
+  /** Continues at the committed position, or copies all data. Returns the start of the stream. */
+  async #synchronize(source: ByteSource): Promise<StreamPosition> {
+    const replace = this.#options.replace && !this.#hasStreamed;
+    const { positions, committed } = this.#writer;
+    const own = replace ? undefined : committed;
+    await introduce(source);
+    source.send(
+      own === undefined ? ['PSYNC', '?', '-1'] : ['PSYNC', own.replicationId, String(own.offset + 1)],
+    );
+    const reply = await statusLine(source);
+    const [kind, replicationId = own?.replicationId ?? '', offset = ''] = reply.split(' ');
+    const isSameHistory = positions.every(
+      (each) => each === undefined || each.replicationId === replicationId,
+    );
+    if (kind === 'CONTINUE' && own !== undefined) {
+      if (!isSameHistory && positions.some((each) => each?.offset !== own.offset))
+        throw new HoldfastError('DIVERGED', 'a shard has commands that the new primary may lack');
+      await this.#writer.commit([], { ...own, replicationId }, true);
+      return { ...own, replicationId };
+    }
+    if (kind !== 'FULLRESYNC' || !/^\d{1,16}$/.test(offset))
+      throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`);
+    // A server that has restarted without its data must not empty the only other copy.
+    if (!isSameHistory && !replace)
+      throw new HoldfastError(
+        'NOT_EMPTY',
+        'the server has another replication id than the copy in the store, as after a restart',
+      );
+    return this.#copy(source, { replicationId, offset: Number(offset) }, replace);
+  }
+
+  async #copy(
+    source: ByteSource,
+    start: Omit<StreamPosition, 'database'>,
+    replace: boolean,
+  ): Promise<StreamPosition> {
+    const { tmpDir = tmpdir(), signal } = this.#options;
+    const onProgress = (bytes: number, totalBytes: number | undefined): void => {
+      this.#status = { ...this.#status, progress: { bytes, totalBytes } };
+    };
+    const directory = await mkdtemp(join(tmpDir, 'holdfast-follow-'));
+    try {
+      const path = join(directory, 'dump.rdb');
+      this.#report({ state: 'receiving' });
+      await receiveFile(source, path, onProgress);
+      this.#report({ state: 'loading' });
+      return await loadCopy(path, start, this.#writer, { replace, onProgress, signal });
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+  }
+
+  /** Reads the next bytes only after a commit, so a slow store leaves the stream in the buffers of the server. */
+  async #stream(source: ByteSource, start: StreamPosition): Promise<never> {
+    const decoder = new StreamDecoder(start, this.#writer.shards);
+    this.#hasStreamed = true;
+    this.#report({ state: 'streaming' });
+    for (;;) {
+      this.#acknowledge(source);
+      // The timeout of the socket never ends, because acknowledgements restart it.
+      const silence = setTimeout(() => source.close(), SILENCE_MS);
+      const piece = await source.some(BATCH_BYTES).finally(() => clearTimeout(silence));
+      const before = decoder.position;
+      const requests: RoutedRequest[] = [];
+      try {
+        decoder.push(piece, requests);
+      } finally {
+        if (decoder.position !== before) await this.#writer.commit(requests, decoder.position, true);
+      }
+    }
+  }
+
+  #report(status: LinkStatus): void {
+    this.#status = status;
+    this.#options.onProgress();
+  }
+
+  #explained(cause: unknown): HoldfastError {
+    const code = cause instanceof HoldfastError ? cause.code : 'IO';
+    const label = redisLabel(this.#options.address);
+    const reason = messageOf(cause).replace(`${label}: `, '').replace(`${code} `, '');
+    const hint = code in HINTS ? `; ${HINTS[code]}` : '';
+    return new HoldfastError(code, `cannot follow ${label}: ${reason}${hint}`, { cause });
+  }
+}
+
+function isTemporary(error: unknown): error is HoldfastError {
+  return error instanceof HoldfastError && (error.code === 'IO' || PASSING.has(error.code));
+}
+
+/** Returns the end of the server's stream. */
+async function positionOf(source: ByteSource): Promise<Omit<StreamPosition, 'database'>> {
+  source.send(['INFO', 'replication']);
+  const header = await source.line();
+  if (header.startsWith('-')) throw serverError(source.label, header.slice(1));
+  const bytes = Number(/^\$(\d+)$/.exec(header)?.[1]);
+  const text = bytes <= limits.respLineBytesMax ? String(await source.exactly(bytes + 2)) : '';
+  const replicationId = /^master_replid:(\w+)/m.exec(text)?.[1];
+  const offset = /^master_repl_offset:(\d+)/m.exec(text)?.[1];
+  if (replicationId === undefined || offset === undefined)
+    throw protocolError('INFO contains no replication offset', source.label);
+  return { replicationId, offset: Number(offset) };
+}

@@ -1,0 +1,67 @@
+/** The decoder of the replication stream, and the writer of its batches. */
+import fc from 'fast-check';
+import { HoldfastError, Keyspace } from 'holdfast';
+import { expect, onTestFinished, test } from 'vitest';
+import { array, bulk } from '../../dist/resp/encode.js';
+import { type RoutedRequest, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
+import { StreamDecoder } from '../../dist/upstream/stream.js';
+
+const WORDS = 'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL 1 2 a b'.split(' ');
+const encode = (argv: string[]): string => array(argv.map(bulk));
+
+function decode(text: string, pieceBytes = text.length) {
+  const decoder = new StreamDecoder({ replicationId: '', offset: 0, database: 0 }, 3);
+  const requests: RoutedRequest[] = [];
+  try {
+    for (let at = 0; at < text.length; at += pieceBytes)
+      decoder.push(Buffer.from(text.slice(at, at + pieceBytes)), requests);
+  } catch (error) {
+    expect(error).toBeInstanceOf(HoldfastError);
+  }
+  return { requests, ...decoder.position };
+}
+
+test('the result of any input does not depend on its pieces', () => {
+  const command = fc.array(fc.constantFrom(...WORDS)).map(encode);
+  const input = fc
+    .array(fc.oneof({ arbitrary: command, weight: 9 }, fc.string()))
+    .map((parts) => parts.join(''));
+  fc.assert(
+    fc.property(input, fc.integer({ min: 1, max: 30 }), (text, bytes) => {
+      expect(decode(text, bytes)).toEqual(decode(text));
+    }),
+    { numRuns: 300 },
+  );
+});
+
+test('a transaction counts only after its end', () => {
+  const text = [['MULTI'], ['SELECT', '2'], ['INCR', 'a'], ['EXEC']].map(encode).join('');
+  expect(decode(text.slice(0, -1))).toMatchObject({ requests: [], offset: 0, database: 0 });
+  expect(decode(text)).toMatchObject({ requests: [{}], offset: text.length, database: 2 });
+});
+
+test('a batch that has reached only some shards takes effect once, and its writer cannot continue', async () => {
+  const shards = [new Keyspace(), new Keyspace(), new Keyspace()];
+  for (const shard of shards) onTestFinished(() => shard.close());
+  let unreachable: number | undefined;
+  const access: ShardAccess = {
+    keyspaces: shards.map(({ id }) => id),
+    writeShard: async (shard, [name, ...args]) => {
+      if (shard === unreachable) throw new HoldfastError('CLOSED', 'the store is closed');
+      return shards[shard]?.call(String(name), ...args) ?? null;
+    },
+  };
+  const newWriter = () =>
+    new ShardWriter(access, { host: '', port: 0, peer: '' }, new AbortController().signal);
+  const [first, second] = [newWriter(), newWriter()];
+  const text = encode(['INCR', 'a']) + encode(['INCR', 'b']);
+  const [once, twice] = [decode(text), decode(text + text)];
+  await first.begin(decode(''), false);
+  unreachable = 2;
+  await expect(first.commit(once.requests, once, true)).rejects.toMatchObject({ code: 'CLOSED' });
+  unreachable = undefined;
+  await second.open(false);
+  await second.commit(twice.requests, twice, true);
+  await expect(first.commit(twice.requests, twice, true)).rejects.toMatchObject({ code: 'CONFLICT' });
+  expect([shards[2]?.get('a'), shards[0]?.get('b')]).toEqual(['2', '2']);
+});
