@@ -101,8 +101,8 @@ impl World<'_> {
             version: 12,
             exact: self.rng.below(2) == 0,
             compress: self.rng.below(3) > 0,
-            aux: Vec::new(),
             chunk_bytes: 1 << (6 + self.rng.below(8)),
+            ..Default::default()
         }
     }
 

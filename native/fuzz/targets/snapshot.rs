@@ -94,8 +94,8 @@ fn options(rest: &[u8]) -> WriteOptions {
         version: 12,
         exact: rest.len().is_multiple_of(2),
         compress: !rest.len().is_multiple_of(3),
-        aux: Vec::new(),
         chunk_bytes: 1 << (rest.len() % 16),
+        ..Default::default()
     }
 }
 

@@ -114,8 +114,8 @@ fn options(rng: &mut Rng) -> WriteOptions {
         version: 10,
         exact: false,
         compress: rng.below(2) == 0,
-        aux: Vec::new(),
         chunk_bytes: 1 << (6 + rng.below(6)),
+        ..Default::default()
     }
 }
 
