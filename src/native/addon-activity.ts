@@ -115,4 +115,9 @@ export interface NativeActivity {
   valueDigest(id: number, database: number, key: Buffer): string;
   /** Whether a text matches a pattern as in `KEYS`. */
   matchesGlob(pattern: string, text: string): boolean;
+  /** Checks a request against encoded permissions. Returns `null` if they allow it. */
+  denialOf(permissions: Buffer, argv: readonly Buffer[]): Denial | null;
 }
+
+/** Why a user may not run a request. For `lookup`, the object is the option of `SORT` that could read any key. */
+export type Denial = [reason: 'command' | 'key' | 'channel' | 'lookup', object: string];

@@ -14,6 +14,8 @@ const UNTYPED: Readonly<Record<string, string>> = {
   setex: 'set with `ex` does the same',
   psetex: 'set with `px` does the same',
   delifeq: 'compareAndDelete',
+  'holdfast.as': 'for scripts of users with restrictions',
+  'holdfast.as_ro': 'for scripts of users with restrictions',
   'holdfast.watch': 'for WATCH and transaction',
   'holdfast.unwatch': 'for WATCH and transaction',
   substr: 'an old name of getrange',

@@ -24,6 +24,7 @@ mod load;
 mod memory_limit;
 mod new_file;
 mod peer_socket;
+mod permissions;
 mod pipeline;
 mod rdb;
 mod rdb_tools;

@@ -23,6 +23,7 @@ mod limits;
 mod list;
 pub mod numkeys;
 mod object;
+pub mod permissions;
 mod propagate;
 mod pubsub;
 mod rdb;

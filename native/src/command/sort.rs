@@ -3,7 +3,7 @@
 //! Elements are ordered by their weight, and those of equal weight by their bytes, so that the order is the same on every
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
-use super::{Args, CommandResult, FoundKeys, Keys, Spec, args, grow, index_range, read};
+use super::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
 use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -102,6 +102,18 @@ fn keys(argv: Args<'_>, store_allowed: bool) -> FoundKeys {
         Ok(options) => FoundKeys::At(std::iter::once(1).chain(options.store).collect()),
         Err(_) => FoundKeys::At(std::iter::once(1).collect()),
     }
+}
+
+/// Returns the keys that a request names, and the option with which it reads other keys.
+pub fn accesses(argv: Args<'_>, store_allowed: bool) -> (KeyList<'_>, Option<&'static str>) {
+    let options = Options::parse(argv, store_allowed).unwrap_or_default();
+    let keys = std::iter::once(1).chain(options.store).map(|at| argv[at]);
+    let option = if options.by.is_some_and(has_star) {
+        "BY"
+    } else {
+        "GET"
+    };
+    (keys.collect(), options.looks_up().then_some(option))
 }
 
 /// The value of a `BY` or `GET` pattern for an element. `#` is the element itself. In other patterns, the

@@ -23,6 +23,8 @@ const CODE_BYTES_MAX: usize = 8 << 20;
 pub trait Host {
     /// Runs a command. Returns its reply or error, and the steps for work that the size of the reply does not show.
     fn call(&mut self, argv: &[&[u8]]) -> (Reply, usize);
+    /// Whether the caller of the script may run a command. Returns `None` for an invalid request.
+    fn permits(&self, argv: &[&[u8]]) -> Option<bool>;
     /// Whether the script has to stop because of `SCRIPT KILL`.
     fn is_killed(&self) -> bool;
 }
@@ -77,6 +79,13 @@ impl Default for Variables {
 impl Run<'_> {
     pub fn is_killed(&self) -> bool {
         self.host.as_ref().is_some_and(|host| host.is_killed())
+    }
+
+    pub fn permits(&self, argv: &[&[u8]]) -> Option<bool> {
+        self.host
+            .as_ref()
+            .filter(|_| self.variables.functions.is_none())?
+            .permits(argv)
     }
 
     /// Runs a command, and pushes its reply. Returns whether it has succeeded.

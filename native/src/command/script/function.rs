@@ -34,7 +34,7 @@ const HELP: &[&str] = &[
     "    Print this text.",
 ];
 
-pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
+pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
     let found = db.scripts().catalog().libraries.function(argv[1]);
     let (library, flags) = found.ok_or(Status::Text("ERR Function not found"))?;
     args::int(argv[2]).map_err(|_| Status::Text("ERR Bad number of keys provided"))?;
@@ -45,7 +45,7 @@ pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
         keys,
         args,
     };
-    host::run(db, &call, Some(flags), access)
+    host::run(db, &call, Some(flags), access, permissions)
 }
 
 /// The subcommands of `FUNCTION`.

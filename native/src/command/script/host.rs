@@ -1,7 +1,8 @@
 //! Decides which commands a script may call, and runs them.
 
 use super::cost;
-use crate::command::args::is_option;
+use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
+use crate::command::permissions::{Denial, denial_of};
 use crate::command::route::{Route, route};
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
 use crate::keyspace::{Db, Scope};
@@ -34,8 +35,14 @@ const OTHER_SHARD: Status = Status::Text(
     "CROSSSLOT Script attempted to access a key of another shard: pass a key in KEYS, and use a common {hash tag}",
 );
 
-/// Runs a script. `flags` is `None` for a script without `#!`.
-pub fn run(db: &mut Db<'_>, call: &Call<'_>, flags: Option<Flags>, access: Access) -> CommandResult {
+/// Runs a script. `flags` is `None` for a script without `#!`, and `permissions` for an unrestricted caller.
+pub fn run(
+    db: &mut Db<'_>,
+    call: &Call<'_>,
+    flags: Option<Flags>,
+    access: Access,
+    permissions: Option<&[u8]>,
+) -> CommandResult {
     let scripts = db.scripts();
     let has = |flag| flags.is_some_and(|flags| flags.has(flag));
     let shard = scripts.shard.get().copied().filter(|&(_, shards)| shards > 1);
@@ -64,6 +71,7 @@ pub fn run(db: &mut Db<'_>, call: &Call<'_>, flags: Option<Flags>, access: Acces
         &mut Commands {
             db,
             shard,
+            permissions,
             may_write,
             is_full,
         },
@@ -110,6 +118,7 @@ struct Commands<'d, 'k> {
     db: &'d mut Db<'k>,
     /// The number of this shard and the number of shards, if there are several.
     shard: Option<(usize, usize)>,
+    permissions: Option<&'d [u8]>,
     may_write: bool,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
     is_full: bool,
@@ -121,6 +130,11 @@ impl Host for Commands<'_, '_> {
         (self.execute(argv, &mut steps).unwrap_or_else(Reply::Error), steps)
     }
 
+    fn permits(&self, argv: Args<'_>) -> Option<bool> {
+        let is_known = is_option(argv[0], "SELECT") || resolve(argv, self.db.version).is_ok();
+        is_known.then(|| self.check_permissions(argv).is_ok())
+    }
+
     fn is_killed(&self) -> bool {
         self.db.scripts().phase.load(Relaxed) == KILLED
     }
@@ -128,6 +142,7 @@ impl Host for Commands<'_, '_> {
 
 impl Commands<'_, '_> {
     fn execute(&mut self, argv: Args<'_>, steps: &mut usize) -> CommandResult {
+        self.check_permissions(argv)?;
         if let [name, database] = argv
             && is_option(name, "SELECT")
         {
@@ -181,6 +196,23 @@ impl Commands<'_, '_> {
             *items = elements.concat();
         }
         Ok(Reply::Array(page))
+    }
+
+    fn check_permissions(&self, argv: Args<'_>) -> Result<(), Status> {
+        let denial = self
+            .permissions
+            .and_then(|permissions| denial_of(permissions, argv, self.db.version));
+        let quoted = |name| quoted_start(name, QUOTED_BYTES_MAX).replace(['\r', '\n'], " ");
+        let action = match denial {
+            None => return Ok(()),
+            Some(Denial::Command) => format!("run the '{}' command", quoted(argv[0]).to_ascii_lowercase()),
+            Some(Denial::Key(_, key)) => format!("access the '{}' key", quoted(key)),
+            Some(Denial::Channel(_, channel)) => format!("access the '{}' channel", quoted(channel)),
+            Some(Denial::Lookup(option)) => format!("access the '*' keys for the {option} option of SORT"),
+        };
+        Err(Status::Owned(format!(
+            "ERR ACL failure in script: No permissions to {action}"
+        )))
     }
 
     fn check(&self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {

@@ -19,12 +19,22 @@ use std::sync::Arc;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    runs_script("eval", Write, |db, argv| eval(db, argv, Write)),
-    runs_script("eval_ro", Read, |db, argv| eval(db, argv, Read)),
-    runs_script("evalsha", Write, |db, argv| evalsha(db, argv, Write)),
-    runs_script("evalsha_ro", Read, |db, argv| evalsha(db, argv, Read)),
-    runs_script("fcall", Write, |db, argv| function::fcall(db, argv, Write)),
-    runs_script("fcall_ro", Read, |db, argv| function::fcall(db, argv, Read)),
+    runs_script("eval", Write, |db, argv| eval(db, argv, Write, None)),
+    runs_script("eval_ro", Read, |db, argv| eval(db, argv, Read, None)),
+    runs_script("evalsha", Write, |db, argv| evalsha(db, argv, Write, None)),
+    runs_script("evalsha_ro", Read, |db, argv| evalsha(db, argv, Read, None)),
+    runs_script("fcall", Write, |db, argv| function::fcall(db, argv, Write, None)),
+    runs_script("fcall_ro", Read, |db, argv| function::fcall(db, argv, Read, None)),
+    Spec {
+        arity: -5,
+        keys: Keys::Counted { at: 4 },
+        ..runs_script("holdfast.as", Write, |db, argv| run_as(db, argv, Write))
+    },
+    Spec {
+        arity: -5,
+        keys: Keys::Counted { at: 4 },
+        ..runs_script("holdfast.as_ro", Read, |db, argv| run_as(db, argv, Read))
+    },
     manages_scripts("script", |db, argv| dispatch(db, argv, SCRIPT))
         .with("noscript")
         .subcommands(SCRIPT),
@@ -81,16 +91,28 @@ fn load(db: &Db<'_>, source: &[u8], access: Access) -> Result<Arc<Script>, Statu
     Ok(script)
 }
 
-fn eval(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
-    let arguments = split_arguments(argv)?;
-    let script = load(db, argv[1], access)?;
-    run(db, &script, arguments, access)
+/// `HOLDFAST.AS permissions eval ...`: a script that may only call the commands that `permissions` allow.
+/// Users belong to a process, so the request has to contain everything that other peers need.
+fn run_as(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
+    let (permissions, argv) = (Some(argv[1]), &argv[2..]);
+    match argv[0] {
+        b"eval" | b"eval_ro" => eval(db, argv, access, permissions),
+        b"evalsha" | b"evalsha_ro" => evalsha(db, argv, access, permissions),
+        b"fcall" | b"fcall_ro" => function::fcall(db, argv, access, permissions),
+        _ => Err(Status::Syntax),
+    }
 }
 
-fn evalsha(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
+fn eval(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
+    let arguments = split_arguments(argv)?;
+    let script = load(db, argv[1], access)?;
+    run(db, &script, arguments, access, permissions)
+}
+
+fn evalsha(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
     let arguments = split_arguments(argv)?;
     let script = db.scripts().catalog().script(argv[1]).ok_or(NO_SCRIPT)?;
-    run(db, &script, arguments, access)
+    run(db, &script, arguments, access, permissions)
 }
 
 fn run(
@@ -98,6 +120,7 @@ fn run(
     script: &Script,
     (keys, args): (Args<'_>, Args<'_>),
     access: Access,
+    permissions: Option<&[u8]>,
 ) -> CommandResult {
     host::run(
         db,
@@ -109,6 +132,7 @@ fn run(
         },
         script.flags,
         access,
+        permissions,
     )
 }
 

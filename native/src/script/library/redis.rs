@@ -8,7 +8,7 @@ use crate::script::source::{Flags, Function, INVALID_NAME, line_of, sha_of, vali
 use smallvec::SmallVec;
 
 pub const FUNCTIONS: Functions = &[
-    ("acl_check_cmd", |lua| return_bool(lua, true)),
+    ("acl_check_cmd", acl_check_cmd),
     ("breakpoint", |lua| return_bool(lua, false)),
     ("call", |lua| command(lua)?.then_some(1).ok_or(Error::Value)),
     ("debug", |_| Ok(0)),
@@ -63,6 +63,19 @@ fn raise<T>(lua: Lua<'_>, text: &str) -> Result<T> {
 
 /// Runs the arguments as a command, and pushes the reply. Returns whether it has succeeded.
 fn command(lua: Lua<'_>) -> Result<bool> {
+    with_request(lua, |argv| lua.with_run(|run| run.call(lua, argv)))
+}
+
+fn acl_check_cmd(lua: Lua<'_>) -> Result<i32> {
+    let check = |argv: &[&[u8]]| match lua.with_run(|run| Ok(run.permits(argv)))? {
+        Some(is_permitted) => return_bool(lua, is_permitted).map(|_| true),
+        None => raise(lua, "ERR Invalid command passed to redis.acl_check_cmd()"),
+    };
+    with_request(lua, check)?.then_some(1).ok_or(Error::Value)
+}
+
+/// Calls `run` with the arguments as a request. If they are invalid, pushes an error and returns false.
+fn with_request(lua: Lua<'_>, run: impl FnOnce(&[&[u8]]) -> Result<bool>) -> Result<bool> {
     let refuse = |text: &str| {
         push_wrapped(lua, "err", text);
         Ok(false)
@@ -87,7 +100,7 @@ fn command(lua: Lua<'_>) -> Result<bool> {
         return refuse("ERR Please specify at least one argument for this redis lib call");
     }
     lua.charge(STEPS_PER_COMMAND + argv.iter().map(|arg| 1 + arg.len()).sum::<usize>())?;
-    lua.with_run(|run| run.call(lua, &argv))
+    run(&argv)
 }
 
 /// The first word of an error is its code. A single word gets the code `ERR`.
