@@ -334,10 +334,8 @@ fn published_rules_never_change() {
 #[should_panic(expected = "nextset is not in")]
 fn a_new_row_without_since_is_found() {
     let set = table(OLDEST).find(|spec| spec.name == "set").expect("a command");
-    let added = Spec {
-        name: "nextset",
-        ..*set
-    };
+    let mut added = *set;
+    added.name = "nextset";
     compare(
         OLDEST,
         [&added].into_iter().filter(|spec| spec.is_in(OLDEST)),
