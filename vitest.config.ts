@@ -3,6 +3,7 @@ import { defineConfig } from 'vitest/config';
 
 /** Test files that take minutes: `npm run test:all` runs them, `npm test` does not. */
 const SLOW = [
+  'test/acl/*.test.ts',
   'test/tls/{peers,clients}.test.ts',
   'test/scripts/*.test.ts',
   'test/api/{hammer,loading}.test.ts',

@@ -124,3 +124,18 @@ export function protocolError(reason: string, peer?: string): HoldfastError {
 export function isProtocolError(error: unknown): error is HoldfastError {
   return error instanceof HoldfastError && error.code === 'PROTOCOL';
 }
+
+/** Replaces a password in replies, logs and errors. */
+export const REDACTED = '(redacted)';
+
+/** Removes user and password from addresses such as `redis://user:password@host`, even from malformed ones. */
+export function withoutCredentials(text: string): string {
+  const [colon, end] = [text.indexOf(':'), text.lastIndexOf('@')];
+  const start = text.startsWith('://', colon) ? colon + '://'.length : colon + 1;
+  return colon >= 0 && start < end ? text.slice(0, start) + REDACTED + text.slice(end) : text;
+}
+
+/** Whether the arguments of a command can contain a password, so that errors must not quote them. */
+export function takesPassword(command: string): boolean {
+  return /^(auth|hello|acl|config|migrate|sentinel)$/i.test(command);
+}

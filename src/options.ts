@@ -32,9 +32,13 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
-   * `tls`, `on` and `logger` can be combined with it. Default: none.
+   * `username`, `password`, `tls`, `on` and `logger` can be combined with it. Default: none.
    */
   connect?: string | readonly string[] | undefined;
+  /** With `connect`: a user of the peer's option `resp`. Needs `password`. Default: `'default'`. */
+  username?: string | undefined;
+  /** With `connect`: the user's password. `open` rejects with `WRONGPASS` if all addresses refuse it. Default: none. */
+  password?: string | undefined;
   /**
    * Keeps the data in Redis, Valkey or a Redis Cluster: `redis[s]://[user:password@]host[:port][/database]`. A list
    * names several servers of one cluster. Needs the package `ioredis`, and can be combined with the same options as
@@ -125,10 +129,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * one. Then the cluster version rises: see {@link Store.upgrade}. Set the same value on every peer. Default: 24 hours.
    */
   rollbackWindowMs?: number | undefined;
-  /**
-   * Port for Redis clients. There are no users and passwords: every process that reaches the port can do
-   * everything. Default: none.
-   */
+  /** Port and users for Redis clients. Default: none. */
   resp?: RespOptions;
   /**
    * Makes scheduled backups of this peer's memory, as {@link Store.save} does. The events `backup` and
@@ -157,6 +158,23 @@ export interface RespOptions {
    * none.
    */
   path?: string | undefined;
+  /** The only password of the user `default`, like `requirepass` in Redis. Default: none. */
+  password?: string | undefined;
+  /**
+   * Users from name to rules of `ACL SETUSER`, such as `'on >password ~cart:* +@read'`. The user `default` is then off,
+   * unless it has rules or `password` is set. Default: only `default`, with all permissions.
+   */
+  users?: Readonly<Record<string, string>> | undefined;
+  /**
+   * Path of an ACL file of Redis, instead of `users`. `ACL LOAD` and `ACL SAVE` use it, too. `open` rejects with `IO` if
+   * it cannot be read, and with a `TypeError` for an invalid line. Default: none.
+   */
+  aclFile?: string | undefined;
+  /**
+   * Whether clients beyond loopback are refused while `default` needs no password. Default: true, unless `insecure` or
+   * `resp.tls.caFile` is set.
+   */
+  protectedMode?: boolean | undefined;
 }
 
 /** Addresses for Redis clients with all defaults. */
@@ -164,6 +182,7 @@ export interface CheckedRespOptions<Tls = TlsSource> {
   readonly tls: Tls | undefined;
   readonly tcp: { readonly port: number; readonly host: string } | undefined;
   readonly path: string | undefined;
+  readonly access: ReturnType<typeof checkAccess>;
 }
 
 /** Listeners for each event. */
@@ -207,6 +226,8 @@ export interface CheckedOptions {
 const NAMES = [
   'connect',
   'redis',
+  'username',
+  'password',
   'name',
   'peers',
   'role',
@@ -240,6 +261,8 @@ const NAMES = [
 export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): CheckedOptions {
   if (typeof options !== 'object' || options === null) throw new TypeError('options must be an object');
   unknownNames(options, NAMES, 'option');
+  if ((options.username ?? options.password) !== undefined)
+    throw new TypeError('username and password need connect; for Redis clients, set resp.password');
   const role = checkRole(options);
   const name = text(options.name ?? (role === 'replica' ? `replica-${randomName()}` : 'main'), 'name');
   const peers = checkPeers(options.peers);
@@ -276,7 +299,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     snapshotLogBytes: whole(options.snapshotLogBytes ?? 64 * 1024 * 1024, 'snapshotLogBytes', 1024, 2 ** 40),
     rollbackWindowMs: whole(options.rollbackWindowMs ?? 86_400_000, 'rollbackWindowMs', 0, 2 ** 40),
     memoryLimit: checkMemoryOptions(options),
-    resp: checkResp(options.resp),
+    resp: checkResp(options),
     backup: checkBackup(options.backup),
     signal: checkSignal(options.signal),
     on: checkListeners(options.on ?? {}),
@@ -380,10 +403,14 @@ export function socketPath(value: unknown, name: string): string {
   throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
 }
 
-function checkResp(resp: OpenOptions['resp']): CheckedOptions['resp'] {
+function checkResp({ resp, insecure }: OpenOptions): CheckedOptions['resp'] {
   if (resp === undefined) return undefined;
   if (typeof resp !== 'object' || resp === null) throw new TypeError('resp must be an object');
-  unknownNames(resp, ['port', 'host', 'path', 'tls'], 'option of resp');
+  unknownNames(
+    resp,
+    ['port', 'host', 'path', 'tls', 'password', 'users', 'aclFile', 'protectedMode'],
+    'option of resp',
+  );
   const { port, host, path } = resp;
   if (port === undefined && (path === undefined || host !== undefined))
     throw new TypeError('resp needs a port or a path, and resp.host needs a port');
@@ -395,7 +422,37 @@ function checkResp(resp: OpenOptions['resp']): CheckedOptions['resp'] {
   return {
     tcp,
     tls: checkRespTls(resp.tls),
+    access: checkAccess(resp, insecure),
     path: path === undefined ? undefined : socketPath(path, 'resp.path'),
+  };
+}
+
+/** Checks how the port for Redis clients is protected. `resp/acl/setup.ts` checks the rules of the users. */
+function checkAccess(resp: RespOptions, insecure = false) {
+  const { host = 'localhost', password, users, aclFile, tls } = resp;
+  const { protectedMode = !insecure && tls?.caFile === undefined } = resp;
+  if (typeof protectedMode !== 'boolean') throw new TypeError('resp.protectedMode must be a boolean');
+  if (users !== undefined) {
+    if (typeof users !== 'object' || users === null || Symbol.iterator in users)
+      throw new TypeError('resp.users must be an object of name to rules');
+    if (aclFile !== undefined) throw new TypeError('set either resp.users or resp.aclFile');
+    for (const [name, rules] of Object.entries(users)) text(rules, `resp.users.${name}`);
+  }
+  if (
+    protectedMode &&
+    !insecure &&
+    (password ?? users ?? aclFile ?? tls) === undefined &&
+    !isLoopback(host)
+  ) {
+    const choices =
+      'set resp.password (--resp-password-file), resp.aclFile (--acl-file) or insecure (--insecure)';
+    throw new TypeError(`every process that reaches resp.host ${host} could use all data; ${choices}`);
+  }
+  return {
+    password: password === undefined ? undefined : text(password, 'resp.password'),
+    users: users && { ...users },
+    aclFile: aclFile === undefined ? undefined : directory(aclFile, 'resp.aclFile'),
+    protectedMode,
   };
 }
 

@@ -33,6 +33,7 @@ import {
 } from './options.js';
 import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
+import type { AclSetup } from './resp/acl/setup.js';
 import type { Settings, StoreServices } from './resp/client.js';
 import { settingsOf } from './resp/config.js';
 import type { Endpoint, RespAddress } from './resp/endpoint.js';
@@ -79,6 +80,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #jobs = new Jobs();
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
+  #acl: AclSetup | undefined;
   #settings: Settings = new Map();
   #resp: Endpoint | undefined;
   #tls: readonly TlsSource[] = [];
@@ -335,7 +337,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   }
 
   /** @internal Prepares for Redis clients, and opens the addresses if there are any. */
-  async listen(addresses: CheckedRespOptions | undefined, settings: Settings): Promise<void> {
+  async listen(addresses: CheckedRespOptions | undefined, settings: Settings, acl?: AclSetup): Promise<void> {
+    this.#acl = acl;
     this.#settings = settings;
     if (addresses === undefined) return;
     const onFault = (fault: HoldfastError): void => {
@@ -365,6 +368,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       startedAtMs: this.#startedAtMs,
       keyspaces: this.#engine.keyspaces,
       settings: this.#settings,
+      acl: this.#acl,
     });
     return use(this.#resp);
   }
@@ -492,6 +496,7 @@ async function openChecked(
   onCreated: (store: Store) => void,
   lost?: HoldfastError,
 ): Promise<Store> {
+  const acl = checked.resp && (await (await import('./resp/acl/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, lost) : memoryEngine(checked);
@@ -500,7 +505,7 @@ async function openChecked(
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
-    await store.listen(checked.resp, settingsOf(checked));
+    await store.listen(checked.resp, settingsOf(checked), acl);
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();

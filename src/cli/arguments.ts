@@ -119,7 +119,7 @@ export function peerList(text: string): Record<string, string> {
  * those.
  */
 export interface SecretSource {
-  secretFile?: string;
+  secretFile?: string | undefined;
 }
 
 export function secretFileOption(): Option {
@@ -132,9 +132,12 @@ export function secretFileOption(): Option {
 /**
  * Reads the secret from the file or, without one, from the environment. Returns `undefined` if there is none.
  */
-export async function readSecret({ secretFile }: SecretSource): Promise<string | undefined> {
+export async function readSecret(
+  { secretFile }: SecretSource,
+  variable = 'HOLDFAST_SECRET',
+): Promise<string | undefined> {
   if (secretFile === undefined) {
-    const secret = process.env.HOLDFAST_SECRET;
+    const secret = process.env[variable];
     return secret === '' ? undefined : secret;
   }
   const text = await readFile(secretFile, 'utf8').catch((cause: Error) => {

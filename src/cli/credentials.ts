@@ -22,6 +22,9 @@ export interface ListenerFlags extends CredentialFlags {
   respTlsCert?: string;
   respTlsKey?: string;
   respTlsCa?: string;
+  respPasswordFile?: string;
+  aclFile?: string;
+  protectedMode?: boolean;
 }
 
 function withVariable(flags: string, description: string): Option {
@@ -46,6 +49,14 @@ export function withListenerSecurity(command: Command): Command {
   return withCredentials(command)
     .option('--tls-optional', 'accept the secret or a certificate, while a cluster moves to TLS')
     .option('--insecure', 'listen beyond loopback without authentication')
+    .addOption(
+      withVariable(
+        '--resp-password-file <file>',
+        'password for Redis clients, instead of HOLDFAST_RESP_PASSWORD',
+      ),
+    )
+    .addOption(withVariable('--acl-file <file>', 'users for Redis clients, in the format of Redis'))
+    .option('--no-protected-mode', 'serve Redis clients beyond loopback without a password')
     .addOption(withVariable('--resp-tls-cert <file>', 'certificate (PEM) of the port for Redis clients'))
     .addOption(withVariable('--resp-tls-key <file>', 'its private key'))
     .addOption(withVariable('--resp-tls-ca <file>', 'require client certificates from these authorities'));

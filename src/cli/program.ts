@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
 import type { MemberRequest } from '../cluster/member-changes.js';
+import { withoutCredentials } from '../errors.js';
 import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
 import { address, addresses, limitList, peerList, seconds, size, wholeNumber } from './arguments.js';
 import { withCredentials, withListenerSecurity } from './credentials.js';
@@ -170,7 +171,7 @@ function serve(finish: Finish): Command {
         .default(1),
     )
     .addOption(
-      new Option('--resp-port <port>', 'port for Redis clients, who need no password (default: none)')
+      new Option('--resp-port <port>', 'port for Redis clients (default: none)')
         .env('HOLDFAST_RESP_PORT')
         .argParser(wholeNumber(0, PORT_MAX)),
     )
@@ -337,5 +338,5 @@ function usageLine(text: string, command: Command): string {
     .replace(/^error: /, '')
     .trim()
     .replaceAll(/\s*\n\s*/g, ' ');
-  return `holdfast: USAGE: ${message} (see ${names.join(' ')} --help)\n`;
+  return `holdfast: USAGE: ${withoutCredentials(message.replace(/^(unknown option '[^=]*)=.*'/, "$1'"))} (see ${names.join(' ')} --help)\n`;
 }

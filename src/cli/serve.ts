@@ -96,7 +96,7 @@ async function serve(
     maxMemoryPolicy,
     maxMemorySamples,
     notifyKeyspaceEvents: options.notifyKeyspaceEvents,
-    ...respOf(options),
+    ...respOf(options, await readSecret({ secretFile: options.respPasswordFile }, 'HOLDFAST_RESP_PASSWORD')),
     ...backupOf(options),
   };
   const on = {
@@ -115,12 +115,15 @@ async function serve(
   if (!(reason instanceof Shutdown)) throw reason;
 }
 
-function respOf(options: ServeOptions): Pick<OpenOptions, 'resp'> {
+function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 'resp'> {
   const { respPort, respHost, respPath } = options;
   if (respPort === undefined && respPath === undefined) return {};
   return {
     resp: {
       path: respPath,
+      password,
+      aclFile: options.aclFile,
+      ...(options.protectedMode === false && { protectedMode: false }),
       tls: respTlsOf(options),
       ...(respPort !== undefined && { port: respPort, host: respHost }),
     },

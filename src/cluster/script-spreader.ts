@@ -21,8 +21,8 @@ export function spreadScripts(
   for (const { command, argv } of requests) {
     // It may be `SCRIPT FLUSH`.
     if (command.name === 'script') for (const client of clients) sentTo.delete(client);
-    const source = argv[1];
-    if (command.name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;
+    const [name, source] = command.name === 'holdfast.as' ? argv.slice(2) : [command.name, argv[1]];
+    if (name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;
     const sha = createHash('sha1').update(source).digest('hex');
     for (const [shard, client] of clients.entries()) {
       const sent = sentTo.get(client) ?? new Set();

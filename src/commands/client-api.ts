@@ -1,5 +1,6 @@
 /** Installs the typed methods on the classes of the client API, and builds requests. */
-import { HoldfastError } from '../errors.js';
+
+import { HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import type { Argument, Bytes, CommandFact } from '../native/addon.js';
 import { argument, bytes } from './arguments.js';
 import type { AnyDefinition, Definition } from './definition.js';
@@ -75,7 +76,7 @@ export function requestOf(argv: readonly Argument[]): Request {
   if (command !== undefined) return { argv, command };
   // Redis prints strings up to the first zero byte.
   const quoted = (text: Argument): string => String(text).slice(0, 128).split('\0', 1)[0] ?? '';
-  const seen = args.map((arg) => `'${quoted(arg)}' `).join('');
+  const seen = takesPassword(quoted(name)) ? REDACTED : args.map((arg) => `'${quoted(arg)}' `).join('');
   throw new HoldfastError(
     'ERR',
     `ERR unknown command '${quoted(name)}', with args beginning with: ${seen.slice(0, 128)}`,

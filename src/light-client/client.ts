@@ -19,6 +19,9 @@ const DRAIN_MS = 3_000;
 /** Errors of a peer that cannot serve calls. Others may be able to. */
 const UNABLE: readonly string[] = ['CLOSED', 'FAULTED', 'NO_QUORUM', 'NOT_READY'];
 
+/** Errors of a peer that does not accept the credentials. */
+const DENIED: readonly string[] = ['WRONGPASS', 'NOAUTH', 'DENIED'];
+
 /** The events of a {@link LightClient}. */
 export interface LightClientEvents {
   /** The connection to an address was opened or closed. */
@@ -45,12 +48,13 @@ export class LightClient {
   /** Number of connections that were closed since the last result. */
   #failures = 0;
   /** Why each address could not be used. */
-  readonly #reasons = new Map<string, string>();
+  readonly #reasons = new Map<string, HoldfastError>();
   #retry: NodeJS.Timeout | undefined;
   #isFlushing = false;
   #refusal: HoldfastError | undefined;
   #isClosed = false;
   #onOpen: () => void = () => {};
+  #onDenied: (error: HoldfastError) => void = () => {};
   #onIdle: () => void = () => {};
   #onDisconnected: () => void = () => {};
 
@@ -70,10 +74,11 @@ export class LightClient {
     return [...this.#connections].filter(({ isOpen }) => isOpen).length;
   }
 
-  /** Resolves when the first connection is open. */
+  /** Resolves when the first connection is open. Rejects if all addresses refuse the credentials. */
   start(): Promise<void> {
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       this.#onOpen = resolve;
+      this.#onDenied = reject;
       this.#connect();
     });
   }
@@ -81,7 +86,7 @@ export class LightClient {
   /** Returns an error that contains why each address cannot be used. */
   unreachable(ms: number): HoldfastError {
     const reasons = this.#options.addresses.map((address) => {
-      return `${address} (${this.#reasons.get(address) ?? 'no reply'})`;
+      return `${address} (${this.#reasons.get(address)?.message ?? 'no reply'})`;
     });
     return new HoldfastError('NO_QUORUM', `no peer was reached within ${ms} ms: ${reasons.join(', ')}`);
   }
@@ -215,7 +220,14 @@ export class LightClient {
   #disconnected(connection: Connection, reason: HoldfastError, pending: readonly Call[]): void {
     const { address } = connection;
     this.#connections.delete(connection);
-    this.#reasons.set(address, reason.message);
+    this.#reasons.set(address, reason);
+    if (this.#options.addresses.every((one) => DENIED.includes(this.#reasons.get(one)?.code ?? '')))
+      this.#onDenied(
+        new HoldfastError(
+          reason.code,
+          `${address}: ${reason.message} (see the options username and password)`,
+        ),
+      );
     if (reason.code !== 'IO' && !this.#isClosed) this.#events.onRefused(address, reason);
     const canRepeat = ({ options }: Call) => !this.#isClosed && (connection.isRefused || !options.writes);
     const repeated = pending.filter(canRepeat);

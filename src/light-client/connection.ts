@@ -1,4 +1,5 @@
 /** A connection of a light client to the port for Redis clients of a peer. */
+
 import { connect, type Socket } from 'node:net';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
@@ -13,6 +14,7 @@ import { GOODBYE } from '../resp/waits.js';
 import type { Call } from './call.js';
 import type { ConnectOptions } from './options.js';
 import { ReplySplitter } from './reply-splitter.js';
+import { encodeCommand } from './request.js';
 
 /** The first byte of the line with the id of a wait. */
 const WAIT_ID = 0x28;
@@ -44,6 +46,27 @@ export function dial(address: string, tls: TlsSource | undefined): Socket {
   return connectTo(parseAddress(address), tls?.current).setKeepAlive(true, limits.linkPingMs);
 }
 
+/** Sends `AUTH` as the first request of a socket, and removes the reply. */
+export async function authenticate(socket: Socket, auth: readonly string[]): Promise<void> {
+  const timer = setTimeout(() => socket.destroy(), limits.linkHandshakeMs);
+  socket.write(encodeCommand(auth));
+  let reply = '';
+  await new Promise<void>((resolve) => {
+    socket.once('close', resolve).on('data', (piece: Buffer) => {
+      reply += piece;
+      if (piece.includes('\n') || reply.length > limits.respLineBytesMax) resolve();
+    });
+  });
+  clearTimeout(timer);
+  socket.removeAllListeners('data');
+  if (reply === OK) return;
+  socket.destroy();
+  throw new HoldfastError(
+    /^-(\w+)/.exec(reply)?.[1] ?? 'IO',
+    'the peer has not accepted username and password',
+  );
+}
+
 export class Connection {
   readonly address: string;
   readonly #socket: Socket;
@@ -68,7 +91,7 @@ export class Connection {
   #reason: HoldfastError | undefined;
 
   /** Connects. `name`: the name of this process in `CLIENT LIST`. */
-  constructor(address: string, { name, tls }: ConnectOptions, events: ConnectionEvents) {
+  constructor(address: string, { name, tls, auth }: ConnectOptions, events: ConnectionEvents) {
     this.address = address;
     this.#events = events;
     const { linkHandshakeMs } = limits;
@@ -81,7 +104,7 @@ export class Connection {
     this.#socket.on('error', (error) => this.#fail(socketError(this.#socket, error)));
     this.#socket.on('close', () => this.#closed());
     // The encoding 0 keeps all types of replies. A Redis server refuses it.
-    this.#socket.write(`HELLO 0 SETNAME ${name}\r\n`);
+    this.#socket.write(encodeCommand(['HELLO', 0, ...auth, 'SETNAME', name]));
   }
 
   /** Whether further calls can be sent. */
@@ -170,9 +193,10 @@ export class Connection {
   #greeted(reply: Buffer): void {
     const refusal = decodeReply(reply, false);
     if (refusal instanceof HoldfastError) {
-      const isForeign = /^(NOPROTO|ERR unknown command)/.test(refusal.message);
-      throw isForeign
-        ? protocolError(`this is no peer of a compatible version (${refusal.message})`)
+      // The rest of the message can quote the password.
+      const [foreign] = /^(NOPROTO[a-z ]*|ERR unknown command)/.exec(refusal.message) ?? [];
+      throw foreign
+        ? protocolError(`this is no peer of a compatible version (${foreign})`)
         : thrownBy(refusal);
     }
     clearTimeout(this.#greeting);

@@ -13,7 +13,7 @@ import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import { LightClient } from './client.js';
-import { dial } from './connection.js';
+import { authenticate, dial } from './connection.js';
 import type { ConnectOptions } from './options.js';
 import { encodeCommand, encodeTransaction } from './request.js';
 import { lightSources } from './sources.js';
@@ -93,10 +93,12 @@ export class LightEngine implements Engine {
     throw notPeer();
   }
 
-  dial(): Socket {
+  async dial(): Promise<Socket> {
     const socket = dial(this.#client.address, this.#options.tls);
     this.#sockets.add(socket);
-    return socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
+    socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
+    if (this.#options.auth.length > 0) await authenticate(socket, this.#options.auth);
+    return socket;
   }
 
   executor(bytes: boolean): Executor {

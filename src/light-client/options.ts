@@ -21,6 +21,8 @@ export interface ConnectOptions {
   readonly name: string;
   /** At least one. */
   readonly addresses: readonly string[];
+  /** `AUTH`, the user and the password. Empty without a password. */
+  readonly auth: readonly string[];
   readonly timeoutMs: number;
   readonly openTimeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -31,6 +33,8 @@ export interface ConnectOptions {
 
 const NAMES: readonly string[] = [
   'name',
+  'username',
+  'password',
   'timeoutMs',
   'openTimeoutMs',
   'signal',
@@ -60,6 +64,7 @@ export function checkConnectOptions(options: OpenOptions): ConnectOptions {
   return {
     name,
     addresses: addresses.map((address) => (kind === 'redis' ? text(address, kind) : addressOf(address))),
+    auth: authOf(options),
     timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
     signal: checkSignal(options.signal),
@@ -69,8 +74,17 @@ export function checkConnectOptions(options: OpenOptions): ConnectOptions {
   };
 }
 
+function authOf({ username, password, redis }: OpenOptions): string[] {
+  if (username === undefined && password === undefined) return [];
+  if (redis !== undefined) throw new TypeError('with redis, the address contains the user and the password');
+  return ['AUTH', text(username ?? 'default', 'username'), text(password, 'password')];
+}
+
 function addressOf(value: unknown): string {
   const address = text(value, 'connect');
+  // Errors and events contain the address.
+  if (/:\/\/|:.*@/.test(address))
+    throw new TypeError('connect must be host:port or a path; for credentials, set username and password');
   if (isSocketPath(address)) return socketPath(address, 'connect');
   const { port } = parseAddress(address);
   if (port === 0) throw new TypeError(`connect: port 0 is no address of a peer: ${address}`);

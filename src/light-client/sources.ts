@@ -37,11 +37,12 @@ class FeedClient {
 
   constructor(options: ConnectOptions, events: Partial<LightClientEvents> = {}) {
     this.#client = new LightClient(options, { onPeer: () => {}, onRefused: () => {}, ...events });
-    void this.#client.start();
+    // The client continues to connect, and its calls report the reason.
+    this.#client.start().catch(() => {});
   }
 
-  call(argv: readonly Argument[], { bytes = false, replies = 1 } = {}): Promise<ReplyValue> {
-    const call = this.#client.call({ resp: encodeCommand(argv), writes: false, bytes, replies });
+  call(argv: readonly Argument[], { bytes = false } = {}): Promise<ReplyValue> {
+    const call = this.#client.call({ resp: encodeCommand(argv), writes: false, bytes });
     this.#calls.add(call);
     return call.promise.finally(() => this.#calls.delete(call));
   }
@@ -56,8 +57,9 @@ class FeedClient {
 
 function messages(options: ConnectOptions, { topic, names, bytes }: Subscribing): MessageSource {
   const inbox = new Inbox();
-  const argv = [topic === 'channel' ? 'SUBSCRIBE' : 'PSUBSCRIBE', ...names];
-  const start = () => client.call(argv, { replies: names.length });
+  const command = topic === 'channel' ? 'SUBSCRIBE' : 'PSUBSCRIBE';
+  // With several names in a request, the number of replies would depend on the permissions.
+  const start = () => Promise.all(names.map((name) => client.call([command, name])));
   const client: FeedClient = new FeedClient(options, {
     onPeer: (_, up) => {
       if (up) start().catch(() => {});

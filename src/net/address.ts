@@ -1,4 +1,5 @@
 import { BlockList, isIP, isIPv6 } from 'node:net';
+import { withoutCredentials } from '../errors.js';
 import type { MemberId } from '../raft/types.js';
 
 /** The address on which a peer listens. */
@@ -19,7 +20,8 @@ const allNumbers = /^[0-9.]+$/;
  * @throws TypeError if `text` is not an address. The message contains the reason.
  */
 export function parseAddress(text: string): Address {
-  const bad = (reason: string): TypeError => new TypeError(`address ${JSON.stringify(text)}: ${reason}`);
+  const bad = (reason: string): TypeError =>
+    new TypeError(`address ${withoutCredentials(String(JSON.stringify(text)))}: ${reason}`);
   if (typeof text !== 'string') throw bad('not a string');
   const bracketed = /^\[([^\]]*)\]:(.*)$/.exec(text);
   const colon = text.lastIndexOf(':');

@@ -22,6 +22,9 @@ function decoded(reply: Encoded): ReplyValue {
   return value;
 }
 
+/** A request as a Redis client has sent it. */
+export type ClientRequest = Omit<Request, 'argv'> & { readonly argv: readonly Buffer[] };
+
 /** A blocking request of a Redis client. */
 export class BlockedRequest {
   readonly #controller = new AbortController();
@@ -29,7 +32,12 @@ export class BlockedRequest {
   /** Never rejects. Errors are encoded as replies. */
   readonly reply: Promise<Encoded>;
 
-  constructor(executor: EncodedExecutor, request: Request, timeoutMs: number | undefined, client: Client) {
+  constructor(
+    executor: EncodedExecutor,
+    request: ClientRequest,
+    timeoutMs: number | undefined,
+    client: Client,
+  ) {
     const { protocol, database } = client;
     this.#protocol = protocol;
     const strategy: AttemptRunner<Encoded> = {
@@ -45,6 +53,8 @@ export class BlockedRequest {
     const { signal } = this.#controller;
     const waited = executor.blockedClients.wait(request, strategy, { timeoutMs, signal });
     this.reply = waited.catch((thrown: unknown) => this.#replyTo(thrown));
+    client.blockingRequests.add(request.argv);
+    void this.reply.then(() => client.blockingRequests.delete(request.argv));
   }
 
   /** Ends the wait for `CLIENT UNBLOCK`. */

@@ -11,6 +11,7 @@ const TYPES: readonly string[] = ['NORMAL', 'PUBSUB', 'MASTER', 'REPLICA', 'SLAV
 interface ClientFilter {
   readonly id?: number;
   readonly type?: string;
+  readonly user?: string;
   readonly address?: string;
   readonly localAddress?: string;
   readonly olderThanMs?: number;
@@ -30,6 +31,7 @@ function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Clie
       !client.isKilled &&
       fits(filter.id, client.id) &&
       fits(filter.type, typeOf(client)) &&
+      fits(filter.user, client.user?.name ?? 'default') &&
       fits(filter.address, client.address) &&
       fits(filter.localAddress, client.localAddress) &&
       client.connectedAtMs <= connectedUntilMs,
@@ -69,13 +71,17 @@ export function describeClient(client: Client, nowMs: number): string {
     `multi=${client.queued} qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${client.queuedBytes}`,
     `rbs=0 rbp=0 obl=0 oll=${Math.sign(outputBytes)} omem=${outputBytes}`,
     `tot-mem=${inputBytes + client.queuedBytes + outputBytes} events=${outputBytes > 0 ? 'rw' : 'r'}`,
-    `cmd=${client.lastCommand} user=default redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
+    `cmd=${client.lastCommand} user=${Buffer.from(client.user?.name ?? 'default', 'latin1')} redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
     `lib-name=${client.library} lib-ver=${client.libraryVersion}\n`,
   ].join(' ');
 }
 
 /** Parses an option with its value. Returns an error reply if they are invalid. */
-function parseFilter(option: string, value: Buffer | undefined): ClientFilter | string {
+function parseFilter(
+  option: string,
+  value: Buffer | undefined,
+  { users }: ServerContext,
+): ClientFilter | string {
   if (value === undefined) return SYNTAX_ERROR;
   const [text, word, number] = [excerpt(value), nameOf(value), Number(integerOf(value))];
   switch (option) {
@@ -90,7 +96,9 @@ function parseFilter(option: string, value: Buffer | undefined): ClientFilter | 
     case 'LADDR':
       return { localAddress: text };
     case 'USER':
-      return text === 'default' ? {} : encode.error(`ERR No such user '${text}'`);
+      return users.named(value.toString('latin1'))
+        ? { user: value.toString('latin1') }
+        : encode.error(`ERR No such user '${text}'`);
     case 'MAXAGE':
       return number > 0
         ? { olderThanMs: number * 1000 }
@@ -117,7 +125,7 @@ export async function listClients(
   if (ids?.includes(undefined)) return encode.error('ERR Invalid client ID');
   const hasType = option === 'TYPE' && argv.length === 4;
   if (argv.length > 2 && ids === undefined && !hasType) return SYNTAX_ERROR;
-  const filter = hasType ? parseFilter(option, argv[3]) : {};
+  const filter = hasType ? parseFilter(option, argv[3], server) : {};
   if (typeof filter === 'string') return filter;
   const lines = new Map((await describeClients(server, filter)).flat().sort(([a], [b]) => a - b));
   const selected = ids === undefined ? lines.keys() : ids.map(Number);
@@ -126,12 +134,7 @@ export async function listClients(
 
 const kill = onEveryThread('killClients', (server, filter: ClientFilter, caller: number) => {
   const clients = matching(server, filter).filter(({ id }) => id !== caller || !filter.skipsCaller);
-  for (const client of clients) {
-    client.isKilled = true;
-    // The caller still receives its reply.
-    if (client.id === caller) client.connection.end();
-    else client.connection.destroy();
-  }
+  for (const client of clients) client.kill(caller);
   return clients.map(({ id }) => id);
 });
 
@@ -147,7 +150,7 @@ export async function killClients(
   }
   const filter: ClientFilter = { skipsCaller: true };
   for (let at = 2; at < argv.length; at += 2) {
-    const parsed = parseFilter(nameOf(argv[at]), argv[at + 1]);
+    const parsed = parseFilter(nameOf(argv[at]), argv[at + 1], server);
     if (typeof parsed === 'string') return parsed;
     Object.assign(filter, parsed);
   }

@@ -3,6 +3,8 @@
 import type { StoreStatus } from '../cluster/engine.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
+import type { User } from './acl/rules.js';
+import type { Users } from './acl/users.js';
 import type { ReplicaOfSettings, UpstreamServices } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { Subscriptions } from './subscriptions.js';
@@ -49,6 +51,8 @@ export class Client {
   readonly connectedAtMs: number;
   /** 0 for a light client. */
   protocol: ReplyEncoding = 2;
+  /** `undefined` until the client has authenticated. */
+  user: Pick<User, 'id' | 'name'> | undefined;
   /** The selected database. */
   database = 0;
   name = '';
@@ -77,6 +81,8 @@ export class Client {
   unblock: ((kind: UnblockKind) => void) | undefined;
   /** Whether the client waits for a key, with a timeout. */
   hasTimeout = false;
+  /** The blocking commands that are waiting. A light client can have several. */
+  readonly blockingRequests = new Set<readonly Buffer[]>();
   /** `undefined` if the client has none. */
   subscriptions: Subscriptions | undefined;
   /** `undefined` without `CLIENT TRACKING ON`. */
@@ -90,6 +96,13 @@ export class Client {
     this.localAddress = localAddress;
     this.connectedAtMs = nowMs;
     this.lastCommandAtMs = nowMs;
+  }
+
+  /** Closes the connection for a command of the client with the id `caller`, which still receives its reply. */
+  kill(caller: number): void {
+    this.isKilled = true;
+    if (this.id === caller) this.connection.end();
+    else this.connection.destroy();
   }
 
   /** Ends all messages that are not replies. */
@@ -137,6 +150,7 @@ export interface ServerContext {
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
   readonly counters: SharedCounters;
+  readonly users: Users;
   /** Runs a task of `onEveryThread` on the other thread, if the store has a port. */
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;
   /** The clients of this thread. */

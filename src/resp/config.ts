@@ -1,9 +1,11 @@
 /** `CONFIG GET`, `SET` and `REWRITE`, with the names of Redis. */
 
 import { requestOf } from '../commands/client-api.js';
+import { REDACTED } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { SlowThresholds } from '../native/addon-activity.js';
+import { ACL_SETTINGS } from './acl/settings.js';
 import type { Client, ServerContext, Settings } from './client.js';
 import { integerOf } from './command.js';
 import * as encode from './encode.js';
@@ -43,6 +45,7 @@ const LOCAL_SETTINGS = new Map([
 /** The checked options of a store that Redis has a setting for, and that never change. */
 export interface StoreConfig {
   readonly dir: string | undefined;
+  readonly resp?: { readonly access: { readonly aclFile: string | undefined } } | undefined;
   readonly fsync: 'always' | 'everysec';
 }
 
@@ -65,7 +68,7 @@ const ALWAYS_OFF: ReadonlyMap<string, string> = new Map([
 const PATTERN_BYTES_MAX = 128;
 
 /** Returns the fixed settings of a store. Settings without a counterpart are missing, like unknown names in Redis. */
-export function settingsOf({ dir, fsync }: StoreConfig): Settings {
+export function settingsOf({ dir, fsync, resp }: StoreConfig): Settings {
   return new Map([
     ...Array.from(ALWAYS_OFF.keys(), (name) => [name, '0'] as const),
     // Snapshots depend on the size of the log, not on time.
@@ -78,7 +81,8 @@ export function settingsOf({ dir, fsync }: StoreConfig): Settings {
     ['maxclients', String(limits.respConnectionsMax)],
     ['proto-max-bulk-len', String(limits.respBulkBytesMax)],
     ['timeout', '0'],
-    ['requirepass', ''],
+    ['aclfile', resp?.access.aclFile ?? ''],
+    ['acl-pubsub-default', 'resetchannels'],
     ['cluster-enabled', 'no'],
   ]);
 }
@@ -87,6 +91,7 @@ function allSettings(server: ServerContext): Settings {
   const id = activityId(server);
   const settings = new Map([...server.settings, ...server.replicaOf.visible, ...native.settings(id)]);
   for (const [name, local] of LOCAL_SETTINGS) settings.set(name, String(local.get(id)));
+  for (const [name, { get }] of ACL_SETTINGS) settings.set(name, get(server.users));
   for (const [old, name] of OLD_NAMES) settings.set(old, settings.get(name) ?? '');
   return settings;
 }
@@ -113,7 +118,7 @@ function refusalOf(name: string, value: string, { settings }: ServerContext): st
   if (settings.has(name)) return settings.get(name) === value ? undefined : "can't set immutable config";
   if (name === 'tls-replication' && !/^(yes|no)$/.test(value)) return "argument must be 'yes' or 'no'";
   const local = LOCAL_SETTINGS.get(name);
-  if (local === undefined) return undefined;
+  if (local === undefined) return ACL_SETTINGS.get(name)?.refusalOf(value);
   const number = integerOf(Buffer.from(value));
   if (number === undefined) return "argument couldn't be parsed into an integer";
   const { min, max } = local;
@@ -128,8 +133,11 @@ function changesOf(argv: readonly Buffer[], server: ServerContext): Settings | s
   for (let at = 2; at < argv.length; at += 2) {
     const given = argv[at]?.toString('utf8', 0, PATTERN_BYTES_MAX) ?? '';
     const name = OLD_NAMES.get(given.toLowerCase()) ?? given.toLowerCase();
+    const followsPassword = changes.has('requirepass') || changes.has('masterauth');
     if (!known.has(name))
-      return encode.error(`ERR Unknown option or number of arguments for CONFIG SET - '${given}'`);
+      return encode.error(
+        `ERR Unknown option or number of arguments for CONFIG SET - '${followsPassword ? REDACTED : given}'`,
+      );
     const value = String(argv[at + 1]);
     const refusal = changes.has(name) ? 'duplicate parameter' : refusalOf(name, value, server);
     if (refusal !== undefined) {
@@ -151,6 +159,7 @@ export async function configSet(argv: readonly Buffer[], _: Client, server: Serv
     const reply = await server.executor.execute(request, 2, 'quickest');
     if (reply !== encode.OK) return String(reply);
   }
+  for (const [name, value] of changes) ACL_SETTINGS.get(name)?.set(server.users, value);
   server.replicaOf.change(changes);
   const id = activityId(server);
   for (const [name, local] of LOCAL_SETTINGS) {

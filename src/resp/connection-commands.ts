@@ -1,6 +1,9 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
+
 import { factOf } from '../commands/table.js';
 import { limits } from '../limits.js';
+import { ACL } from './acl/commands.js';
+import { auth } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
 import { CLIENT } from './client-commands.js';
 import {
@@ -51,17 +54,6 @@ function select([, index]: readonly Buffer[], client: Client): string {
   return encode.OK;
 }
 
-function auth(argv: readonly Buffer[]): string {
-  const [, user] = argv;
-  if (argv.length > 3) return encode.error('ERR syntax error');
-  if (argv.length === 2) {
-    const reason = 'called without any password configured for the default user';
-    return encode.error(`ERR AUTH <password> ${reason}. Are you sure your configuration is correct?`);
-  }
-  if (user?.toString('latin1') === 'default') return encode.OK;
-  return encode.error('WRONGPASS invalid username-password pair or user is disabled.');
-}
-
 const CONFIG: Readonly<Record<string, ConnectionCommand>> = {
   GET: { arity: -3, run: configGet },
   SET: { arity: -4, run: configSet },
@@ -79,6 +71,7 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['SELECT', { arity: 2, run: select }],
   // The dispatcher ends the watches.
   ['UNWATCH', { arity: 1, run: () => encode.OK }],
+  ['ACL', family(ACL)],
   ['CLIENT', family(CLIENT)],
   ['CONFIG', family(CONFIG)],
   ['COMMAND', COMMAND],

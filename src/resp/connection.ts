@@ -242,7 +242,7 @@ export class Connection implements ClientConnection {
 
   #nextRequest(): readonly Buffer[] | undefined {
     try {
-      return this.#parser.next();
+      return this.#parser.next(this.#dispatcher.isAnonymous);
     } catch (thrown) {
       if (!(thrown instanceof ProtocolError)) throw thrown;
       this.#ended = true;

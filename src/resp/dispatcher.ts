@@ -11,10 +11,11 @@ import {
   type Request,
 } from '../commands/executor.js';
 import { factOf } from '../commands/table.js';
-import type { HoldfastError } from '../errors.js';
+import { type HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import { limits } from '../limits.js';
 import type { CommandFact, Encoded } from '../native/addon.js';
-import { type Blocked, BlockedRequest, blockedCommand } from './blocked.js';
+import { TRUSTED } from './acl/users.js';
+import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
 import type { Client, ServerContext } from './client.js';
 import { fitsArity, nameOf, wrongArity } from './command.js';
 import { type BoundCommand, connectionCommand, databaseOf } from './connection-commands.js';
@@ -49,6 +50,7 @@ const HTTP_WORDS = ['POST', 'HOST:'];
 
 /** Commands of the server that must see the effects of all earlier requests, and of no later one. */
 const ORDERED = new Set([
+  'ACL',
   'INFO',
   'SLOWLOG',
   'LATENCY',
@@ -102,6 +104,11 @@ export class Dispatcher {
   /** Whether the client has ended the connection, for example with `QUIT`. */
   get ended(): boolean {
     return this.#ended;
+  }
+
+  /** Whether the client has yet to authenticate. */
+  get isAnonymous(): boolean {
+    return this.#client.user === undefined && !this.#server.users.isOpen;
   }
 
   /** The last message to the client. */
@@ -158,7 +165,8 @@ export class Dispatcher {
       const name = nameOf(argv[0]);
       if (HTTP_WORDS.includes(name)) return undefined;
       const request = { name, argv, queued: this.#queue?.argvs ?? [] };
-      const refusal = malformed(name, argv) ?? gate.refusalOf(request, this.#client, this.#server);
+      const refusal =
+        malformed(name, argv, this.#server) ?? gate.refusalOf(request, this.#client, this.#server);
       if (refusal !== undefined) return refusal;
     }
     return undefined;
@@ -185,7 +193,7 @@ export class Dispatcher {
     if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
     if (own !== undefined) return this.#runOwn(name, argv, own);
     const fact = factOf(name);
-    if (fact === undefined) return this.#refuse(unknownCommand(argv));
+    if (fact === undefined) return this.#refuse(unknownCommand(argv, this.#server));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
     return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
   }
@@ -238,6 +246,8 @@ export class Dispatcher {
       default:
         this.#setQueue(undefined);
         this.#client.reset();
+        this.waits.cancel();
+        if (this.#client.user !== TRUSTED) this.#client.user = undefined;
         return encode.status('RESET');
     }
   }
@@ -281,9 +291,9 @@ export class Dispatcher {
       this.#setQueue(undefined);
       return encode.error('EXECABORT Transaction discarded because of previous errors.');
     }
-    const { requests, length } = queue;
+    const requests = queue.requests.map((request) => this.#server.users.restrict(request, this.#client));
     const writes = queue.writes || this.#watched.any;
-    if (requests.length < length) return this.#execMixed(queue);
+    if (requests.length < queue.length) return this.#execMixed(queue, requests);
     const { protocol } = this.#client;
     return this.#run(writes, (strategy) => {
       try {
@@ -295,12 +305,12 @@ export class Dispatcher {
   }
 
   /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
-  #execMixed(queue: TransactionQueue): Dispatched {
+  #execMixed(queue: TransactionQueue, requests: readonly Request[]): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     this.#exclusive = true;
     const finish = async (): Promise<Encoded> => {
       try {
-        const stored = this.#watched.exec(queue.requests, 0, 'quickest');
+        const stored = this.#watched.exec(requests, 0, 'quickest');
         return await queue.finish(await stored, this.#client, this.#server);
       } catch (thrown) {
         return encode.failure(thrown);
@@ -318,7 +328,10 @@ export class Dispatcher {
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const request = { argv, command, database, origin: this.#client.tracking?.origin };
+    const request = this.#server.users.restrict(
+      { argv, command, database, origin: this.#client.tracking?.origin },
+      this.#client,
+    );
     if (!command.write && !this.#reserveReply(request)) return undefined;
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
   }
@@ -334,12 +347,13 @@ export class Dispatcher {
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
   #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
     const [database, command] = [databaseOf(index), factOf(nameOf(argv[0]))];
-    if (command?.name !== 'restore' || this.#queue !== undefined) return this.#refuse(unknownCommand(argv));
+    if (command?.name !== 'restore' || this.#queue !== undefined)
+      return this.#refuse(unknownCommand(argv, this.#server));
     return typeof database === 'string' ? database : this.#execute(argv, command, database);
   }
 
   /** Runs a blocking command. All earlier requests must have ended. */
-  #block(request: Request, timeoutMs: number | undefined): Dispatched {
+  #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
     this.#client.hasTimeout = timeoutMs !== undefined;
@@ -360,7 +374,7 @@ export class Dispatcher {
   #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     const command = factOf(argv[0] ?? '');
-    if (command === undefined) return unknownCommand(argv);
+    if (command === undefined) return unknownCommand(argv, this.#server);
     this.waits.add(
       String(id),
       new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),
@@ -396,15 +410,15 @@ export class Dispatcher {
 }
 
 /** Returns the error reply for an unknown command or a wrong number of arguments. */
-function malformed(name: string, argv: readonly Buffer[]): string | undefined {
+function malformed(name: string, argv: readonly Buffer[], server: ServerContext): string | undefined {
   const own = connectionCommand(name, argv);
   if (own !== undefined) return typeof own === 'string' ? own : undefined;
   const arity = CONTROLS.get(name) ?? factOf(name)?.arity;
-  if (arity === undefined) return unknownCommand(argv);
+  if (arity === undefined) return unknownCommand(argv, server);
   return fitsArity(arity, argv.length) ? undefined : wrongArity(name);
 }
 
-function unknownCommand([name, ...args]: readonly Buffer[]): string {
+function unknownCommand([name, ...args]: readonly Buffer[], { users }: ServerContext): string {
   // Redis prints strings up to the first zero byte.
   const text = (argument: Buffer | undefined): string =>
     argument?.toString('utf8', 0, QUOTED_CHARACTERS_MAX).split('\0', 1)[0] ?? '';
@@ -413,5 +427,6 @@ function unknownCommand([name, ...args]: readonly Buffer[]): string {
     if (quoted.length >= QUOTED_CHARACTERS_MAX) break;
     quoted += `'${text(arg).slice(0, QUOTED_CHARACTERS_MAX - quoted.length)}' `;
   }
+  if (users.hasPasswords || takesPassword(text(name))) quoted = REDACTED;
   return encode.error(`ERR unknown command '${text(name)}', with args beginning with: ${quoted}`);
 }

@@ -118,7 +118,7 @@ export class Endpoint {
   /** Opens an in-process connection, and returns the end of the client. */
   connect(): Duplex {
     const [client, server] = MemorySocket.pair();
-    this.#server.accept(server, `in-process:${++this.#connections}`, 'in-process:0');
+    this.#server.accept(server, `in-process:${++this.#connections}`, 'in-process:0', 'in-process');
     return client;
   }
 

@@ -1,4 +1,6 @@
 /** The checks that every request of a client has to pass before it runs or is queued. */
+
+import { ACL_GATE } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
 
 /** A request for a known command with a valid number of arguments. */
@@ -19,4 +21,4 @@ export interface Gate {
 }
 
 /** The gates, in the order of their checks. */
-export const GATES: readonly Gate[] = [];
+export const GATES: readonly Gate[] = [ACL_GATE];

@@ -1,6 +1,10 @@
 /** `HELLO`, which selects the protocol of the connection: 2, 3, or 0 for light clients. */
+
+import { REDACTED } from '../errors.js';
 import type { ReplyEncoding } from '../native/addon.js';
+import { logIn } from './acl/gate.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from './client.js';
+import { excerpt } from './command.js';
 import * as encode from './encode.js';
 import { REDIS_VERSION, roleOf } from './info.js';
 
@@ -9,6 +13,7 @@ const PROTOCOLS: readonly ReplyEncoding[] = [0, 2, 3];
 interface HelloOptions {
   readonly protocol: ReplyEncoding;
   readonly name: string | undefined;
+  readonly credentials: readonly Buffer[] | undefined;
 }
 
 /** Runs `HELLO`. The reply already uses the new protocol. An error changes nothing. */
@@ -17,8 +22,15 @@ export function hello(
   client: Client,
   server: ServerContext,
 ): string | Promise<string> {
-  const options = parseHello(argv, client);
+  const options = parseHello(argv, client, server);
   if (typeof options === 'string') return encode.error(options);
+  const refusal = options.credentials && logIn(options.credentials, client, server);
+  if (refusal !== undefined) return refusal;
+  if (server.users.permissionsOf(client) === undefined) {
+    return encode.error(
+      'NOAUTH HELLO must be called with the client already authenticated, or with a user and a password',
+    );
+  }
   client.protocol = options.protocol;
   client.name = options.name ?? client.name;
   return describe(client.id, options.protocol, server);
@@ -41,27 +53,30 @@ async function describe(id: number, protocol: ReplyEncoding, { status }: ServerC
 }
 
 /** Parses the arguments. Returns the text of the error if they are invalid. */
-function parseHello([, version, ...options]: readonly Buffer[], client: Client): HelloOptions | string {
+function parseHello(
+  [, version, ...options]: readonly Buffer[],
+  client: Client,
+  { users }: ServerContext,
+): HelloOptions | string {
   const text = version?.toString('latin1') ?? String(client.protocol);
   if (!/^-?\d{1,18}$/.test(text)) return 'ERR Protocol version is not an integer or out of range';
   const protocol = PROTOCOLS.find((known) => String(known) === text);
   if (protocol === undefined) return 'NOPROTO unsupported protocol version';
   let name: string | undefined;
+  let credentials: Buffer[] | undefined;
   for (let i = 0; i < options.length; ) {
     const option = options[i]?.toString('latin1').toUpperCase() ?? '';
     const left = options.length - i - 1;
     if (option === 'AUTH' && left >= 2) {
-      if (options[i + 1]?.toString('latin1') !== 'default') {
-        return 'WRONGPASS invalid username-password pair or user is disabled.';
-      }
+      credentials = options.slice(i + 1, i + 3);
       i += 3;
     } else if (option === 'SETNAME' && left >= 1) {
       name = clientName(options[i + 1] ?? Buffer.alloc(0));
       if (name === undefined) return BAD_CLIENT_NAME;
       i += 2;
     } else {
-      return `ERR Syntax error in HELLO option '${options[i]?.toString('utf8', 0, 128)}'`;
+      return `ERR Syntax error in HELLO option '${users.hasPasswords ? REDACTED : excerpt(options[i])}'`;
     }
   }
-  return { protocol, name };
+  return { protocol, name, credentials };
 }

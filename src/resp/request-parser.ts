@@ -13,6 +13,9 @@ const MINUS = 0x2d;
 const LINE_END_BYTES = 2;
 /** Enough for every valid length. */
 const DIGITS_MAX = 10;
+/** The limits of Redis for requests before authentication. */
+const ANONYMOUS_ARGUMENTS_MAX = 10;
+const ANONYMOUS_BULK_BYTES_MAX = 16_384;
 
 /** The parser of a connection. */
 export class RequestParser {
@@ -30,6 +33,7 @@ export class RequestParser {
   #requestBytes = 0;
   /** Length of the current bulk string, or -1 if its header was not read yet. */
   #bulkBytes = -1;
+  #isAnonymous = false;
 
   /** Bytes of input that are not parsed yet. */
   get bufferedBytes(): number {
@@ -64,11 +68,12 @@ export class RequestParser {
   }
 
   /**
-   * Returns the next request, or `undefined` if it is not complete.
+   * Returns the next request, or `undefined` if it is not complete. With `isAnonymous`, it must be small.
    *
    * @throws ProtocolError if it is invalid. The parser cannot be used any more.
    */
-  next(): Buffer[] | undefined {
+  next(isAnonymous = false): Buffer[] | undefined {
+    this.#isAnonymous = isAnonymous;
     for (;;) {
       if (!this.#hasMinBytes()) return undefined;
       if (this.#argvLength > 0) {
@@ -108,6 +113,8 @@ export class RequestParser {
     if (line === undefined) return false;
     const argv = lengthIn(line.subarray(1), limits.respRequestArgumentsMax);
     if (argv === undefined) throw new ProtocolError('invalid multibulk length');
+    if (this.#isAnonymous && argv > ANONYMOUS_ARGUMENTS_MAX)
+      throw new ProtocolError('unauthenticated multibulk length');
     // As in Redis, empty requests are ignored.
     this.#argvLength = Math.max(argv, 0);
     return true;
@@ -137,6 +144,8 @@ export class RequestParser {
     if (line === undefined) return false;
     const length = lengthIn(line.subarray(1), limits.respBulkBytesMax);
     if (length === undefined || length < 0) throw new ProtocolError('invalid bulk length');
+    if (this.#isAnonymous && length > ANONYMOUS_BULK_BYTES_MAX)
+      throw new ProtocolError('unauthenticated bulk length');
     this.#requestBytes += length;
     if (this.#requestBytes > limits.respRequestBytesMax) throw new ProtocolError('too big request');
     this.#bulkBytes = length;

@@ -1,10 +1,13 @@
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
+
 import type { Duplex } from 'node:stream';
 import type { StoreStatus } from '../cluster/engine.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import type { AclSetup } from './acl/setup.js';
+import { TRUSTED, Users } from './acl/users.js';
 import { Client, type ServerContext, type Settings, type StoreServices } from './client.js';
 import { Connection } from './connection.js';
 import { Dispatcher } from './dispatcher.js';
@@ -14,6 +17,13 @@ import type { SharedCounters } from './shared-counters.js';
 import { activityId } from './statistics.js';
 import { runTask } from './threads.js';
 
+const PROTECTED =
+  'DENIED holdfast is running in protected mode, because the default user has no password. It only serves clients ' +
+  'on the loopback interface. Set a password, require client certificates, or set resp.protectedMode to false.';
+
+/** Where a client connects from. `local`: loopback or a Unix domain socket. */
+export type Origin = 'in-process' | 'local' | 'network';
+
 /** Plain data that the servers of both threads receive. */
 export interface SharedSetup {
   /** When the store was opened, by `native.boottimeMs()`. */
@@ -22,6 +32,8 @@ export interface SharedSetup {
   readonly keyspaces: readonly number[];
   /** The settings that never change. */
   readonly settings: Settings;
+  /** `undefined` if the store has only in-process clients. */
+  readonly acl: AclSetup | undefined;
 }
 
 /** What the server needs of its store. */
@@ -40,10 +52,12 @@ export class RespServer {
   readonly #replicaOf = new ReplicaOfSettings();
   readonly #connections = new Map<number, Connection>();
   readonly #counters: SharedCounters;
+  readonly #users: Users;
 
   constructor(dependencies: RespDependencies) {
     this.#dependencies = dependencies;
     this.#counters = dependencies.counters;
+    this.#users = new Users(dependencies.acl);
   }
 
   /** Runs a task of `onEveryThread` for the other thread. */
@@ -65,18 +79,23 @@ export class RespServer {
   }
 
   /** Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. */
-  accept(socket: Duplex, remote: string, local: string): void {
+  accept(socket: Duplex, remote: string, local: string, origin: Origin): void {
     const counters = this.#counters;
-    if (counters.get('connectedClients') >= limits.respConnectionsMax) {
+    const isDenied = origin === 'network' && this.#users.isOpen && this.#users.state.get().protectedMode;
+    if (isDenied || counters.get('connectedClients') >= limits.respConnectionsMax) {
       counters.add('connectionsRejected', 1);
       socket.on('error', () => socket.destroy());
-      socket.end(encode.error('ERR max number of clients reached'), () => socket.destroy());
+      socket.end(encode.error(isDenied ? PROTECTED : 'ERR max number of clients reached'), () =>
+        socket.destroy(),
+      );
       return;
     }
     counters.add('connectedClients', 1);
     counters.add('connectionsReceived', 1);
     const id = counters.add('lastClientId', 1);
     const client = new Client(id, remote, local, native.boottimeMs());
+    if (origin === 'in-process') client.user = TRUSTED;
+    else this.#users.permissionsOf(client);
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.#context());
     const events = {
       onInput: (bytes: number) => {
@@ -101,6 +120,7 @@ export class RespServer {
       ...this.#dependencies,
       nowMs: () => native.boottimeMs(),
       clients: this.#clients,
+      users: this.#users,
       replicaOf: this.#replicaOf,
       port: this.#counters.get('port'),
     };

@@ -1,8 +1,12 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
+
 import { factOf } from '../commands/table.js';
 import { type Encoded, native } from '../native/addon.js';
 import { withoutTouch } from '../native/no-touch.js';
 import { splitArray } from '../native/reply.js';
+import { logScriptDenial } from './acl/log.js';
+import { RUNS_SCRIPT } from './acl/permissions.js';
+import { withoutPasswords } from './acl/redact.js';
 import type { Client, ServerContext } from './client.js';
 import { descriptionOf, fitsArity, nameOf } from './command.js';
 import { databaseOf } from './connection-commands.js';
@@ -24,7 +28,6 @@ interface Call {
 }
 
 const ERROR_BYTES_MAX = 64;
-const REDACTED = Buffer.from('(redacted)');
 /** `CLIENT REPLY SKIP` does not apply to these commands. */
 const NEVER_SKIPPED = ['client|reply', 'reset'];
 
@@ -127,7 +130,7 @@ export class Supervisor {
     const queued = call.command.name === 'exec' ? [...this.#queued] : undefined;
     const finish = (value: Encoded): void => {
       if (isBlocked) this.#server.counters.add('blockedClients', -1);
-      this.#record(call, (endedAtMs ?? this.#server.nowMs()) - startedAtMs, errorOf(value));
+      this.#record(call, (endedAtMs ?? this.#server.nowMs()) - startedAtMs, value);
       if (queued !== undefined) this.#recordTransaction(queued, value);
       if (!isBlocked) this.#show(call);
     };
@@ -137,10 +140,18 @@ export class Supervisor {
     if (isBlocked) this.#show(call);
   }
 
-  #record(call: Call, ms: number, error: string | undefined): void {
+  #record(call: Call, ms: number, reply: Encoded): void {
+    const error = errorOf(reply);
+    if (error !== undefined && RUNS_SCRIPT.test(call.command.name))
+      logScriptDenial(String(reply), this.#client, this.#server);
     const id = activityId(this.#server);
     if (!native.recordCommand(id, call.command.name, ms, error)) return;
-    native.logSlowCommand(id, withoutPasswords(call), ms, `${this.#client.address} ${this.#client.name}`);
+    native.logSlowCommand(
+      id,
+      withoutPasswords(call.command, call.argv),
+      ms,
+      `${this.#client.address} ${this.#client.name}`,
+    );
   }
 
   /** A transaction runs in one step, so `EXEC` has its whole time. */
@@ -148,14 +159,18 @@ export class Supervisor {
     if (!/^\*\d/.test(startOf(reply))) return;
     const replies = reply.includes('\n-') ? itemsOf(reply) : [];
     queued.forEach((call, at) => {
-      this.#record(call, 0, errorOf(replies[at] ?? ''));
+      this.#record(call, 0, replies[at] ?? '');
       this.#show(call);
     });
   }
 
   #show(call: Call): void {
     if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
-    feedMonitors(this.#server, `${call.database} ${this.#client.address}`, withoutPasswords(call));
+    feedMonitors(
+      this.#server,
+      `${call.database} ${this.#client.address}`,
+      withoutPasswords(call.command, call.argv),
+    );
   }
 }
 
@@ -183,13 +198,4 @@ function itemsOf(reply: Encoded): Buffer[] {
   } catch {
     return [];
   }
-}
-
-function withoutPasswords({ command, argv }: Call): readonly Buffer[] {
-  if (!['auth', 'hello', 'config|set'].includes(command.name)) return argv;
-  const [keyword, secrets] =
-    command.name === 'config|set' ? [/^(REQUIREPASS|MASTERAUTH)$/, 1] : [/^AUTH$/, 2];
-  const isSecret = (at: number) =>
-    argv.slice(Math.max(0, at - secrets), at).some((word) => keyword.test(nameOf(word)));
-  return argv.map((argument, at) => (isSecret(at) ? REDACTED : argument));
 }

@@ -1,5 +1,7 @@
 /** The subcommands of `CLIENT` for client-side caches. The errors are those of Redis. */
+
 import { TOO_MANY_SUBSCRIPTIONS } from '../feeds/sources.js';
+import { prefixRefusal } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
 import { integerOf, nameOf } from './command.js';
 import * as encode from './encode.js';
@@ -72,6 +74,8 @@ function enable(options: TrackingOptions, client: Client, server: ServerContext)
   if (tracksAll && prefixes.every(({ length }) => length > 0)) options.prefixes.push(Buffer.alloc(0));
   // A command can end after its connection.
   if (!server.clients.has(client.id)) return '';
+  const refusal = prefixRefusal(options.prefixes, client, server);
+  if (refusal !== undefined) return refusal;
   client.tracking ??= new Tracking(client, server);
   if (client.tracking.configure(options)) return encode.OK;
   client.tracking.close();

@@ -1,9 +1,11 @@
 /** The entry point of the thread that serves the port and the Unix domain socket. */
+
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import { attachEngine } from '../cluster/attached-engine.js';
 import { limits } from '../limits.js';
 import { Acceptor, startsTls } from '../net/acceptor.js';
+import { isLoopback } from '../net/address.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { CheckedRespOptions } from '../options.js';
 import type { StoreServices } from './client.js';
@@ -65,7 +67,8 @@ function serve(listener: Server, path?: string): void {
   const admit = (socket: Socket): void => {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
-    server.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`);
+    const origin = path !== undefined || isLoopback(socket.remoteAddress ?? '') ? 'local' : 'network';
+    server.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`, origin);
   };
   listener.on('connection', (socket) => {
     if (acceptor === undefined || path !== undefined) admit(refusingTls(withSharedReadBuffer(socket)));

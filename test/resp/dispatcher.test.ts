@@ -1,4 +1,5 @@
 /** Which way the requests of one connection go while others of it are under way, and what failures look like to a client. */
+
 import { describe, expect, test } from 'vitest';
 import { BlockedClients } from '../../src/commands/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
@@ -6,6 +7,7 @@ import { HoldfastError } from '../../src/errors.js';
 import { limits } from '../../src/limits.js';
 import { type Encoded, native } from '../../src/native/addon.js';
 import { decodeReply } from '../../src/native/reply.js';
+import { Users } from '../../src/resp/acl/users.js';
 import { Client, type StoreServices } from '../../src/resp/client.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
 import { failure, thrownBy } from '../../src/resp/encode.js';
@@ -51,6 +53,7 @@ function connection() {
     nowMs: () => 0,
     status: () => Promise.reject(new HoldfastError('CLOSED', 'the store is closed')),
     store: {} as StoreServices,
+    users: new Users(),
     counters: new SharedCounters(),
     ...{
       keyspaces: [],

@@ -142,6 +142,32 @@ SCRIPT|LOAD script
   - Stores a script, and returns its SHA-1.
 `,
   server: `
+ACL
+  - Manages the users of this process. (noscript loading stale)
+ACL|CAT [category]
+  - Lists the categories, or the commands of a category.
+ACL|DELUSER user...
+  - Removes users, and disconnects their clients. (admin)
+ACL|DRYRUN user command [argument...]
+  - Returns OK if a user may run a request, otherwise the reason. (admin)
+ACL|GENPASS [bits]
+  - Returns a random password as hex digits.
+ACL|GETUSER user
+  - Describes a user. (admin)
+ACL|LIST
+  - Returns all users as lines of an ACL file. (admin)
+ACL|LOAD
+  - Replaces all users by those of the ACL file. (admin)
+ACL|LOG [count|RESET]
+  - Returns or forgets the recent denials and failed logins. (admin)
+ACL|SAVE
+  - Writes all users to the ACL file. (admin)
+ACL|SETUSER user [rule...]
+  - Creates or changes a user. (admin)
+ACL|USERS
+  - Lists the names of the users. (admin)
+ACL|WHOAMI
+  - Returns the user of this client.
 BGREWRITEAOF
   - Starts a snapshot of each shard, which shortens the logs of this peer. (admin noscript no_async_loading)
 BGSAVE [SCHEDULE]

@@ -1,0 +1,118 @@
+/** Logs clients in, and refuses the requests that their users may not run. */
+import { REDACTED } from '../../errors.js';
+import type { Denial } from '../../native/addon-activity.js';
+import type { Client, ServerContext } from '../client.js';
+import { descriptionOf, excerpt, SYNTAX_ERROR } from '../command.js';
+import * as encode from '../encode.js';
+import type { Gate } from '../gates.js';
+import { onEveryThread } from '../threads.js';
+import { logDenial } from './log.js';
+import type { Permissions } from './permissions.js';
+import { TRUSTED } from './users.js';
+
+const NO_AUTH = encode.error('NOAUTH Authentication required.');
+
+const SUBSCRIBING = [
+  ['channel', 'SUBSCRIBE'],
+  ['pattern', 'PSUBSCRIBE'],
+  ['shardChannel', 'SSUBSCRIBE'],
+] as const;
+
+/** Returns the text of a denial, without a code. */
+export function describeDenial([reason, object]: Denial, user: string): string {
+  if (reason === 'lookup') return `${object} option of SORT denied due to insufficient ACL permissions.`;
+  const action = reason === 'command' ? 'run' : 'access';
+  return `User ${Buffer.from(user, 'latin1')} has no permissions to ${action} the '${object}' ${reason}`;
+}
+
+/** Logs a denial, and returns the error reply. As in Redis, it names no key and no channel. */
+function refuse(denial: Denial, client: Client, server: ServerContext): string {
+  const [reason] = denial;
+  logDenial(denial, client, server);
+  if (reason === 'key' || reason === 'channel')
+    return encode.error(`NOPERM No permissions to access a ${reason}`);
+  return encode.error(
+    `${reason === 'lookup' ? 'ERR' : 'NOPERM'} ${describeDenial(denial, client.user?.name ?? '')}`,
+  );
+}
+
+export const ACL_GATE: Gate = {
+  isOpen: (client, { users }) => users.permissionsOf(client)?.isUnrestricted === true,
+  refusalOf({ name, argv, queued }, client, server) {
+    const command = descriptionOf(argv, name);
+    const permissions = server.users.permissionsOf(client);
+    if (permissions === undefined) return command?.flags.includes('no_auth') ? undefined : NO_AUTH;
+    client.lastCommand = command?.name ?? 'NULL';
+    // The permissions may have changed since the requests were queued.
+    for (const request of name === 'EXEC' ? [argv, ...queued] : [argv]) {
+      const denial = permissions.denialOf(request);
+      if (denial !== undefined) return refuse(denial, client, server);
+    }
+    return name === 'HOLDFAST.CHANGES' ? prefixRefusal(argv.slice(1, 2), client, server) : undefined;
+  },
+};
+
+/** Returns an error reply unless the client may read all keys that start with one of the prefixes. */
+export function prefixRefusal(
+  prefixes: readonly Buffer[],
+  client: Client,
+  server: ServerContext,
+): string | undefined {
+  const denied = prefixes.find((prefix) => !server.users.permissionsOf(client)?.readsPrefix(prefix));
+  return denied && refuse(['key', excerpt(denied)], client, server);
+}
+
+/** Changes the user of a client. Returns an error reply if the credentials are wrong. */
+export function logIn(
+  credentials: readonly Buffer[],
+  client: Client,
+  server: ServerContext,
+): string | undefined {
+  const [password = '', name = 'default'] = credentials.map((word) => word.toString('latin1')).reverse();
+  const user = server.users.verify(name, password);
+  // An in-process client with a wrong password must not keep more permissions than the right one would grant.
+  if (user !== undefined || client.user === TRUSTED) client.user = user;
+  if (user !== undefined) return undefined;
+  // An unknown name may be a password in the wrong place.
+  logDenial(['auth', client.lastCommand.toUpperCase()], client, server, {
+    user: server.users.named(name)?.name ?? REDACTED,
+  });
+  return encode.error('WRONGPASS invalid username-password pair or user is disabled.');
+}
+
+/** Runs `AUTH`. */
+export function auth([, ...credentials]: readonly Buffer[], client: Client, server: ServerContext): string {
+  if (credentials.length > 2) return SYNTAX_ERROR;
+  if (credentials.length === 1 && server.users.named('default')?.acceptsAnyPassword) {
+    const reason = 'called without any password configured for the default user';
+    return encode.error(`ERR AUTH <password> ${reason}. Are you sure your configuration is correct?`);
+  }
+  return logIn(credentials, client, server) ?? encode.OK;
+}
+
+/** Whether a client may still receive what it waits for. */
+function mayContinue(
+  { subscriptions, stopMonitor, blockingRequests, tracking, replica }: Client,
+  permissions: Permissions,
+): boolean {
+  if (replica && ['PSYNC', 'SYNC'].every((name) => permissions.denialOf([Buffer.from(name)]))) return false;
+  const requests = [...blockingRequests, ...(stopMonitor ? [[Buffer.from('MONITOR')]] : [])];
+  for (const [kind, command] of SUBSCRIBING) {
+    for (const name of subscriptions?.names[kind] ?? [])
+      requests.push([Buffer.from(command), Buffer.from(name, 'latin1')]);
+  }
+  const prefixes = tracking?.options.prefixes ?? [];
+  return (
+    requests.every((argv) => !permissions.denialOf(argv)) &&
+    prefixes.every((prefix) => permissions.readsPrefix(prefix))
+  );
+}
+
+/** After a change of users, disconnects the clients that have lost their user or a permission that they are using. */
+export const disconnectDenied = onEveryThread('disconnectDenied', ({ clients, users }, caller: number) => {
+  for (const client of clients.values()) {
+    const permissions = users.permissionsOf(client);
+    if (client.user === undefined || (permissions && mayContinue(client, permissions))) continue;
+    client.kill(caller);
+  }
+});

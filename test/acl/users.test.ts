@@ -1,0 +1,254 @@
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { describe, expect, test } from 'vitest';
+import { open } from '../../dist/index.js';
+import { createRedis } from '../../dist/ioredis.js';
+import { native } from '../../dist/native/addon.js';
+import { COMMANDS } from '../../dist/resp/connection-commands.js';
+import { CATALOG } from '../../dist/resp/reference/catalog.js';
+import { Temporary } from '../rdb/temporary.js';
+import { ask, infoOf } from '../resp/ask.js';
+import { RawClient, repliesOf, request } from '../resp/raw-client.js';
+import { freePort } from '../support/ports.js';
+import { clientOf, portOf, storeWith } from './support.js';
+
+const USERS = {
+  password: 'root',
+  users: { app: 'on >pw ~app:* %R~ro:* &app:* +@all -@dangerous +sort -ssubscribe' },
+};
+const NO_KEY = 'NOPERM No permissions to access a key';
+const RELAY = 'return redis.call(unpack(ARGV))';
+
+async function setUp() {
+  const store = await storeWith(USERS);
+  const port = portOf(store);
+  return { store, port, admin: await clientOf(port, 'root'), app: await clientOf(port, 'app', 'pw') };
+}
+
+describe('authentication', () => {
+  test.each([
+    ['before AUTH', 'NOAUTH'],
+    ['for a user without commands', 'NOPERM'],
+  ])('no command runs %s', async (_, code) => {
+    const store = await storeWith({ users: { none: 'on nopass ~* &*' } });
+    using client = await RawClient.connect(store.respAddress);
+    if (code === 'NOPERM') await client.ask(['AUTH', 'none', '']);
+    const own = [...COMMANDS].map(([name, { arity }]) => ({ name, arity }));
+    const internal = [...own, ...native.commandTable()].filter(
+      ({ name }) => !CATALOG.has(name.toUpperCase()),
+    );
+    const described = [...CATALOG.values()].filter(({ subcommands }) => subcommands.length === 0);
+    for (const { name, arity } of [...internal, ...described]) {
+      if (['auth', 'hello', 'quit', 'reset'].includes(name)) continue;
+      const argv = Array.from({ length: Math.abs(arity) }, (_, at) => name.split('|')[at] ?? '1');
+      expect(await client.ask(argv), name).toContain(code);
+    }
+  });
+
+  test('requests are small before AUTH, and can be large directly after it', async () => {
+    const { store } = await setUp();
+    for (const start of ['*11\r\n', '*1\r\n$16385\r\n']) {
+      using client = await RawClient.connect(store.respAddress);
+      client.send(start);
+      expect(await client.rest()).toMatch(/^-ERR Protocol error: unauthenticated/);
+    }
+    using client = await RawClient.connect(store.respAddress);
+    client.send(request('AUTH', 'root') + request('SET', 'k', 'v'.repeat(20_000)) + request('RESET'));
+    client.send(request('GET', 'k') + request('HELLO', '3') + request('QUIT'));
+    expect(await client.rest()).toMatch(/^\+OK\s+\+OK\s+\+RESET\s+-NOAUTH.*\s+-NOAUTH.*\s+\+OK\s+$/);
+  });
+
+  test('in-process clients are trusted until they send AUTH', async () => {
+    const { store, admin } = await setUp();
+    const [inner, mistaken] = [createRedis(store), createRedis(store)];
+    await inner.set('k', 'v');
+    await inner.auth('app', 'pw');
+    expect(await ask(inner, 'GET k')).toBe(NO_KEY);
+    await ask(admin, 'ACL SETUSER app ~k');
+    expect(await ask(inner, 'GET k')).toBe('v');
+    await ask(inner, 'RESET');
+    await mistaken.ping();
+    await ask(mistaken, 'AUTH app wrong');
+    for (const client of [inner, mistaken]) expect(await ask(client, 'GET k')).toMatch(/^NOAUTH/);
+  });
+
+  test('both threads change the same users, even at the same time', async () => {
+    const { store, admin } = await setUp();
+    const changes = [admin, createRedis(store)].map(async (client, thread) => {
+      for (let n = 0; n < 100; n++) await ask(client, `ACL SETUSER u ~${thread}:${n}`);
+    });
+    await Promise.all(changes);
+    expect(String(await ask(admin, 'ACL GETUSER u')).match(/~/g)).toHaveLength(200);
+  });
+
+  test('the port changes users while the application is busy', async () => {
+    const { port } = await setUp();
+    const lines = JSON.stringify('AUTH root\nACL SETUSER u on >x +ping\nAUTH u x\nPING\nQUIT\n');
+    const program = `s = net.connect(${port}, '127.0.0.1'); s.write(${lines}); s.pipe(process.stdout)`;
+    expect(String(execFileSync(process.execPath, ['-e', program], { timeout: 30_000 }))).toContain('PONG');
+  });
+
+  const external = Object.values(networkInterfaces())
+    .flat()
+    .find((one) => one?.family === 'IPv4' && !one.internal);
+  test.skipIf(external === undefined)('protected mode refuses other addresses than loopback', async () => {
+    const ping = async (port: number) => {
+      const address = { host: '127.0.0.1', port, localAddress: external?.address };
+      using client = await RawClient.connect(address);
+      return await client.ask(['PING']);
+    };
+    const port = portOf(await storeWith({}));
+    expect(await ping(port)).toMatch(/^-DENIED/);
+    await repliesOf(port, 'CONFIG SET requirepass pw');
+    expect(await ping(port)).toMatch(/^-NOAUTH/);
+    expect(await ping(portOf(await storeWith({ protectedMode: false })))).toMatch(/PONG/);
+    expect(await ping(portOf(await storeWith({}, { insecure: true })))).toMatch(/PONG/);
+  });
+
+  test('options are checked', async () => {
+    await expect(storeWith({ host: '192.0.2.1' })).rejects.toThrow(/set resp.password/);
+    await expect(storeWith({ host: '192.0.2.1', password: 'pw' })).rejects.toMatchObject({ code: 'IO' });
+    await expect(storeWith({ users: { u: 'on +gett' } })).rejects.toThrow(
+      'resp.users.u, rule 2: Unknown command',
+    );
+    await expect(storeWith({ password: '' })).rejects.toThrow(TypeError);
+    await expect(storeWith({}, { password: 'pw' })).rejects.toThrow(/set resp.password/);
+  });
+
+  test('an ACL file is saved, and loaded completely or not at all', async () => {
+    using files = new Temporary();
+    const aclFile = files.path('users.acl');
+    writeFileSync(aclFile, '# Operators\r\nuser ops on >pä ~* +@all -migrate\r\n');
+    const admin = await clientOf(portOf(await storeWith({ aclFile })), 'ops', 'pä');
+    await ask(admin, 'ACL SETUSER ü on >x (+get ~ü:*)');
+    const list = await ask(admin, 'ACL LIST');
+    expect(await ask(admin, 'ACL SAVE')).toBe('OK');
+    expect(statSync(aclFile).mode & 0o777).toBe(0o600);
+    expect(readFileSync(aclFile, 'utf8')).toMatch(/^user default off/);
+    await ask(admin, 'ACL DELUSER ü');
+    expect(await ask(admin, 'ACL LOAD')).toBe('OK');
+    writeFileSync(aclFile, 'user a on\nuser b onn');
+    expect(await ask(admin, 'ACL LOAD')).toBe(`ERR ${aclFile}:2, rule 1: Syntax error`);
+    expect(await ask(admin, 'ACL LIST')).toEqual(list);
+  });
+});
+
+describe('permissions', () => {
+  test('no detour reaches a forbidden key or command', async () => {
+    const { store } = await setUp();
+    using client = await RawClient.connect(store.respAddress);
+    await client.ask(['AUTH', 'app', 'pw']);
+    const detours = `GET k; BLPOP app:1 k 0; SORT app:1 STORE k GET store ALPHA; SORT app:1 GET *; ßUBSCRIBE app:1;
+      CLIENT TRACKING ON BCAST; CLIENT TRACKING ON BCAST PREFIX ap; HOLDFAST.CHANGES *; HOLDFAST.CHANGES app*;
+      HOLDFAST.BLOCK 1 BLPOP k 0; HOLDFAST.BLOCK 1 EVAL return 0; HOLDFAST.DB 1 RESTORE k 0 x; HOLDFAST.WATCH 1 k;
+      HOLDFAST.AS +* eval return 0; HOLDFAST.CONFIG maxmemory 1; HOLDFAST.STATUS`;
+    for (const line of detours.split(/;\s*/))
+      expect(await client.ask(line.split(' ')), line).toMatch(/^-.* permissions/);
+    await client.ask(['CLIENT', 'TRACKING', 'ON']);
+    await client.ask(['GET', 'k']);
+    await client.ask(['GET', 'app:1']);
+    expect(await infoOf(createRedis(store))).toMatchObject({ tracking_total_keys: '1' });
+  });
+
+  test('EXEC checks the queued commands again', async () => {
+    const { store, admin, app } = await setUp();
+    await ask(app, 'MULTI');
+    await ask(app, 'SET app:1 v');
+    await ask(admin, 'ACL SETUSER app -set');
+    expect(await ask(app, 'EXEC')).toMatch(/^EXECABORT .* NOPERM/);
+    expect(await store.dbsize()).toBe(0);
+  });
+
+  test.each([
+    ['PING', 'ACL DELUSER app'],
+    ['PING', 'CLIENT KILL USER app'],
+    ['PSUBSCRIBE app:*', 'ACL SETUSER app resetchannels &app:1'],
+    ['BLPOP app:1 0', 'ACL SETUSER app resetkeys'],
+    ['CLIENT TRACKING ON BCAST PREFIX app:', 'ACL SETUSER app resetkeys'],
+  ])('after %s, %s disconnects', async (line, change) => {
+    const store = await storeWith(USERS);
+    const admin = createRedis(store);
+    using client = await RawClient.connect(store.respAddress);
+    client.send(`AUTH app pw\r\n${line}\r\n`);
+    await client.bytes(5);
+    await ask(admin, 'ACL SETUSER app -get');
+    expect(await ask(admin, 'CLIENT LIST')).toContain('user=app');
+    await ask(admin, change);
+    await client.rest();
+  });
+
+  test('denials are counted and logged', async () => {
+    const { admin, app } = await setUp();
+    for (const line of ['GET k', 'KEYS *', 'GET k', 'AUTH app no']) await ask(app, line);
+    await app.eval(RELAY, 0, 'PUBLISH', 'news', 'x').catch(() => {});
+    const entries = (await ask(admin, 'ACL LOG')) as unknown[][];
+    expect(entries.map((entry) => [1, 3, 5, 7, 9].map((at) => entry[at]).join(' '))).toEqual([
+      '1 channel lua news app',
+      '1 auth toplevel AUTH app',
+      '2 key toplevel k app',
+      '1 command toplevel keys app',
+    ]);
+    expect(await infoOf(admin)).toMatchObject({
+      acl_access_denied_key: '2',
+      cmdstat_get: expect.stringContaining('rejected_calls=2'),
+    });
+  });
+
+  test('scripts and functions have the permissions of their caller', async () => {
+    const { store, app } = await setUp();
+    const sha = await store.scriptLoad(RELAY);
+    const registered = (name: string, flags: string) =>
+      `redis.register_function{function_name='${name}', flags={${flags}}, callback=function(_, ARGV) ${RELAY} end}`;
+    await store.functionLoad(`#!lua name=relay\n${registered('rw', '')} ${registered('ro', "'no-writes'")}`);
+    await store.set('ro:1', 'v');
+    const calls = { EVAL: RELAY, EVAL_RO: RELAY, EVALSHA: sha, EVALSHA_RO: sha, FCALL: 'rw', FCALL_RO: 'ro' };
+    for (const [name, script] of Object.entries(calls)) {
+      expect(await app.call(name, script, 0, 'GET', 'ro:1')).toBe('v');
+      for (const line of ['GET k', 'DEL ro:1', 'KEYS *', 'SORT app:1 BY *'])
+        await expect(app.call(name, script, 0, ...line.split(' '))).rejects.toThrow('ACL failure in script');
+    }
+    for (const transaction of [app.multi(), app.multi().select(0)])
+      expect(String(await transaction.eval(RELAY, 0, 'GET', 'k').exec())).toContain('ACL failure');
+    expect(
+      await app.eval("return {redis.acl_check_cmd('get', 'ro:1'), redis.acl_check_cmd('del', 'ro:1')}", 0),
+    ).toEqual([1, null]);
+  });
+
+  test('a peer without the user denies the same commands of a script', async () => {
+    const peers = { a: `127.0.0.1:${await freePort()}`, b: `127.0.0.1:${await freePort()}` };
+    const stores = await Promise.all([
+      storeWith(USERS, { name: 'a', peers, shards: 2 }),
+      storeWith({}, { name: 'b', peers, shards: 2 }),
+    ]);
+    const app = await clientOf(portOf(stores[0]), 'app', 'pw');
+    // ioredis sends the source only once, although the keys belong to different shards.
+    const lua = "redis.call('set', KEYS[1], redis.pcall('set', 'x' .. KEYS[1], 1).err)";
+    await app.eval(lua, 1, 'app:{a}');
+    await app.evalsha(createHash('sha1').update(lua).digest('hex'), 1, 'app:{b}');
+    for (const store of stores) {
+      expect(await store.dbsize()).toBe(2);
+      expect(store.local.get('app:{b}')).toContain('ACL failure');
+    }
+  }, 60_000);
+
+  test('a light client logs in, and has the permissions of its user', async () => {
+    const connect = `127.0.0.1:${portOf(await storeWith(USERS))}`;
+    await expect(open({ connect })).rejects.toMatchObject({ code: 'NOAUTH' });
+    await expect(open({ connect, password: 'no' })).rejects.toMatchObject({ code: 'WRONGPASS' });
+    await using light = await open({ connect, username: 'app', password: 'pw' });
+    const change = light.changes('app:*').next();
+    await light.transaction(async (tx) => void tx.rpush('app:list', (await tx.get('ro:1')) ?? 'none'));
+    expect((await change).value).toMatchObject({ key: 'app:list' });
+    expect(JSON.stringify(await light.blpop('app:list'))).toContain('none');
+    const denied = [
+      () => light.get('k'),
+      () => light.blpop('k'),
+      () => light.changes('*').next(),
+      () => light.subscribe(['app:1', 'news']),
+    ];
+    for (const call of denied) await expect(call()).rejects.toMatchObject({ code: 'NOPERM' });
+    expect(await ask(createRedis(light, { enableReadyCheck: false }), 'ACL WHOAMI')).toBe('app');
+  });
+});
