@@ -171,7 +171,7 @@ pub struct Spec {
     /// The segments that are locked.
     pub locks: Locks,
     /// The function of the command. Callers use [`Spec::run`].
-    handler: Handler,
+    pub(crate) handler: Handler,
     /// What `COMMAND` and ACLs need in addition to the other fields: flags, categories, tips, and the use of
     /// each key. `src/resp/reference/traits.ts` describes the words.
     pub traits: &'static str,
