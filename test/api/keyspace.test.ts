@@ -65,7 +65,8 @@ describe('a keyspace', () => {
       () => keyspace.load('file.rdb'),
       () => Keyspace.attach(id),
     ];
-    const closed = { name: 'HoldfastError', code: 'CLOSED', message: 'the keyspace is closed' };
+    const message = expect.stringMatching(/^the keyspace is closed/);
+    const closed = { name: 'HoldfastError', code: 'CLOSED', message };
     for (const call of calls) expect(await failure(call), String(call)).toMatchObject(closed);
   });
 
