@@ -135,6 +135,11 @@ export function withoutCredentials(text: string): string {
   return colon >= 0 && start < end ? text.slice(0, start) + REDACTED + text.slice(end) : text;
 }
 
+/** Removes the arguments that a server quotes in its error for an unknown command, such as a renamed `AUTH`. */
+export function withoutArguments(reply: string): string {
+  return reply.replace(/(?<=with args beginning with:).*/s, ` ${REDACTED}`);
+}
+
 /** Whether the arguments of a command can contain a password, so that errors must not quote them. */
 export function takesPassword(command: string): boolean {
   return /^(auth|hello|acl|config|migrate|sentinel)$/i.test(command);

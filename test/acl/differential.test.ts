@@ -94,7 +94,10 @@ test.skipIf(!redisVersion()?.startsWith('7.0'))(
         const requests = [
           ...TRICKY,
           ...generated.filter(
-            (line) => !/IFEQ|WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(line),
+            (line) =>
+              !/IFEQ|WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(
+                line,
+              ),
           ),
         ];
         expect(await verdicts(ours, rules, requests), rules).toEqual(await verdicts(theirs, rules, requests));

@@ -6,6 +6,7 @@ import { run, start } from '../cli/run-cli.js';
 import { Temporary } from '../rdb/temporary.js';
 import { RawClient, repliesOf } from '../resp/raw-client.js';
 import { freePort } from '../support/ports.js';
+import { redisVersion, startRedis } from '../support/redis.js';
 
 const PW = 'hunter2';
 const USERS = `user app on >${PW} +@all`;
@@ -84,3 +85,15 @@ test('no reply, log or error contains a password', async () => {
       .filter((line) => line.includes(PW)),
   ).toEqual([]);
 }, 120_000);
+
+test.skipIf(redisVersion() === undefined).each([
+  ['refuses the password', ['--requirepass', 'other'], 'WRONGPASS'],
+  ['quotes an unknown AUTH', ['--rename-command', 'AUTH', '', '--rename-command', 'HELLO', ''], 'ERR'],
+])('no error contains a password if Redis %s', async (_, flags, code) => {
+  await using redis = await startRedis(flags);
+  await using store = await open();
+  const url = `redis://u:${PW}@127.0.0.1:${redis.port}`;
+  const results = await Promise.allSettled([open({ redis: url }), store.upstream.follow(url)]);
+  expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }]);
+  expect(inspect([results, store.upstream.status()], { depth: 10 })).not.toContain(PW);
+});

@@ -77,9 +77,9 @@ export function serverOf(to: string, server: string): string {
 }
 
 /** The error for a server that requires a password. */
-export function passwordWanted(label: string, cause?: unknown): HoldfastError {
+export function passwordWanted(label: string): HoldfastError {
   const text = `${label}: the server requires a password, as in redis://:PASSWORD@host`;
-  return new HoldfastError('NOAUTH', text, { cause });
+  return new HoldfastError('NOAUTH', text);
 }
 
 function decoded(part: string): string | undefined {

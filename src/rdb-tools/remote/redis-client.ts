@@ -1,7 +1,7 @@
 /** Connects to Redis with the package `ioredis`, which is loaded on demand. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis, RedisOptions } from 'ioredis';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, withoutArguments } from '../../errors.js';
 import { isError, messageOf } from '../../kinds.js';
 import { serverNameOf } from '../../net/tls.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
@@ -127,7 +127,9 @@ export function codeOf(error: unknown): string | undefined {
 
 /** Returns an error with the address of the server. */
 export function failureOf(error: unknown, address: RedisAddress): HoldfastError {
-  const message = messageOf(error).trim();
-  if (codeOf(error) === 'NOAUTH') return passwordWanted(redisLabel(address), error);
-  return new HoldfastError(codeOf(error) ?? 'IO', `${redisLabel(address)}: ${message}`, { cause: error });
+  if (codeOf(error) === 'NOAUTH') return passwordWanted(redisLabel(address));
+  const message = withoutArguments(messageOf(error).trim());
+  // ioredis adds the failed request to its error, even `AUTH`.
+  const cause = isError(error) && 'command' in error ? undefined : error;
+  return new HoldfastError(codeOf(error) ?? 'IO', `${redisLabel(address)}: ${message}`, { cause });
 }

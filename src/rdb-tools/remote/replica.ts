@@ -4,7 +4,7 @@
  * count this replica.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError, withoutArguments } from '../../errors.js';
 import { writeAll } from '../../rdb/new-file.js';
 import { ByteSource, type ReachOptions } from './byte-source.js';
 import { openForWriting } from './output.js';
@@ -159,7 +159,10 @@ export async function statusLine(source: ByteSource): Promise<string> {
 /** Converts an error reply. */
 export function serverError(label: string, text: string): HoldfastError {
   if (/^NOAUTH\b/.test(text)) return passwordWanted(label);
-  return new HoldfastError(/^[A-Z][A-Z0-9]*(?= |$)/.exec(text)?.[0] ?? 'ERR', `${label}: ${text}`);
+  return new HoldfastError(
+    /^[A-Z][A-Z0-9]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
+    `${label}: ${withoutArguments(text)}`,
+  );
 }
 
 /** Skips empty lines, which the server sends to keep the connection alive. */
