@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { Keyspace, open } from 'holdfast';
 import { backupRdb, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { run } from '../cli/run-cli.js';
+import { run, start } from '../cli/run-cli.js';
 import { Temporary } from '../rdb/temporary.js';
 import { Authority, LOCAL_NAMES } from '../support/certificates.js';
 import { freePort } from '../support/ports.js';
@@ -93,6 +93,12 @@ describe.skipIf(!isReady)('a Redis behind TLS', () => {
       stderr: expect.stringMatching(/^holdfast: IO: .*certificate.*\n$/),
     });
     expect(existsSync(path('no.rdb'))).toBe(false);
+  });
+
+  it('is verified even if the process accepts all certificates', { timeout: WITHIN_MS }, async () => {
+    const args = ['rdb', 'backup', path('no.rdb'), '--from', `rediss://localhost:${tlsPort}`];
+    const { stderr } = await start(args, { NODE_TLS_REJECT_UNAUTHORIZED: '0' }).ended;
+    expect(stderr).toMatch(/^holdfast: IO: .*self-signed/m);
   });
 
   it.each([

@@ -1,8 +1,9 @@
 /** A connection to a Redis server that is read on demand: line by line, or in chunks. */
-import { connect as connectPlain, isIP, type Socket } from 'node:net';
+import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
 import { isError, messageOf } from '../../kinds.js';
+import { serverNameOf } from '../../net/tls.js';
 import { type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Maximum length of a protocol line. */
@@ -40,9 +41,9 @@ export class ByteSource {
     signal?.throwIfAborted();
     const { host, port, tls } = address;
     const label = redisLabel(address);
-    // TLS does not allow an IP address as a server name.
-    const named = isIP(host) === 0 ? { servername: host } : {};
-    const socket = tls ? connectTls({ ...named, ...tls, host, port }) : connectPlain({ host, port });
+    const socket = tls
+      ? connectTls({ ...serverNameOf(host), ...tls, host, port })
+      : connectPlain({ host, port });
     const aborted = () => socket.destroy(isError(signal?.reason) ? signal.reason : new Error('aborted'));
     signal?.addEventListener('abort', aborted, { once: true });
     socket.once('close', () => signal?.removeEventListener('abort', aborted));

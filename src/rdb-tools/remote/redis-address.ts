@@ -45,7 +45,8 @@ export function parseRedisAddress(text: string, tls?: ConnectionOptions): RedisA
     user: decoded(url.username),
     password: decoded(url.password),
     db: name === '' ? undefined : Number(name),
-    tls: isSecure ? (tls ?? {}) : undefined,
+    // The environment variable NODE_TLS_REJECT_UNAUTHORIZED of the application must not apply.
+    tls: isSecure ? (tls ?? { rejectUnauthorized: true }) : undefined,
   };
 }
 
