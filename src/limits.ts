@@ -115,6 +115,8 @@ export const limits = {
   respBlockedInputBytesMax: 1 * MiB,
   /** Replies that a client has not read. Above this, no more requests are read. */
   respOutputBytesMax: 1 * MiB,
+  /** The same before `AUTH`. A socket only emits `drain` after its high-water mark, so the value must not be lower. */
+  respAnonymousOutputBytesMax: 64 * KiB,
   /** Unread bytes above which a subscriber or monitor is disconnected, as the hard limit of Redis. */
   respPushBytesMax: 32 * MiB,
   /** How long a request of a light client waits for a changed key. */

@@ -155,8 +155,15 @@ export class Connection implements ClientConnection {
       !this.#ended &&
       this.#pendingCount < limits.respPendingMax &&
       this.#requestBytes < limits.respPendingBytesMax &&
-      this.outputBytes < limits.respOutputBytesMax
+      !this.#isOutputFull
     );
+  }
+
+  /** The limit also ends a turn of the event loop, so a client without a password cannot delay the others for long. */
+  get #isOutputFull(): boolean {
+    const { outputBytes } = this;
+    if (outputBytes < limits.respAnonymousOutputBytesMax) return false;
+    return outputBytes >= limits.respOutputBytesMax || this.#dispatcher.isAnonymous;
   }
 
   #receive(piece: Buffer): void {
@@ -185,7 +192,7 @@ export class Connection implements ClientConnection {
     // Sending replies can allow more requests, and some of them have replies at once.
     this.#sendAll();
     this.#acceptAll();
-    const wasFull = this.outputBytes >= limits.respOutputBytesMax;
+    const wasFull = this.#isOutputFull;
     this.#sendAll();
     if (this.#socket.writableCorked > 0) this.#socket.uncork();
     // If the socket has taken all output at once, there is no 'drain'.

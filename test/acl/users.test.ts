@@ -60,6 +60,21 @@ describe('authentication', () => {
     expect(await client.rest()).toMatch(/^\+OK\s+\+OK\s+\+RESET\s+-NOAUTH.*\s+-NOAUTH.*\s+\+OK\s+$/);
   });
 
+  test('few replies wait for a client before AUTH, and none is lost', async () => {
+    using files = new Temporary();
+    const path = files.path('socket');
+    const admin = await clientOf(portOf(await storeWith({ ...USERS, path })), 'root');
+    using client = await RawClient.connect({ path });
+    client.socket.pause();
+    client.send(`${'GET k\n'.repeat(40_000)}QUIT\n`);
+    const unread = async () =>
+      Number(/socket:0 .* omem=(\d+)/.exec(String(await ask(admin, 'CLIENT LIST')))?.[1]);
+    await expect.poll(unread, { timeout: 30_000 }).toBeGreaterThanOrEqual(64 * 1024);
+    expect(await unread()).toBeLessThan(65 * 1024);
+    client.socket.resume();
+    expect((await client.rest()).match(/NOAUTH/g)).toHaveLength(40_000);
+  }, 60_000);
+
   test('in-process clients are trusted until they send AUTH', async () => {
     const { store, admin } = await setUp();
     const [inner, mistaken] = [createRedis(store), createRedis(store)];
