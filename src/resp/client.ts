@@ -53,6 +53,8 @@ export class Client {
   protocol: ReplyEncoding = 2;
   /** `undefined` until the client has authenticated. */
   user: Pick<User, 'id' | 'name'> | undefined;
+  /** Whether its address is beyond loopback. */
+  isRemote = false;
   /** The selected database. */
   database = 0;
   name = '';

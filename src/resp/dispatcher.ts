@@ -108,7 +108,7 @@ export class Dispatcher {
 
   /** Whether the client has yet to authenticate. */
   get isAnonymous(): boolean {
-    return this.#client.user === undefined && !this.#server.users.isOpen;
+    return this.#client.user === undefined && this.#server.users.permissionsOf(this.#client) === undefined;
   }
 
   /** The last message to the client. */

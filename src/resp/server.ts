@@ -6,6 +6,7 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import { PROTECTED } from './acl/gate.js';
 import type { AclSetup } from './acl/setup.js';
 import { TRUSTED, Users } from './acl/users.js';
 import { Client, type ServerContext, type Settings, type StoreServices } from './client.js';
@@ -16,10 +17,6 @@ import { ReplicaOfSettings } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
 import { activityId } from './statistics.js';
 import { runTask } from './threads.js';
-
-const PROTECTED =
-  'DENIED holdfast is running in protected mode, because the default user has no password. It only serves clients ' +
-  'on the loopback interface. Set a password, require client certificates, or set resp.protectedMode to false.';
 
 /** Where a client connects from. `local`: loopback or a Unix domain socket. */
 export type Origin = 'in-process' | 'local' | 'network';
@@ -81,11 +78,11 @@ export class RespServer {
   /** Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. */
   accept(socket: Duplex, remote: string, local: string, origin: Origin): void {
     const counters = this.#counters;
-    const isDenied = origin === 'network' && this.#users.isOpen && this.#users.state.get().protectedMode;
+    const isDenied = origin === 'network' && this.#users.isProtected;
     if (isDenied || counters.get('connectedClients') >= limits.respConnectionsMax) {
       counters.add('connectionsRejected', 1);
       socket.on('error', () => socket.destroy());
-      socket.end(encode.error(isDenied ? PROTECTED : 'ERR max number of clients reached'), () =>
+      socket.end(isDenied ? PROTECTED : encode.error('ERR max number of clients reached'), () =>
         socket.destroy(),
       );
       return;
@@ -94,6 +91,7 @@ export class RespServer {
     counters.add('connectionsReceived', 1);
     const id = counters.add('lastClientId', 1);
     const client = new Client(id, remote, local, native.boottimeMs());
+    client.isRemote = origin === 'network';
     if (origin === 'in-process') client.user = TRUSTED;
     else this.#users.permissionsOf(client);
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.#context());

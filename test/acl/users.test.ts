@@ -109,15 +109,19 @@ describe('authentication', () => {
     .flat()
     .find((one) => one?.family === 'IPv4' && !one.internal);
   test.skipIf(external === undefined)('protected mode refuses other addresses than loopback', async () => {
+    const remote = (port: number) => ({ host: '127.0.0.1', port, localAddress: external?.address });
     const ping = async (port: number) => {
-      const address = { host: '127.0.0.1', port, localAddress: external?.address };
-      using client = await RawClient.connect(address);
+      using client = await RawClient.connect(remote(port));
       return await client.ask(['PING']);
     };
     const port = portOf(await storeWith({}));
     expect(await ping(port)).toMatch(/^-DENIED/);
     await repliesOf(port, 'CONFIG SET requirepass pw');
-    expect(await ping(port)).toMatch(/^-NOAUTH/);
+    using early = await RawClient.connect(remote(port));
+    expect(await early.ask(['PING'])).toMatch(/^-NOAUTH/);
+    await repliesOf(port, 'AUTH pw; ACL SETUSER default nopass');
+    for (const argv of [['AUTH', 'default', 'x'], ['PING']])
+      expect(await early.ask(argv)).toMatch(/^-DENIED/);
     expect(await ping(portOf(await storeWith({ protectedMode: false })))).toMatch(/PONG/);
     expect(await ping(portOf(await storeWith({}, { insecure: true })))).toMatch(/PONG/);
   });

@@ -11,6 +11,11 @@ import type { Permissions } from './permissions.js';
 import { TRUSTED } from './users.js';
 
 const NO_AUTH = encode.error('NOAUTH Authentication required.');
+/** The reply to a client beyond loopback in protected mode. */
+export const PROTECTED = encode.error(
+  'DENIED holdfast is running in protected mode, because the default user has no password. It only serves clients ' +
+    'on the loopback interface. Set a password, require client certificates, or set resp.protectedMode to false.',
+);
 
 const SUBSCRIBING = [
   ['channel', 'SUBSCRIBE'],
@@ -41,6 +46,7 @@ export const ACL_GATE: Gate = {
   refusalOf({ name, argv, queued }, client, server) {
     const command = descriptionOf(argv, name);
     const permissions = server.users.permissionsOf(client);
+    if (permissions === undefined && client.isRemote && server.users.isProtected) return PROTECTED;
     if (permissions === undefined) return command?.flags.includes('no_auth') ? undefined : NO_AUTH;
     client.lastCommand = command?.name ?? 'NULL';
     // The permissions may have changed since the requests were queued.

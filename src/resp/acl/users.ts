@@ -39,6 +39,11 @@ export class Users {
     return user?.isOn === true && user.acceptsAnyPassword;
   }
 
+  /** Whether protected mode refuses clients beyond loopback. */
+  get isProtected(): boolean {
+    return this.isOpen && this.state.get().protectedMode;
+  }
+
   /** Whether an argument in the wrong place can be a password, so that errors must not quote it. */
   get hasPasswords(): boolean {
     return this.all.some(({ hashes }) => hashes.length > 0);
@@ -75,10 +80,11 @@ export class Users {
 
   /**
    * Returns the permissions of a client, or `undefined` if it has to authenticate. While `default` needs no password,
-   * a client without a user becomes `default`.
+   * a client without a user becomes `default`, unless protected mode refuses it.
    */
   permissionsOf(client: Client): Permissions | undefined {
-    if (client.user === undefined && this.isOpen) client.user = this.named('default');
+    if (client.user === undefined && this.isOpen && !(client.isRemote && this.isProtected))
+      client.user = this.named('default');
     if (client.user === undefined) return undefined;
     const user = client.user === TRUSTED ? TRUSTED : this.named(client.user.name);
     return user?.id === client.user.id ? Permissions.of(user) : undefined;
