@@ -171,6 +171,14 @@ describe('permissions', () => {
     expect(await infoOf(createRedis(store))).toMatchObject({ tracking_total_keys: '1' });
   });
 
+  test('a light client only restores into the databases that it may select', async () => {
+    const store = await storeWith({ users: { u: 'on nopass ~* +restore +select|1' } });
+    const client = await clientOf(portOf(store), 'u', '');
+    for (const index of [0, 1])
+      expect(await ask(client, `HOLDFAST.DB ${index} RESTORE k 0 x`)).toMatch(/payload/);
+    expect(await ask(client, 'HOLDFAST.DB 2 RESTORE k 0 x')).toMatch(/^NOPERM .* 'select'/);
+  });
+
   test('EXEC checks the queued commands again', async () => {
     const { store, admin, app } = await setUp();
     await ask(app, 'MULTI');

@@ -96,7 +96,14 @@ export class Permissions {
   /** Returns `undefined` if the request is allowed. Commands without a description need an unrestricted user. */
   denialOf(request: readonly Buffer[]): Denial | undefined {
     if (this.isUnrestricted || nameOf(request[0]) === 'HOLDFAST.UNBLOCK') return undefined;
-    const argv = equivalentOf(request);
+    const [name, database = Buffer.alloc(0)] = request;
+    const selects = nameOf(name) === 'HOLDFAST.DB' && excerpt(database) !== '0';
+    return (
+      (selects && this.#denialOf([Buffer.from('SELECT'), database])) || this.#denialOf(equivalentOf(request))
+    );
+  }
+
+  #denialOf(argv: readonly Buffer[]): Denial | undefined {
     const command = descriptionOf(argv);
     if (command === undefined) return ['command', excerpt(argv[0]).toLowerCase()];
     if (command.flags.includes('no_auth')) return undefined;
