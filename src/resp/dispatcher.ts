@@ -375,6 +375,7 @@ export class Dispatcher {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     const command = factOf(argv[0] ?? '');
     if (command === undefined) return unknownCommand(argv, this.#server);
+    if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
     this.waits.add(
       String(id),
       new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),

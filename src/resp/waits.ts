@@ -24,6 +24,10 @@ export class Waits {
     return this.#requests.size;
   }
 
+  has(id: string): boolean {
+    return this.#requests.has(id);
+  }
+
   /** Adds a request that was started. */
   add(id: string, request: BlockedRequest): void {
     this.#requests.set(id, request);

@@ -42,6 +42,11 @@ test('errors of the command end the wait', async () => {
   await expectBytes("-ERR unknown command 'NOSUCH', with args beginning with: \r\n");
 });
 
+test('a wait cannot replace another one, which would outlast the connection', async () => {
+  client.send(request('HOLDFAST.BLOCK', '1', 'BLPOP', 'a', '0').repeat(2));
+  expect(await client.ask(['PING'], '+PONG\r\n')).toBe('+OK\r\n-ERR another wait has this id\r\n+PONG\r\n');
+});
+
 test('a store that closes ends the waits, and then the connection with a last message', async () => {
   const closing = await open({ resp: { port: 0 } });
   using other = await RawClient.connect(closing.respAddress);
