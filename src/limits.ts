@@ -40,6 +40,8 @@ export const limits = {
   linkHandshakeMs: 2_000,
   /** Connections with an incomplete handshake. Above this, the oldest one is dropped. */
   linkHandshakesMax: 64,
+  /** Refused incoming connections that are reported within `linkPingMs`. */
+  linkRefusalsMax: 10,
   /** Connected status clients. */
   linkClientsMax: 32,
   /** Connected clients that restore or back up. */

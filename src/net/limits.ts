@@ -13,6 +13,7 @@ export type LinkLimits = { readonly linkPeersMax: number } & Pick<
   | 'linkEarlyFramesMax'
   | 'linkHandshakeMs'
   | 'linkHandshakesMax'
+  | 'linkRefusalsMax'
   | 'linkClientsMax'
   | 'dataClientsMax'
   | 'dataBatchesMax'

@@ -104,6 +104,8 @@ export class Link {
   readonly #acceptor: Acceptor;
   #tls: TlsMaterial | undefined;
   #accepted = 0;
+  /** Incoming connections that were refused since the last tick. */
+  #refusals = 0;
   /** Resolve when connections that received a `bye` are closed. */
   readonly #leaving = new Set<Promise<void>>();
   #server: Server | undefined;
@@ -310,7 +312,7 @@ export class Link {
     this.#acceptor.accept(socket, {
       admit: (admitted) => this.#performHandshake(admitted, label, number),
       refuse: (error) => {
-        this.#options.onRefused(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
+        this.#reportRefusal(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
         return encodeRefusal(error);
       },
     });
@@ -338,10 +340,15 @@ export class Link {
         this.#handshakes.delete(pending);
         if (error.code === 'IO' || this.#closing !== undefined) return;
         const isClient = claimed?.incarnation === zeroId;
-        this.#options.onRefused(isClient ? undefined : claimed?.name, error);
+        this.#reportRefusal(isClient ? undefined : claimed?.name, error);
       },
     });
     this.#handshakes.add(pending);
+  }
+
+  /** Any process that reaches the port can cause refusals. They must not fill the application's memory or its log. */
+  #reportRefusal(name: string | undefined, error: HoldfastError): void {
+    if (++this.#refusals <= this.#limits.linkRefusalsMax) this.#options.onRefused(name, error);
   }
 
   /** Peers complete the handshake quickly, so the oldest incomplete connection is dropped. */
@@ -390,6 +397,7 @@ export class Link {
     const now = performance.now();
     const late = now - this.#tickedAt > 2 * this.#limits.linkPingMs;
     this.#tickedAt = now;
+    this.#refusals = 0;
     for (const peer of this.#peers.values()) peer.tick(late);
     this.#clients.tick(late);
     this.#data?.tick(late);

@@ -275,6 +275,18 @@ describe('link survives', () => {
     await closed;
   }
 
+  it('a flood of connections, and reports only some in each interval', async () => {
+    const peers = await members(2);
+    const a = makePeer(peers, 1, { limits: { linkPingMs: 600_000 } });
+    const b = makePeer(peers, 2, { limits: { linkPingMs: 10, linkRefusalsMax: 1 } });
+    const knock = (at: number) => speak(peers[at]?.address ?? '', Buffer.from('GET / HTTP/1.1\r\n\r\n'));
+    await a.link.start();
+    await Promise.all(Array.from({ length: 30 }, () => knock(0)));
+    expect(a.refused).toHaveLength(10);
+    await b.link.start();
+    while (b.refused.length < 2) await knock(1);
+  });
+
   it('malformed frames, incomplete frames, oversize frames and silent connections, and reports their origin', async () => {
     const peers = await members(2);
     const a = makePeer(peers, 1, { limits: { linkHandshakeMs: 80 } });
