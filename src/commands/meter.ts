@@ -14,6 +14,9 @@ const SAMPLE_CALLS = 61;
 const ERROR_CODES_MAX = 128;
 const EXEC = ['EXEC'];
 
+/** Returns `ERR` for a word that does not look like a code. The first word of a script's error can be any data. */
+export const countedCode = (word: string): string => (/^[A-Z][A-Z\d_]{0,31}$/.test(word) ? word : 'ERR');
+
 /** The meter of a client API. A symbol, so that it is not part of the public API. */
 export const METER = Symbol('meter');
 
@@ -101,7 +104,7 @@ export class Meter {
   fail(counts: CommandCounts, { code: own }: HoldfastError, startedAtMs: number, weight?: number): void {
     counts.end(startedAtMs, weight);
     counts.failed++;
-    const code = this.errors.size < ERROR_CODES_MAX || this.errors.has(own) ? own : 'ERR';
+    const code = this.errors.size < ERROR_CODES_MAX || this.errors.has(own) ? countedCode(own) : 'ERR';
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 

@@ -1,7 +1,7 @@
 /** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
 import type { Engine } from '../cluster/engine.js';
 import type { ClusterMetrics } from '../cluster/metrics.js';
-import { METER, type Meter } from '../commands/meter.js';
+import { countedCode, METER, type Meter } from '../commands/meter.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
@@ -165,6 +165,11 @@ function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
 function respMetrics(id: number, counters: SharedCounters | undefined): DataMetrics {
   const source = 'resp';
   const { errors, total } = native.activity(id);
+  const counts = new Map<string, number>();
+  for (const [word, count] of errors) {
+    const code = countedCode(word);
+    counts.set(code, (counts.get(code) ?? 0) + count);
+  }
   return {
     commands: native.commandStatistics(id).map(({ name, calls, failed, rejected, micros, histogram }) => {
       const durations = newDurations();
@@ -172,7 +177,7 @@ function respMetrics(id: number, counters: SharedCounters | undefined): DataMetr
       const latency = { ...histogramOf(durations), sumMs: micros / 1000 };
       return { command: name, source, calls: calls + rejected, failed: failed + rejected, latency };
     }),
-    errors: errors.map(([code, count]) => ({ code, source, count })),
+    errors: [...counts].map(([code, count]) => ({ code, source, count })),
     clients: {
       connected: counters?.get('connectedClients') ?? 0,
       blocked: counters?.get('blockedClients') ?? 0,

@@ -97,6 +97,20 @@ test.each([
   expect(weights.reduce((sum, weight) => sum + weight)).toBe(6_102);
 });
 
+test('the errors of scripts put no data into labels', async () => {
+  await using store = await open({ resp: { port: 0 } });
+  await using client = await open({ connect: `127.0.0.1:${store.respAddress?.port}` });
+  for (const text of ['ada@example.com is unknown', 'x'.repeat(1000), 'SOLD_OUT sorry'])
+    await Promise.allSettled([store, client].map((one) => one.call('EVAL', 'return {err=ARGV[1]}', 0, text)));
+  const { errors } = await store.metrics();
+  expect(errors.map(({ source, code, count }) => `${source} ${code} ${count}`).sort()).toEqual([
+    'resp ERR 2',
+    'resp SOLD_OUT 1',
+    'store ERR 2',
+    'store SOLD_OUT 1',
+  ]);
+});
+
 test('the buckets of a histogram include their bound and all shorter durations', () => {
   const durations = newDurations();
   for (const ms of [0, 1, 2, 1e6]) addDuration(durations, ms);
