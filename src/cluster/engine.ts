@@ -3,9 +3,9 @@
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
-import { installMetered, METER, Meter } from '../commands/meter.js';
+import { METER, Meter } from '../commands/meter.js';
+import { installMetered } from '../commands/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/sync.js';
-import { reads } from '../commands/table.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
@@ -82,7 +82,7 @@ class MeteredReads<B extends Bulk> extends ReadOnlyCommands<B> {
   }
 }
 
-installMetered(MeteredReads.prototype, [...Object.keys(reads), 'call']);
+installMetered(MeteredReads.prototype);
 
 /** Synchronous reads from the memory of this process. See `Store.local` and `Store.leased`. */
 export class StoreReads extends MeteredReads<string> {

@@ -170,26 +170,3 @@ export class Meter {
     };
   }
 }
-
-/** Overrides inherited synchronous methods of `prototype` with methods that record their calls. */
-export function installMetered(prototype: { readonly [METER]: Meter }, names: readonly string[]): void {
-  for (const name of names) {
-    const method: (...args: unknown[]) => unknown = Reflect.get(prototype, name);
-    const command = name.toLowerCase();
-    const metered = {
-      [name](this: typeof prototype, ...args: unknown[]): unknown {
-        const counts = this[METER].of(command);
-        const startedAtMs = counts.start();
-        try {
-          const result = method.apply(this, args);
-          counts.end(startedAtMs);
-          return result;
-        } catch (error) {
-          if (error instanceof HoldfastError) this[METER].fail(counts, error, startedAtMs);
-          throw error;
-        }
-      },
-    };
-    Object.defineProperty(prototype, name, { value: metered[name], writable: true, configurable: true });
-  }
-}

@@ -39,6 +39,22 @@ test.each(CALLS)('the error of %s names the command, the key and the caller', as
   }
 });
 
+test('the errors of synchronous reads name the command, the key and the caller', async () => {
+  const leader = await cluster.leader();
+  const follower = cluster.stores.find((store) => store !== leader) as Store;
+  const errors = [
+    await applicationCode(leader, async () => leader.local.llen('text')),
+    await applicationCode(leader, async () => leader.local.bytes.call('ZUNION', 1, 'text')),
+    await applicationCode(follower, async () => follower.leased.get('text')),
+  ];
+  expect(errors).toMatchObject([
+    { code: 'WRONGTYPE', command: 'llen', key: 'text' },
+    { code: 'WRONGTYPE', command: 'zunion', key: 'text' },
+    { code: 'NOT_LEASED', command: 'get', key: 'text' },
+  ]);
+  for (const { stack } of errors) expect(stack).toContain('applicationCode');
+});
+
 test('calls that fail together have their own errors', async () => {
   const [store, ...others] = cluster.stores as [Store, ...Store[]];
   await Promise.all(others.map((other) => other.close()));
