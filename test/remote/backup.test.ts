@@ -1,12 +1,15 @@
+import { randomBytes } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   statSync,
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError, Keyspace, open } from 'holdfast';
@@ -147,6 +150,34 @@ describe('a backup of a running store', () => {
     await nothingLeft();
     expect(await failureOf(cluster.address('a'), temporary.path('next.rdb'))).toMatchObject({ sources: 1 });
   });
+
+  it.skipIf(process.platform !== 'linux')(
+    'is hidden from other users on the peer',
+    { timeout: WITHIN_MS },
+    async () => {
+      const address = await freeAddress();
+      await using store = await open({ name: 'a', peers: { a: address } });
+      // The peer keeps the file open until the client accepts more chunks.
+      await store.set('large', randomBytes(8 * 2 ** 20));
+      const client = await connectDataClient(address, {});
+      await new Promise((ready) => {
+        client.backup({}, { progress: () => {}, ready, write: () => new Promise(() => {}) }).catch(ready);
+      });
+      const modes = readdirSync('/proc/self/fd').flatMap((fd) => {
+        const path = `/proc/self/fd/${fd}`;
+        try {
+          return readlinkSync(path).startsWith(join(tmpdir(), 'holdfast-backup-'))
+            ? statSync(path).mode & 0o777
+            : [];
+        } catch {
+          // The descriptor was closed meanwhile.
+          return [];
+        }
+      });
+      await client.close();
+      expect(modes).toEqual([0o600]);
+    },
+  );
 
   it('is given up', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('aborted.rdb');
