@@ -1,7 +1,7 @@
 /** The metrics of clusters, and the files for Prometheus and Grafana that use them. */
 
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -113,7 +113,31 @@ describe('the text for Prometheus', () => {
     expect(table.match(/(?<=`)\w+(?=`)/g)?.sort()).toEqual(text.match(/(?<=# TYPE holdfast_)\w+/g)?.sort());
   });
 
-  test.skipIf(promtool(['--version']).status !== 0)('and the alert rules pass promtool', LONG, () => {
+  const withPromtool = test.skipIf(promtool(['--version']).status !== 0);
+
+  withPromtool('lets the dashboard show the first errors of a code', LONG, () => {
+    using dir = temporaryDirectory();
+    const panels: { title: string; targets: { expr: string }[] }[] = JSON.parse(
+      read('grafana-dashboard.json'),
+    ).panels;
+    const query = panels.find(({ title }) => title === 'Errors')?.targets[0]?.expr ?? '';
+    const expr = query.replaceAll('$__rate_interval', '1m').replaceAll(/\$job|\$peer/g, 'a');
+    const at = (time: string, value: number) => ({
+      expr,
+      eval_time: time,
+      exp_samples: [{ labels: '{code="NO_QUORUM"}', value }],
+    });
+    const series = 'holdfast_errors_total{job="a",peer="a",code="NO_QUORUM"}';
+    const input = { interval: '15s', input_series: [{ series, values: '_x8 70x20' }] };
+    const path = `${dir.path}/test.json`;
+    writeFileSync(
+      path,
+      JSON.stringify({ tests: [{ ...input, promql_expr_test: [at('150s', 70), at('5m', 0)] }] }),
+    );
+    expect(promtool(['test', 'rules', path])).toMatchObject({ status: 0 });
+  });
+
+  withPromtool('and the alert rules pass promtool', LONG, () => {
     expect(promtool(['check', 'metrics'], text)).toMatchObject({ status: 0, stderr: '' });
     expect(promtool(['check', 'rules', `${ROOT}docs/alerts.yml`])).toMatchObject({ status: 0 });
   });
