@@ -210,13 +210,14 @@ describe('a write that the disk has no room for', () => {
       const errors = await Promise.all(calls.map((call) => call.catch((error) => error)));
       errors.push(await store.set('k', 'v').catch((error) => error));
       const refused = errors.filter((error) => error !== true);
-      console.log([...new Set(refused.map(({ code, message }) => code + ' ' + message))].join());
+      const texts = refused.map(({ code, message, key }) => code + ' ' + message.replace(JSON.stringify(key), 'KEY'));
+      console.log([...new Set(texts)].join());
       await store.close();
     `;
     try {
       const limited = `trap '' XFSZ; ulimit -f 300; exec "$0" --input-type=module --eval "$1"`;
       const { stdout } = spawnSync('bash', ['-c', limited, process.execPath, program], { encoding: 'utf8' });
-      expect(stdout).toMatch(/^IO cannot write \S+shard-0\S+: EFBIG: [^,]+, write\n$/);
+      expect(stdout).toMatch(/^IO cannot write \S+shard-0\S+: EFBIG: [^,]+, write \(set KEY\)\n$/);
     } finally {
       remove();
     }
