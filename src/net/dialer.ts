@@ -2,6 +2,7 @@ import { HoldfastError } from '../errors.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';
+import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
@@ -17,7 +18,7 @@ export interface DialerOwner {
 }
 
 /**
- * Opens the two connections to a peer, first `control`, then `bulk`. Host names are looked up for each one.
+ * Opens the two connections to a peer, first `control`, then `bulk`. A host name is looked up for each pair.
  */
 export class Dialer {
   /** Where the peer listens. Undefined: {@link dial} and {@link retry} do nothing. */
@@ -26,6 +27,7 @@ export class Dialer {
   readonly #host: PeerLinkHost;
   readonly #owner: DialerOwner;
   readonly #probe = new PathProbe();
+  readonly #lookup = hostLookup();
   #attempt: Connection | undefined;
   #hasSentProof = false;
   #retry: NodeJS.Timeout | undefined;
@@ -75,8 +77,9 @@ export class Dialer {
   #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
     const { limits, secret } = this.#host;
     const tls = triesTls ? this.#host.tls() : undefined;
-    const socket = connectTo(address, tls).setKeepAlive(true, limits.linkPingMs);
+    const socket = connectTo(address, tls, this.#lookup).setKeepAlive(true, limits.linkPingMs);
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
+    const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
     const attempt: Connection = performHandshake(socket, {
       ...{ secret, isSecretOptional: tls?.optional, hello: this.#host.hello(), dial: role, label },
       timeoutMs: limits.linkHandshakeMs,
@@ -90,7 +93,7 @@ export class Dialer {
       onReady: (connection, _role, hello) => {
         this.#attempt = undefined;
         this.#owner.onReady(role, connection, hello);
-        if (role === 'control') this.#connect('bulk', address, triesTls);
+        if (role === 'control') this.#connect('bulk', reached(), triesTls);
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error) => {

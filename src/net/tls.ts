@@ -1,6 +1,6 @@
 /** Outgoing connections with or without TLS, and the reasons for which a certificate is refused. */
 import { X509Certificate } from 'node:crypto';
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import {
   connect as connectTls,
   createSecureContext,
@@ -55,11 +55,15 @@ export function contextOf(tls: TlsMaterial): SecureContext {
 }
 
 /** Opens a connection. With `tls`, written data leaves the process only after the server is verified. */
-export function connectTo({ host, port }: Address, tls: TlsMaterial | undefined): Socket {
-  if (tls === undefined) return connect({ host, port, noDelay: true });
+export function connectTo(
+  { host, port }: Address,
+  tls: TlsMaterial | undefined,
+  lookup?: LookupFunction,
+): Socket {
+  if (tls === undefined) return connect({ host, port, lookup, noDelay: true });
   const { peerName, serverName = host } = tls;
   return connectTls({
-    ...{ host, port, secureContext: contextOf(tls) },
+    ...{ host, port, lookup, secureContext: contextOf(tls) },
     // The environment variable NODE_TLS_REJECT_UNAUTHORIZED of the application must not apply.
     rejectUnauthorized: true,
     ...serverNameOf(serverName),

@@ -179,4 +179,23 @@ describe('an old address', () => {
       spy.mockRestore();
     }
   });
+
+  it('connects if each lookup takes longer than an attempt, with one lookup at a time', async () => {
+    const peers = await members(2);
+    const { lookup } = dns;
+    const lookups = { running: 0, most: 0 };
+    using _ = vi.spyOn(dns, 'lookup').mockImplementation(((name: string, ...rest: [object, () => void]) => {
+      if (name !== 'slow.example') return lookup(name, ...rest);
+      lookups.most = Math.max(lookups.most, ++lookups.running);
+      setTimeout(() => {
+        lookups.running--;
+        lookup('127.0.0.1', ...rest);
+      }, 700);
+    }) as typeof lookup);
+    const address = `slow.example:${peers[1]?.address.split(':')[1]}`;
+    const a = makePeer(peers, 1, { peers: [{ name: 'b', address }], limits: { linkHandshakeMs: 500 } });
+    await Promise.all([a.link.start(), makePeer(peers, 2, { peers: [] }).link.start()]);
+    await until(() => a.link.isUp(2));
+    expect(lookups.most).toBe(1);
+  });
 });
