@@ -1,5 +1,5 @@
 /** The log of `holdfast serve`. */
-import type { Logger } from '../events.js';
+import type { Logger, PeerStatus } from '../events.js';
 import { printLine } from './output.js';
 
 /** The details of an event. */
@@ -31,8 +31,15 @@ export function loggerOf(log: Log): Logger {
 
 /** Returns an event as a single line of `name=value` words. */
 export function eventText(event: string, fields: Fields): string {
-  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  const all = { ...fields, errors: errorsOf(fields.missing) };
+  const given = Object.entries(all).filter(([, value]) => value !== undefined);
   return [event, ...given.map(([name, value]) => `${name}=${quoted(textOf(value))}`)].join(' ');
+}
+
+/** Returns why the missing peers are not connected, or `undefined` if no reason is known. */
+function errorsOf(missing: unknown): string | undefined {
+  const peers: readonly PeerStatus[] = Array.isArray(missing) ? missing : [];
+  return peers.flatMap(({ error }) => error ?? []).join('; ') || undefined;
 }
 
 function textOf(value: unknown): string {

@@ -1,6 +1,8 @@
 import { constants } from 'node:os';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
+const DUPLICATE_MS = 500;
 /** A signal that ends a process. */
 export type EndSignal = (typeof SIGNALS)[number];
 
@@ -17,12 +19,15 @@ export class Interrupted extends Error {
 }
 
 /**
- * Calls the listener for each signal, with the number of signals received. The process does not end by
- * itself.
+ * Calls the listener for each signal, with the number of signals received. Duplicates of the first one are
+ * ignored. The process does not end by itself.
  */
 export function onInterrupt(listener: (signal: EndSignal, times: number) => void): { stop(): void } {
   let times = 0;
+  let firstAtMs: number | undefined;
   const handle = (signal: NodeJS.Signals) => {
+    if (firstAtMs !== undefined && performance.now() - firstAtMs < DUPLICATE_MS) return;
+    firstAtMs ??= performance.now();
     times++;
     listener(signal as EndSignal, times);
   };

@@ -117,6 +117,11 @@ function withLog(command: Command): Command {
         .env('HOLDFAST_ROLLBACK_WINDOW_MS')
         .argParser(wholeNumber(0, 2 ** 40)),
     )
+    .addOption(
+      new Option('--open-timeout-ms <n>', 'how long the start waits for peers and data (default: a minute)')
+        .env('HOLDFAST_OPEN_TIMEOUT_MS')
+        .argParser(wholeNumber(1, 2 ** 31 - 1)),
+    )
     .addOption(new Option('--fail-fast', 'reject calls at once without a majority').env('HOLDFAST_FAIL_FAST'))
     .addOption(
       new Option('--replace-after-ms <n>', 'until a spare replaces a member that is away (default: never)')

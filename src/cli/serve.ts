@@ -20,6 +20,7 @@ export interface ServeOptions extends MonitoringOptions, ListenerFlags {
   snapshotLogBytes?: number;
   rollbackWindowMs?: number;
   replaceAfterMs?: number;
+  openTimeoutMs?: number;
   failFast?: boolean;
   dir?: string;
   listen?: string;
@@ -76,7 +77,7 @@ async function serve(
   monitoring: Monitoring,
 ): Promise<void> {
   const { name = 'main', peers, dir, listen, shards, role, snapshotLogBytes, fsync } = options;
-  const { maxMemory, maxMemoryPolicy, maxMemorySamples, limits } = options;
+  const { maxMemory, maxMemoryPolicy, maxMemorySamples, limits, openTimeoutMs } = options;
   const { log } = monitoring;
   const given = {
     ...(peers && { peers }),
@@ -88,6 +89,7 @@ async function serve(
     insecure: options.insecure,
     ...(limits && { limits }),
     ...(snapshotLogBytes && { snapshotLogBytes }),
+    ...(openTimeoutMs && { openTimeoutMs }),
     rollbackWindowMs: options.rollbackWindowMs,
     role,
     failFast: options.failFast,

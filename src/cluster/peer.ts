@@ -3,7 +3,7 @@
  * requests and outcomes with them, and stops them.
  */
 
-import { cpus, tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { copyError, HoldfastError } from '../errors.js';
 import { newDurations } from '../histogram.js';
@@ -145,7 +145,7 @@ export class Peer {
   /** Starts the threads. Resolves when this peer has caught up in all shards. */
   async start(): Promise<void> {
     if (!this.#lockDirectory()) return this.#ready.promise;
-    const workers = Math.min(this.#options.shardCount, cpus().length);
+    const workers = Math.min(this.#options.shardCount, availableParallelism());
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (full: boolean) => this.#event({ event: 'disk', full });
