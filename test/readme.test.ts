@@ -29,7 +29,7 @@ const commandLines = blocks
   .flatMap(({ text }) => text.split('\n').flatMap((line) => line.split('&&')))
   .concat(inline)
   .map((line) => line.trim())
-  .filter((line) => line !== '');
+  .filter((line) => line !== '' && !line.startsWith('#'));
 
 const project = makeProject();
 const children: ChildProcess[] = [];
@@ -145,7 +145,10 @@ describe('programs', () => {
 });
 
 /** Tools without a check, or with arguments that are only checked if they are files of this project. */
-const OTHER_TOOLS = ['git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx'];
+const OTHER_TOOLS = [
+  ...['git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
+  ...['cd', 'chmod', 'cp', 'mkdir', 'mv', 'rm', 'sudo', 'docker', 'kubectl', 'pm2'],
+];
 const NPM_COMMANDS = ['ci', 'install'];
 
 /** Returns what is wrong with a command line, or `undefined` if it can be run. */
@@ -163,7 +166,7 @@ function wrongWith(line: string): string | undefined {
   }
   if (!OTHER_TOOLS.some((known) => line.startsWith(`${known} `))) return `${tool} is not expected here`;
   const missing = words.find(
-    (word) => /^(src|native|test|bench)\//.test(word) && !existsSync(join(ROOT, word)),
+    (word) => /^(src|native|test|bench|deploy)\/[^*]*$/.test(word) && !existsSync(join(ROOT, word)),
   );
   return missing === undefined ? undefined : `there is no file ${missing}`;
 }

@@ -1,0 +1,34 @@
+# The image of `holdfast serve`. The build context is the checkout. See "Docker" in docs/operations.md.
+FROM rust:1.95-bookworm AS rust
+
+FROM node:22-bookworm AS build
+ENV RUSTUP_HOME=/usr/local/rustup CARGO_HOME=/usr/local/cargo PATH=/usr/local/cargo/bin:$PATH
+COPY --from=rust /usr/local/rustup /usr/local/rustup
+COPY --from=rust /usr/local/cargo /usr/local/cargo
+WORKDIR /holdfast
+COPY . .
+RUN npm ci --ignore-scripts && npm run package
+# `holdfast rdb restore` needs ioredis to write to Redis.
+RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz ioredis@6
+
+FROM node:22-bookworm-slim
+COPY --from=build /opt/holdfast /opt/holdfast
+# A new Docker volume receives the owner of this directory.
+RUN install -d -o 1000 -g 1000 /data
+USER 1000:1000
+WORKDIR /data
+# The peer listens on all addresses, because its own DNS name may not exist yet.
+ENV PATH=/opt/holdfast/node_modules/.bin:$PATH \
+    HOLDFAST_LISTEN=0.0.0.0:7600 \
+    HOLDFAST_OPEN_TIMEOUT_MS=900000 \
+    HOLDFAST_DIR=/data/store \
+    HOLDFAST_RESP_HOST=0.0.0.0 \
+    HOLDFAST_RESP_PORT=6379 \
+    HOLDFAST_HTTP_HOST=0.0.0.0 \
+    HOLDFAST_HTTP_PORT=9600
+EXPOSE 6379 7600 9600
+HEALTHCHECK --interval=10s --start-period=1m \
+    CMD ["node", "-e", "fetch('http://127.0.0.1:9600/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
+# Without a shell or npx, so that the peer receives SIGTERM.
+ENTRYPOINT ["holdfast"]
+CMD ["serve"]

@@ -1,0 +1,48 @@
+# Three peers on one machine. See "Docker" in docs/operations.md.
+name: holdfast
+
+x-environment: &environment
+  HOLDFAST_PEERS: a=a:7600,b=b:7600,c=c:7600
+  HOLDFAST_SECRET_FILE: /run/secrets/secret
+  HOLDFAST_RESP_PASSWORD_FILE: /run/secrets/password
+  HOLDFAST_BACKUP_DIR: /data/backups
+  HOLDFAST_MAX_MEMORY: 1gb
+
+# No `depends_on`: the first start needs all peers at the same time.
+x-peer: &peer
+  image: holdfast:0.1.0
+  restart: unless-stopped
+  init: true
+  stop_grace_period: 30s
+  mem_limit: 3g
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  secrets: [secret, password]
+
+services:
+  a:
+    <<: *peer
+    environment: { <<: *environment, HOLDFAST_NAME: a }
+    volumes: ['data-a:/data']
+    ports: ['127.0.0.1:6381:6379', '127.0.0.1:9601:9600']
+  b:
+    <<: *peer
+    environment: { <<: *environment, HOLDFAST_NAME: b }
+    volumes: ['data-b:/data']
+    ports: ['127.0.0.1:6382:6379', '127.0.0.1:9602:9600']
+  c:
+    <<: *peer
+    environment: { <<: *environment, HOLDFAST_NAME: c }
+    volumes: ['data-c:/data']
+    ports: ['127.0.0.1:6383:6379', '127.0.0.1:9603:9600']
+
+# Compose would read a name of one letter as a drive of Windows.
+volumes:
+  data-a: {}
+  data-b: {}
+  data-c: {}
+
+secrets:
+  secret: { file: secrets/secret }
+  password: { file: secrets/password }

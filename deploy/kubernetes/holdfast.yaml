@@ -1,0 +1,128 @@
+# Three peers. See "Kubernetes" in docs/operations.md. The image sets the ports and the data directory.
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast-peers
+spec:
+  clusterIP: None
+  # A peer is ready only after it has reached the others, so their names must resolve before that.
+  publishNotReadyAddresses: true
+  selector: { app: holdfast }
+  ports:
+    - { name: peers, port: 7600 }
+    - { name: http, port: 9600 }
+---
+# For Redis clients and light clients. Each ready peer serves all keys.
+apiVersion: v1
+kind: Service
+metadata:
+  name: holdfast
+spec:
+  selector: { app: holdfast }
+  ports:
+    - { name: redis, port: 6379 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: holdfast
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: holdfast }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: holdfast
+spec:
+  serviceName: holdfast-peers
+  replicas: 3
+  # The default waits until the first pod is ready, and that pod waits for the others.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: holdfast }
+  template:
+    metadata:
+      labels: { app: holdfast }
+    spec:
+      # A Service such as "holdfast-http" would otherwise set HOLDFAST_HTTP_PORT to a URL.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      # 60 seconds for the hook `preStop`, and 30 for the peer.
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          # Remove this to try the cluster on a single node.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app: holdfast }
+      containers:
+        - name: holdfast
+          image: holdfast:0.1.0
+          args: [serve, --json]
+          env:
+            - name: HOLDFAST_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
+            - name: HOLDFAST_PEERS
+              value: >-
+                holdfast-0=holdfast-0.holdfast-peers.$(NAMESPACE).svc:7600,
+                holdfast-1=holdfast-1.holdfast-peers.$(NAMESPACE).svc:7600,
+                holdfast-2=holdfast-2.holdfast-peers.$(NAMESPACE).svc:7600
+            - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
+            - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
+            - { name: HOLDFAST_BACKUP_DIR, value: /data/backups }
+            - { name: HOLDFAST_MAX_MEMORY, value: 1gb }
+          ports:
+            - { name: redis, containerPort: 6379 }
+            - { name: peers, containerPort: 7600 }
+            - { name: http, containerPort: 9600 }
+          # It also succeeds while the peer waits for the others or loads its data.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          lifecycle:
+            # An update ignores the disruption budget, and a ready peer may still lack its vote.
+            preStop:
+              exec:
+                command: [holdfast, status, --peer, '127.0.0.1:7600', --wait-safe, '60']
+          # No CPU limit: a throttled leader loses its lease.
+          resources:
+            requests: { cpu: '1', memory: 3Gi }
+            limits: { memory: 3Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /etc/holdfast, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: secrets
+          secret: { secretName: holdfast }
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 32Gi }

@@ -1,0 +1,33 @@
+# Makes a new cluster of the volume of holdfast-0. See "Disaster recovery" in docs/operations.md.
+# For another survivor, change the name in `args` and in `claimName`.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: holdfast-recover
+spec:
+  backoffLimit: 0
+  template:
+    spec:
+      restartPolicy: Never
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: recover
+          image: holdfast:0.1.0
+          args: [recover, /data/store, --name, holdfast-0, --secret-file, /etc/holdfast/secret]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /etc/holdfast, readOnly: true }
+      volumes:
+        - name: data
+          persistentVolumeClaim: { claimName: data-holdfast-0 }
+        - name: secrets
+          secret: { secretName: holdfast }

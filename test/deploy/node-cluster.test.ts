@@ -1,0 +1,59 @@
+/** The program for `node:cluster`, with the commands of `docs/operations.md`. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { freePeers } from '../support/cluster.js';
+import { freePort } from '../support/ports.js';
+import { isAlive } from '../support/processes.js';
+import { commandsOf, Guide, type Terminal, visit, WAIT } from './guide.js';
+
+const LONG = { timeout: 120_000 };
+const [START = '', VISIT = ''] = commandsOf('node:cluster');
+
+/** Waits until `count` workers have been ready. Returns their process ids. */
+async function workersOf(primary: Terminal, count: number): Promise<number[]> {
+  const pids = () => primary.output.match(/(?<=^worker )\d+(?= is ready)/gm)?.map(Number) ?? [];
+  await expect.poll(pids, WAIT).toHaveLength(count);
+  return pids();
+}
+
+test(
+  'the primary replaces a worker, keeps the data after Ctrl-C, and fails after a fault',
+  LONG,
+  async () => {
+    await using guide = new Guide();
+    guide.env.PORT = String(await guide.movePort(3000));
+    const first = guide.start(START);
+    const killed = await workersOf(first, 2);
+    expect(await guide.run(VISIT)).toBe('1\n');
+    for (const pid of killed) process.kill(pid, 'SIGKILL');
+    const workers = await workersOf(first, 4);
+    expect(await guide.run(VISIT)).toBe('2\n');
+    expect(await first.signal('SIGINT'), first.output).toBe(0);
+    expect(workers.filter(isAlive)).toEqual([]);
+
+    const second = guide.start(START);
+    await workersOf(second, 2);
+    expect(await guide.run(VISIT)).toBe('3\n');
+    rmSync(join(guide.cwd, 'data'), { recursive: true });
+    expect(await second.ended).toBe(1);
+  },
+);
+
+test('three primaries form a cluster, and continue after SIGTERM for one', LONG, async () => {
+  const peers = Object.entries(await freePeers(['a', 'b', 'c']));
+  const shared = { HOLDFAST_PEERS: peers.map((peer) => peer.join('=')).join(), HOLDFAST_SECRET: 'shared' };
+  const machines = await Promise.all(
+    peers.map(async ([name]) => {
+      const [guide, port] = [new Guide(), await freePort()];
+      onTestFinished(() => guide[Symbol.asyncDispose]());
+      return { port, primary: guide.start(START, { ...shared, HOLDFAST_NAME: name, PORT: String(port) }) };
+    }),
+  );
+  await Promise.all(machines.map(({ primary }) => workersOf(primary, 2)));
+  const [stopped, ...others] = machines;
+  expect(await visit(stopped?.port ?? 0)).toBe('1\n');
+  stopped?.primary.child.kill('SIGTERM');
+  expect(await stopped?.primary.ended).toBe(0);
+  expect((await Promise.all(others.map(({ port }) => visit(port)))).sort()).toEqual(['2\n', '3\n']);
+});

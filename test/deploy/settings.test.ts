@@ -1,0 +1,45 @@
+/** The files of `deploy` and the alert rules against the command line and `docs/operations.md`. */
+import { readFileSync } from 'node:fs';
+import type { Command } from 'commander';
+import { expect, test } from 'vitest';
+import { program } from '../../src/cli/program.js';
+import { ROOT } from '../support/markdown.js';
+
+const FILES = [
+  ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],
+  ...['kubernetes/holdfast.yaml', 'kubernetes/recover.yaml', 'node/ecosystem.config.cjs'],
+].map((path) => `deploy/${path}`);
+const PAGE = 'docs/operations.md';
+
+const read = (path: string): string => readFileSync(ROOT + path, 'utf8');
+const commands = program(() => {}).commands;
+const optionsOf = (name: string): Command['options'] =>
+  commands.find((command) => command.name() === name)?.options ?? [];
+
+test.each([...FILES, PAGE])('%s has only variables and flags that exist', (path) => {
+  const known = ['HOLDFAST_SECRET', ...optionsOf('serve').map(({ envVar }) => envVar)];
+  const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
+  const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
+  const unknownFlags = calls.flatMap(([, name = '', rest = '']) =>
+    (rest.match(/--[\w-]+/g) ?? []).filter((flag) => optionsOf(name).every(({ long }) => long !== flag)),
+  );
+  expect(variables.length + calls.length).toBeGreaterThan(0);
+  expect([...variables.filter((name) => !known.includes(name)), ...unknownFlags]).toEqual([]);
+});
+
+test('each alert has a section, and a link to it', () => {
+  const rules = read('docs/alerts.yml');
+  const alerts = rules.match(/(?<=- alert: )\w+/g) ?? [];
+  expect(alerts.length).toBeGreaterThan(10);
+  expect(read(PAGE).match(/(?<=^### )Holdfast\w+$/gm)).toEqual(alerts);
+  expect(rules.match(/(?<=runbook: ).*/g)).toEqual(alerts.map((name) => `${PAGE}#${name.toLowerCase()}`));
+});
+
+test('the page names only panels that the dashboard has', () => {
+  const prose = read(PAGE).replaceAll(/^```.*?^```$/gms, '');
+  const panels = prose.match(/"[A-Z][\w ]+"/g) ?? [];
+  expect(panels.length).toBeGreaterThan(5);
+  expect(
+    panels.filter((title) => !read('docs/grafana-dashboard.json').includes(`"title": ${title}`)),
+  ).toEqual([]);
+});

@@ -1,0 +1,85 @@
+/** The syntax of the files for systemd, Docker and Kubernetes. Nothing here starts them. */
+import { spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { validate } from 'dockerfile-utils';
+import { StatefulSet } from 'kubernetes-models/apps/v1';
+import { Job } from 'kubernetes-models/batch/v1';
+import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
+import { Service } from 'kubernetes-models/v1';
+import { expect, test } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { peerList } from '../../src/cli/arguments.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+const MODELS = { StatefulSet, Job, PodDisruptionBudget, Service };
+const COMPOSE = ['docker compose', 'docker-compose'].find((tool) => sh(`${tool} version`).status === 0);
+
+const read = (path: string): string => readFileSync(join(ROOT, 'deploy', path), 'utf8');
+
+function sh(line: string, input?: string) {
+  return spawnSync('sh', ['-c', line], { input, encoding: 'utf8' });
+}
+
+test.skipIf(sh('systemd-analyze --version').status !== 0)('the unit passes systemd-analyze', () => {
+  using dir = temporaryDirectory();
+  const path = join(dir.path, 'holdfast.service');
+  const verify = (unit: string) => {
+    // The program of the unit has to exist.
+    writeFileSync(path, unit.replace(/(?<=^ExecStart=)\S+/m, '/bin/true'));
+    const { status, stderr } = sh(`systemd-analyze verify '${path}'`);
+    return { status, problems: stderr.split('\n').filter((line) => line.includes('holdfast')) };
+  };
+  const unit = read('systemd/holdfast.service');
+  expect(verify(unit)).toEqual({ status: 0, problems: [] });
+  expect(verify(unit.replace('Restart=', 'Restarts=')).problems).not.toEqual([]);
+});
+
+test('the Dockerfile is valid', () => {
+  expect(validate(read('docker/Dockerfile'))).toEqual([]);
+  expect(validate(read('docker/Dockerfile').replace('EXPOSE', 'EXPORT'))).not.toEqual([]);
+});
+
+test.skipIf(COMPOSE === undefined)('the compose file passes Docker Compose', () => {
+  // Version 1 of Compose does not know the name of the project.
+  const check = (text: string) => sh(`${COMPOSE} -p holdfast -f - config -q`, text.replace(/^name: .*/m, ''));
+  expect(check(read('docker/compose.yaml'))).toMatchObject({ status: 0 });
+  expect(check(read('docker/compose.yaml').replace('read_only', 'readonly')).status).not.toBe(0);
+});
+
+/** Throws if a manifest does not match the schema of its kind. Returns all manifests. */
+function checkManifests(text: string) {
+  return parseAllDocuments(text).map((document) => {
+    expect(document.errors).toEqual([]);
+    const manifest = document.toJS();
+    const Model = MODELS[manifest.kind as keyof typeof MODELS];
+    expect(manifest.apiVersion).toBe(Model.apiVersion);
+    new Model(manifest).validate();
+    return manifest;
+  });
+}
+
+test.each(['holdfast.yaml', 'recover.yaml'])('%s matches the schemas of Kubernetes', (name) => {
+  const text = read(`kubernetes/${name}`);
+  expect(checkManifests(text)).not.toEqual([]);
+  expect(() => checkManifests(text.replace('fsGroup: 1000', 'fsGroup: node'))).toThrow('fsGroup');
+});
+
+test('the pods of the StatefulSet start together, and can find each other before they are ready', () => {
+  const manifests = checkManifests(read('kubernetes/holdfast.yaml'));
+  const { metadata, spec } = manifests.find(({ kind }) => kind === 'StatefulSet');
+  const service = manifests.find((manifest) => manifest.metadata.name === spec.serviceName);
+  expect(spec.podManagementPolicy).toBe('Parallel');
+  expect(service.spec).toMatchObject({
+    clusterIP: 'None',
+    publishNotReadyAddresses: true,
+    selector: spec.template.metadata.labels,
+  });
+  const env: { name: string; value: string }[] = spec.template.spec.containers[0].env;
+  const peers = env.find(({ name }) => name === 'HOLDFAST_PEERS')?.value ?? '';
+  const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
+  expect(peerList(peers.replaceAll('$(NAMESPACE)', 'shop'))).toEqual(
+    Object.fromEntries(pods.map((pod) => [pod, `${pod}.${spec.serviceName}.shop.svc:7600`])),
+  );
+});
