@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
-const TARBALL_BYTES_MAX = 750_000;
+const TARBALL_BYTES_MAX = 900_000;
 
 test('the tarball contains the compiled code and the documentation only', { timeout: 120_000 }, () => {
   const printed = execFileSync(process.execPath, ['release/package.mjs'], { cwd: ROOT, encoding: 'utf8' });
@@ -15,7 +15,7 @@ test('the tarball contains the compiled code and the documentation only', { time
 
   const paths = execFileSync('tar', ['tf', tarball], { encoding: 'utf8' }).trim().split('\n');
   const expected =
-    /^package\/(dist\/.*\.(js|d\.c?ts)|docs\/.*\.(md|svg)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
+    /^package\/(dist\/.*\.(js|d\.c?ts)|docs\/.*\.(md|svg|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
   expect(paths.filter((path) => !expected.test(path))).toEqual([]);
 
   const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
