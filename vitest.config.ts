@@ -36,7 +36,7 @@ const SLOW = [
   'test/remote/{redis,restore}.test.ts',
   'test/light-client/connection.test.ts',
   'test/log/{directory-lock,power}.test.ts',
-  'test/resp/{administration,clients}.test.ts',
+  'test/resp/{administration,clients,cluster,sentinel}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',

@@ -2,6 +2,14 @@
 import type { HoldfastError } from './errors.js';
 import type { Role } from './raft/types.js';
 
+/** The port of a peer for Redis clients. */
+export interface RespPort {
+  /** Where clients reach it, as `host:port`. */
+  readonly address: string;
+  /** Whether it accepts only TLS. */
+  readonly isTls: boolean;
+}
+
 /** A process, as another one sees it. */
 export interface PeerStatus {
   readonly name: string;
@@ -15,6 +23,8 @@ export interface PeerStatus {
   readonly up: boolean;
   /** If it is not connected: why the last attempt failed, if there was one. */
   readonly error?: string | undefined;
+  /** Its port for Redis clients, if other machines can use it. If the peer is not connected: the last known one. */
+  readonly resp?: RespPort;
 }
 
 /** Receives the events of a store. `fields` has `store`, `event` and the details. `console` and pino fit this type. */

@@ -132,7 +132,7 @@ export type {
   Variant,
 } from './commands/variants.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
-export type { CertificateStatus, Logger, StoreEvents } from './events.js';
+export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
 export type { Histogram } from './histogram.js';

@@ -1,6 +1,7 @@
 /** Checks the options of `open` and adds the defaults. Unknown options and invalid values throw at once. */
 
 import { createHash, randomBytes } from 'node:crypto';
+import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { BackupOptions } from './backups/schedule.js';
 import { checkSignal } from './commands/options.js';
@@ -11,7 +12,7 @@ import type { NativeMemoryLimit } from './native/addon.js';
 import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
 import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
 import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
-import { isLoopback, parseAddress } from './net/address.js';
+import { formatAddress, isLoopback, parseAddress } from './net/address.js';
 import type { PeerRole } from './net/handshake.js';
 import type { LinkPeer } from './net/link.js';
 import type { TlsSource } from './net/tls-files.js';
@@ -175,6 +176,20 @@ export interface RespOptions {
    * `resp.tls.caFile` is set.
    */
   protectedMode?: boolean | undefined;
+  /**
+   * The host that `SENTINEL`, `CLUSTER` and `INFO` name for this port on all peers. Needs `port`. Default: `host`, or
+   * the host of this peer in `peers` if the port listens on all addresses.
+   */
+  announceHost?: string | undefined;
+  /** The port that these commands name, for NAT and containers. Needs `port`. Default: the port that is open. */
+  announcePort?: number | undefined;
+  /** The name of the master for Sentinel clients. The same on every peer. Default: `'mymaster'`. */
+  masterName?: string | undefined;
+  /**
+   * Makes the port a node of a Redis Cluster, which replies with `MOVED` for keys of other leaders. The same on every
+   * peer. Needs `port`. Default: false, so the port serves all keys.
+   */
+  cluster?: boolean | undefined;
 }
 
 /** Addresses for Redis clients with all defaults. */
@@ -183,6 +198,20 @@ export interface CheckedRespOptions<Tls = TlsSource> {
   readonly tcp: { readonly port: number; readonly host: string } | undefined;
   readonly path: string | undefined;
   readonly access: ReturnType<typeof checkAccess>;
+  readonly discovery: Discovery;
+}
+
+/** How Sentinel and cluster clients find the port. */
+export interface Discovery {
+  /** The announced host. Empty for a store without peers that listens on all addresses. */
+  readonly host: string;
+  /** The announced port, if it differs from the open one. */
+  readonly port: number | undefined;
+  readonly isTls: boolean;
+  /** Whether the other peers may name the address. False for loopback if they run on other machines. */
+  readonly isShared: boolean;
+  readonly masterName: string;
+  readonly isCluster: boolean;
 }
 
 /** Listeners for each event. */
@@ -255,6 +284,14 @@ const NAMES = [
   'logger',
 ] as const satisfies readonly (keyof OpenOptions)[];
 
+const RESP_NAMES = [
+  ...(['port', 'host', 'path', 'tls', 'password', 'users', 'aclFile', 'protectedMode'] as const),
+  ...(['announceHost', 'announcePort', 'masterName', 'cluster'] as const),
+] satisfies (keyof RespOptions)[];
+
+/** Matches `0.0.0.0` and `::`. */
+const ALL_ADDRESSES = /^[0.:]+$/;
+
 /**
  * Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option.
  */
@@ -299,7 +336,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     snapshotLogBytes: whole(options.snapshotLogBytes ?? 64 * 1024 * 1024, 'snapshotLogBytes', 1024, 2 ** 40),
     rollbackWindowMs: whole(options.rollbackWindowMs ?? 86_400_000, 'rollbackWindowMs', 0, 2 ** 40),
     memoryLimit: checkMemoryOptions(options),
-    resp: checkResp(options),
+    resp: checkResp(options, self, peers),
     backup: checkBackup(options.backup),
     signal: checkSignal(options.signal),
     on: checkListeners(options.on ?? {}),
@@ -403,18 +440,19 @@ export function socketPath(value: unknown, name: string): string {
   throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
 }
 
-function checkResp({ resp, insecure }: OpenOptions): CheckedOptions['resp'] {
+function checkResp(
+  { resp, insecure }: OpenOptions,
+  self: LinkPeer,
+  peers: readonly LinkPeer[],
+): CheckedOptions['resp'] {
   if (resp === undefined) return undefined;
   if (typeof resp !== 'object' || resp === null) throw new TypeError('resp must be an object');
-  unknownNames(
-    resp,
-    ['port', 'host', 'path', 'tls', 'password', 'users', 'aclFile', 'protectedMode'],
-    'option of resp',
-  );
+  unknownNames(resp, RESP_NAMES, 'option of resp');
   const { port, host, path } = resp;
   if (port === undefined && (path === undefined || host !== undefined))
     throw new TypeError('resp needs a port or a path, and resp.host needs a port');
-  if (port === undefined && resp.tls !== undefined) throw new TypeError('resp.tls needs a port');
+  const needsPort = (['tls', 'announceHost', 'announcePort', 'cluster'] as const).find((name) => resp[name]);
+  if (port === undefined && needsPort !== undefined) throw new TypeError(`resp.${needsPort} needs a port`);
   const tcp =
     port === undefined
       ? undefined
@@ -423,8 +461,39 @@ function checkResp({ resp, insecure }: OpenOptions): CheckedOptions['resp'] {
     tcp,
     tls: checkRespTls(resp.tls),
     access: checkAccess(resp, insecure),
+    discovery: checkDiscovery(resp, self, peers),
     path: path === undefined ? undefined : socketPath(path, 'resp.path'),
   };
+}
+
+function checkDiscovery(resp: RespOptions, self: LinkPeer, peers: readonly LinkPeer[]): Discovery {
+  const { announceHost, announcePort, masterName = 'mymaster', cluster = false } = resp;
+  if (typeof cluster !== 'boolean') throw new TypeError('resp.cluster must be a boolean');
+  if (!/^[!-~]+$/.test(text(masterName, 'resp.masterName')))
+    throw new TypeError('resp.masterName must consist of ASCII characters other than spaces');
+  let host =
+    announceHost === undefined ? (resp.host ?? '127.0.0.1') : text(announceHost, 'resp.announceHost');
+  if (announceHost !== undefined) checkAnnouncedHost(host);
+  else if (ALL_ADDRESSES.test(host) && self.address !== '') host = parseAddress(self.address).host;
+  else if (ALL_ADDRESSES.test(host)) host = peers.length === 0 ? '' : hostname();
+  const isOneMachine = peers.every(({ address }) => isLoopback(parseAddress(address).host));
+  return {
+    host,
+    port: announcePort === undefined ? undefined : whole(announcePort, 'resp.announcePort', 1, 65_535),
+    isTls: resp.tls !== undefined,
+    isShared: announceHost !== undefined || isOneMachine || !isLoopback(host),
+    masterName,
+    isCluster: cluster,
+  };
+}
+
+function checkAnnouncedHost(host: string): void {
+  try {
+    if (!ALL_ADDRESSES.test(parseAddress(formatAddress({ host, port: 1 })).host)) return;
+  } catch {
+    // The error of the parser would name a port.
+  }
+  throw new TypeError('resp.announceHost must be a host name or the IP address of a machine, without a port');
 }
 
 /** Checks how the port for Redis clients is protected. `resp/acl/setup.ts` checks the rules of the users. */

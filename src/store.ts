@@ -28,6 +28,7 @@ import {
   type CheckedOptions,
   type CheckedRespOptions,
   checkOpenOptions,
+  type Discovery,
   digestOf,
   type OpenOptions,
 } from './options.js';
@@ -81,6 +82,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
   #acl: AclSetup | undefined;
+  #discovery: Discovery | undefined;
   #settings: Settings = new Map();
   #resp: Endpoint | undefined;
   #tls: readonly TlsSource[] = [];
@@ -340,6 +342,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   async listen(addresses: CheckedRespOptions | undefined, settings: Settings, acl?: AclSetup): Promise<void> {
     this.#acl = acl;
     this.#settings = settings;
+    this.#discovery = addresses?.discovery;
     if (addresses === undefined) return;
     const onFault = (fault: HoldfastError): void => {
       void this.close();
@@ -369,6 +372,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       keyspaces: this.#engine.keyspaces,
       settings: this.#settings,
       acl: this.#acl,
+      discovery: this.#discovery,
     });
     return use(this.#resp);
   }
@@ -389,6 +393,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
         return this.#engine.compactLogs !== undefined;
       },
       ...this.upstream.services(),
+      transferTo: (name) => this.#engine.changeMembers({ action: 'transfer', name }),
       requestShutdown: async (client) => {
         queueMicrotask(() => this.#events.emit('shutdown', { client }));
         return this.#events.listenerCount('shutdown') > 0;

@@ -147,3 +147,9 @@ export async function readSecret(
   if (secret === '') throw new FileError('IO', `the secret file ${secretFile} is empty`);
   return secret;
 }
+
+/** Parses a switch that can also come from an environment variable. */
+export function yesOrNo(text: string): boolean {
+  if (text !== 'yes' && text !== 'no') throw new InvalidArgumentError('It must be yes or no.');
+  return text === 'yes';
+}

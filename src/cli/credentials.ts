@@ -27,7 +27,8 @@ export interface ListenerFlags extends CredentialFlags {
   protectedMode?: boolean;
 }
 
-function withVariable(flags: string, description: string): Option {
+/** Returns an option with an environment variable that is named after its flag. */
+export function withVariable(flags: string, description: string): Option {
   const option = new Option(flags, description);
   return option.env(`HOLDFAST_${option.name().toUpperCase().replaceAll('-', '_')}`);
 }

@@ -3,8 +3,8 @@ import { Command, Option } from 'commander';
 import type { MemberRequest } from '../cluster/member-changes.js';
 import { withoutCredentials } from '../errors.js';
 import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
-import { address, addresses, limitList, peerList, seconds, size, wholeNumber } from './arguments.js';
-import { withCredentials, withListenerSecurity } from './credentials.js';
+import { address, addresses, limitList, peerList, seconds, size, wholeNumber, yesOrNo } from './arguments.js';
+import { withCredentials, withListenerSecurity, withVariable } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
@@ -135,6 +135,25 @@ function withLog(command: Command): Command {
     );
 }
 
+function withDiscovery(command: Command): Command {
+  return command
+    .addOption(
+      withVariable('--resp-announce-host <host>', 'host that Sentinel and cluster clients are sent to'),
+    )
+    .addOption(
+      withVariable('--resp-announce-port <port>', 'port that they are sent to').argParser(
+        wholeNumber(1, PORT_MAX),
+      ),
+    )
+    .addOption(withVariable('--resp-master-name <name>', 'name for Sentinel clients (default: mymaster)'))
+    .addOption(
+      withVariable(
+        '--resp-cluster <yes|no>',
+        'reply with MOVED, like a Redis Cluster (default: no)',
+      ).argParser(yesOrNo),
+    );
+}
+
 function withMonitoring(command: Command): Command {
   return command
     .addOption(
@@ -191,7 +210,7 @@ function serve(finish: Finish): Command {
       ),
     )
     .option('--json', 'log lines as JSON');
-  return withBackups(withLimits(withMonitoring(withLog(withListenerSecurity(command)))))
+  return withBackups(withLimits(withMonitoring(withLog(withListenerSecurity(withDiscovery(command))))))
     .addHelpText(
       'after',
       examples(

@@ -29,6 +29,10 @@ export interface ServeOptions extends MonitoringOptions, ListenerFlags {
   respPort?: number;
   respHost: string;
   respPath?: string;
+  respAnnounceHost?: string;
+  respAnnouncePort?: number;
+  respMasterName?: string;
+  respCluster?: boolean;
   maxMemory?: number;
   maxMemoryPolicy?: MaxMemoryPolicy;
   maxMemorySamples?: number;
@@ -125,6 +129,10 @@ function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 're
       path: respPath,
       password,
       aclFile: options.aclFile,
+      announceHost: options.respAnnounceHost,
+      announcePort: options.respAnnouncePort,
+      masterName: options.respMasterName,
+      cluster: options.respCluster,
       ...(options.protectedMode === false && { protectedMode: false }),
       tls: respTlsOf(options),
       ...(respPort !== undefined && { port: respPort, host: respHost }),

@@ -17,6 +17,8 @@ import { storeStatusOf } from './store-status.js';
 export interface AttachedEngine {
   readonly executor: EncodedExecutor;
   status(): Promise<StoreStatus>;
+  /** Called when a leader or a peer has changed. */
+  onChange?: () => void;
 }
 
 /** Attaches this thread to a store. */
@@ -37,6 +39,7 @@ interface StatusQuery {
 
 class AttachedPeer implements AttachedEngine {
   readonly executor: EncodedExecutor;
+  onChange = (): void => {};
   readonly #name: string;
   readonly #ports: readonly MessagePort[];
   readonly #clients: readonly ShardClient[];
@@ -86,8 +89,11 @@ class AttachedPeer implements AttachedEngine {
 
   #receive(message: FromWorker): void {
     if (isShardReply(message)) this.#clients[message.shard]?.receive(message);
-    else if (message.type === 'peers') this.#peers = message.peers;
-    else if (message.type === 'status') {
+    else if (message.type === 'event') this.onChange();
+    else if (message.type === 'peers') {
+      this.#peers = message.peers;
+      this.onChange();
+    } else if (message.type === 'status') {
       this.#queries.get(message.id)?.resolve(message.shards);
       this.#queries.delete(message.id);
     } else if (message.type === 'fault') {

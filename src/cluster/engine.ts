@@ -8,7 +8,7 @@ import { installMetered } from '../commands/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/sync.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
-import type { PeerStatus } from '../events.js';
+import type { PeerStatus, RespPort } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import type { PeerRole } from '../net/handshake.js';
@@ -137,6 +137,8 @@ export interface Engine {
   dial?(): Duplex | Promise<Duplex>;
   /** With a log and the option `resp`: a port to each shard worker, for the worker of the Redis clients. */
   readonly shardPorts?: readonly MessagePort[];
+  /** With a log: reports the port for Redis clients to the other peers. `undefined` withdraws it. */
+  announceResp?(resp: RespPort | undefined): void;
   /** Returns the sources of messages and changed keys. */
   sources(): Sources;
   readonly local: StoreReads;

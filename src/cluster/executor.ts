@@ -60,7 +60,7 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
   const writes = requests.some(({ command }) => command.write);
   if (writes || strategy === 'log') {
     if (deps.clients.length > 1) spreadScripts(deps.clients, requests, route);
-    const replies = clientsOf(deps, route).map((client) => operation.send(client));
+    const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
     if (writes) deps.blockedClients.follow(requests);
     const [first] = replies;
     if (first === undefined) throw new RangeError(`there is no shard ${route}`);
@@ -79,8 +79,12 @@ async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }
   return reply;
 }
 
-function clientsOf({ clients }: ExecutorDeps, route: Route): readonly ShardClient[] {
-  if (route === 'all') return clients;
+function clientsOf(
+  { clients }: ExecutorDeps,
+  route: Route,
+  only?: readonly number[],
+): readonly ShardClient[] {
+  if (route === 'all') return clients.filter((_, shard) => only?.includes(shard) ?? true);
   const shard = route === 'any' ? 0 : route;
   return clients.slice(shard, shard + 1);
 }

@@ -17,7 +17,13 @@ import type { UpgradeRequest } from './version-changes.js';
 import { memberOf, witnessConflict } from './witness-members.js';
 
 /** A request to the leader of shard 0. */
-export type MemberRequest = MemberChange | UpgradeRequest;
+export type MemberRequest = MemberChange | UpgradeRequest | TransferRequest;
+
+/** Transfers the leadership of shard 0 to the member `name`. It is done when the transfer has begun. */
+interface TransferRequest {
+  readonly action: 'transfer';
+  readonly name: string;
+}
 
 /** A change that an operator requests. It can be repeated. */
 export type MemberChange =

@@ -3,6 +3,7 @@
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
 import { HoldfastError } from '../errors.js';
+import type { RespPort } from '../events.js';
 import { encodeFrame, FrameKind, noShard } from '../net/frame.js';
 import { decodeJson, encodeJson } from '../net/json-body.js';
 import { votersOf } from '../raft/configuration.js';
@@ -10,6 +11,7 @@ import { majority } from '../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../raft/types.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { HostStatus, PeerInfo, ShardId, ShardReport } from './protocol.js';
+import { readRespPort } from './resp-ports.js';
 import { failureOf } from './shard-worker.js';
 import type { Network } from './transport.js';
 
@@ -46,7 +48,7 @@ export class MemberService {
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#canStop(request.name);
     const reply = await this.#ask(request);
-    if (!reply.done) return reply;
+    if (!reply.done || request.action === 'transfer') return reply;
     return reply.version === undefined ? this.#isComplete(reply.voters) : this.#hasVersion(reply.version);
   }
 
@@ -166,16 +168,25 @@ export class MemberService {
 const waiting = (reason: string): MemberReply => ({ done: false, reason });
 const noLeader = waiting('shard 0 has no leader');
 
-/** What a process reports: how many others it reaches, and the shards that it leads. */
-export function encodeReport(reach: number, shards: readonly HostStatus[]): Buffer {
+/** What a process reports: how many others it reaches, the shards that it leads, and its port for Redis clients. */
+interface Report {
+  readonly reach: number;
+  readonly shards: readonly ShardReport[];
+  readonly resp: RespPort | undefined;
+}
+
+/** Encodes a {@link Report}. */
+export function encodeReport(reach: number, shards: readonly HostStatus[], resp: Report['resp']): Buffer {
   const led = shards.filter(({ role }) => role === 'leader');
   const reports = led.map(({ shard, term, voters, current, matches, version }): ShardReport => {
     return { shard, term, voters, current, matches, version: { current: version.current } };
   });
-  return encodeFrame(FrameKind.report, noShard, Buffer.from(JSON.stringify({ reach, shards: reports })));
+  const report: Report = { reach, shards: reports, resp };
+  return encodeFrame(FrameKind.report, noShard, Buffer.from(JSON.stringify(report)));
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */
-export function decodeReport(body: Buffer): { reach: number; shards: readonly ShardReport[] } {
-  return decodeJson(body) as { reach: number; shards: readonly ShardReport[] };
+export function decodeReport(body: Buffer): Report {
+  const report = decodeJson(body) as Report;
+  return { ...report, resp: readRespPort(report.resp) };
 }

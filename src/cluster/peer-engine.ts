@@ -6,7 +6,7 @@ import { BlockedClients } from '../commands/blocked-clients.js';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
-import type { PeerStatus, StoreEvents } from '../events.js';
+import type { PeerStatus, RespPort, StoreEvents } from '../events.js';
 import { localSources } from '../feeds/local-sources.js';
 import type { Sources } from '../feeds/sources.js';
 import {
@@ -171,6 +171,10 @@ export class PeerEngine implements Engine {
     const metrics = await this.#metrics.read();
     const ageMs = this.local.staleness();
     return { hasQuorum: this.hasQuorum, stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined, ...metrics };
+  }
+
+  announceResp(resp: RespPort | undefined): void {
+    this.#peer.announceResp(resp);
   }
 
   compactLogs(): void {

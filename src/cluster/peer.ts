@@ -6,6 +6,7 @@
 import { availableParallelism, tmpdir } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import { copyError, HoldfastError } from '../errors.js';
+import type { RespPort } from '../events.js';
 import { newDurations } from '../histogram.js';
 import { limits } from '../limits.js';
 import { DirectoryLock } from '../log/directory-lock.js';
@@ -255,6 +256,11 @@ export class Peer {
    */
   transfer(shard: ShardId, to: MemberId | undefined): Promise<boolean> {
     return this.#query(this.#transfers, (id) => this.#post({ type: 'transfer', id, shard, to }));
+  }
+
+  /** Reports the port for Redis clients to the other peers. */
+  announceResp(resp: RespPort | undefined): void {
+    this.#workers[0]?.postMessage({ type: 'resp', resp } satisfies ToWorker);
   }
 
   /** Starts a snapshot of each shard. */

@@ -73,18 +73,19 @@ export class Placement {
     shards: readonly HostStatus[],
     nowMs: Milliseconds,
   ): readonly Move[] {
-    const [first] = led;
-    if (first === undefined || nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
+    // Shard 0 stays, because Sentinel clients reconnect when its leader changes.
+    const last = led.toSorted((a, b) => a.shard - b.shard).at(-1);
+    if (last === undefined || nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
     const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
     const target = [...this.#up]
       .filter(([peer, sinceMs]) => {
         const isSettled = nowMs - sinceMs >= SETTLED_MS && this.#reach.get(peer) === this.reach;
-        return isSettled && first.voters.includes(peer);
+        return isSettled && last.voters.includes(peer);
       })
       .map(([peer]) => ({ peer, leads: leads(peer) }))
       .sort((a, b) => a.leads - b.leads)[0];
     if (target === undefined || target.leads > leads(self) - 2) return [];
     this.#balancedAtMs = nowMs;
-    return [{ shard: first.shard, to: target.peer }];
+    return [{ shard: last.shard, to: target.peer }];
   }
 }

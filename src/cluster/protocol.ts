@@ -1,6 +1,7 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
+import type { RespPort } from '../events.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
@@ -74,6 +75,8 @@ export type ToWorker =
   | Founded
   /** The certificates have changed. */
   | { readonly type: 'tls'; readonly tls: TlsMaterial }
+  /** The port for Redis clients is open, or about to close. */
+  | { readonly type: 'resp'; readonly resp: RespPort | undefined }
   | { readonly type: 'drain' }
   /** This peer has caught up in all shards. */
   | { readonly type: 'caughtUp' }
@@ -135,6 +138,7 @@ export interface PeerInfo {
   readonly up: boolean;
   /** If it is not: why the last connection or attempt failed. */
   readonly error: string | undefined;
+  readonly resp?: RespPort;
 }
 
 /** An event that the store reports to the application. */

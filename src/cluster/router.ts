@@ -8,7 +8,7 @@ import { type Argument, type CommandFact, native } from '../native/addon.js';
 import type { ShardId } from './protocol.js';
 
 /** Number of hash slots, as in Redis Cluster. */
-const SLOTS = 16_384;
+export const SLOTS = 16_384;
 
 /** A shard. `any`: the request has no key. `all`: it can use every key. */
 export type Route = ShardId | 'any' | 'all';
@@ -16,6 +16,11 @@ export type Route = ShardId | 'any' | 'all';
 /** Returns the shard of a slot. Each shard has a contiguous range of slots. */
 export function shardOfSlot(slot: number, shards: number): ShardId {
   return Math.floor((slot * shards) / SLOTS);
+}
+
+/** Returns the first slot of a shard, and {@link SLOTS} for `shard === shards`. */
+export function firstSlotOf(shard: ShardId, shards: number): number {
+  return Math.ceil((shard * SLOTS) / shards);
 }
 
 /** Returns the shard of a command. Throws `CROSSSLOT` if its keys belong to several shards. */

@@ -178,11 +178,16 @@ export class ShardWorker {
     this.#guard(() => this.host(shard)?.transfer(to));
   }
 
-  /** Changes the members or the cluster version, if this thread leads shard 0. */
+  /** Changes the members, the cluster version or the leader, if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply {
     const first = this.#shards.get(0);
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     this.alarm.changed();
+    if (request.action === 'transfer') {
+      const to = [...this.#network.connected.values()].find(({ name }) => name === request.name);
+      if (to !== undefined && first.host.transfer(to.id)) return { done: true };
+      return { done: false, reason: `${request.name} cannot take over now` };
+    }
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);

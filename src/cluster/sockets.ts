@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError, protocolError } from '../errors.js';
+import type { RespPort } from '../events.js';
 import { limits } from '../limits.js';
 import type { FoundingRecord } from '../log/identity.js';
 import { native } from '../native/addon.js';
@@ -31,6 +32,7 @@ import type {
   WorkerSetup,
 } from './protocol.js';
 import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
+import { RespPorts } from './resp-ports.js';
 import { SubscriberCounts } from './subscriber-counts.js';
 import type { ConnectedPeer, Network } from './transport.js';
 import { memberOf } from './witness-members.js';
@@ -74,6 +76,7 @@ export class Sockets implements Network {
   readonly #relayed = new Map<MessagePort, readonly HostStatus[]>();
   readonly connected = new Map<MemberId, ConnectedPeer>();
   readonly #placement = new Placement();
+  readonly #respPorts = new RespPorts();
   readonly #subscribers: SubscriberCounts;
   readonly #self: Member;
   /** From the options: where to look for the cluster. */
@@ -143,6 +146,14 @@ export class Sockets implements Network {
     this.#link?.setTls(tls);
   }
 
+  /** Reports the port of this process for Redis clients. */
+  setResp(resp: RespPort | undefined): void {
+    this.#respPorts.set(this.#self, resp);
+    this.#reportedReach = undefined;
+    this.#report();
+    this.announce();
+  }
+
   isUp(peer: MemberId): boolean {
     return this.connected.has(peer);
   }
@@ -206,10 +217,10 @@ export class Sockets implements Network {
       };
     });
     const replicas = processes.filter(({ id }) => known.every((member) => member.id !== id));
-    return [
+    return this.#respPorts.addTo([
       ...members,
       ...replicas.map((replica) => ({ ...replica, isMember: false, up: true, error: undefined })),
-    ];
+    ]);
   }
 
   /** Returns the leader of shard 0. The host of this shard is on this thread. */
@@ -241,7 +252,7 @@ export class Sockets implements Network {
     const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader');
     if (led.length === 0 && reach === this.#reportedReach) return;
-    const frame = encodeReport(reach, led);
+    const frame = encodeReport(reach, led, this.#respPorts.of(this.#self.id));
     this.#reportedReach = reach;
     for (const peer of this.connected.keys())
       if (!this.send(peer, 'control', frame)) this.#reportedReach = undefined;
@@ -316,6 +327,8 @@ export class Sockets implements Network {
     this.#toRelays({ type: 'up', peer });
     this.#owner.up(peer);
     this.#subscribers.up(peer);
+    // The new process needs the port before it replies to its first Redis client.
+    if (this.#respPorts.of(this.#self.id) !== undefined) this.#report();
   }
 
   #disconnect(id: MemberId): void {
@@ -324,6 +337,7 @@ export class Sockets implements Network {
     this.connected.delete(id);
     this.#placement.down(id);
     this.#subscribers.down(id);
+    this.#respPorts.down(peer, this.isMember(peer.name));
     this.#membership.down(id);
     this.#toRelays({ type: 'down', peer: id });
     this.#owner.down(peer);
@@ -350,7 +364,9 @@ export class Sockets implements Network {
           this.#heartbeat(shard, sentBy(from, message));
         break;
       case FrameKind.report: {
-        const { reach, shards } = decodeReport(frame.body);
+        const { reach, shards, resp } = decodeReport(frame.body);
+        const sender = this.connected.get(from);
+        if (sender !== undefined && this.#respPorts.set(sender, resp)) this.announce();
         this.#placement.reported(from, reach);
         this.service.reported(shards);
         this.#owner.reported(shards);

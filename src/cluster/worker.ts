@@ -3,6 +3,7 @@
  * other peers.
  */
 import { parentPort, workerData } from 'node:worker_threads';
+import type { RespPort } from '../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../log/identity.js';
 import { native } from '../native/addon.js';
 import { FrameKind } from '../net/frame.js';
@@ -36,6 +37,8 @@ interface WorkerThread {
   leave(): void;
   /** Replaces the certificates. Only the worker with the sockets has any. */
   setTls?(tls: TlsMaterial): void;
+  /** Reports the port for Redis clients to the other peers. Only the worker with the sockets does. */
+  setResp?(resp: RespPort | undefined): void;
   /** Closes connections and files. `clean`: the logs contain everything that was acknowledged. */
   end(clean: boolean): Promise<void>;
 }
@@ -57,7 +60,8 @@ setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWork
 function post(message: FromWorker): void {
   if (isShardReply(message)) callers.get(message.shard)?.deliver(message);
   else toApplication(message);
-  if (message.type === 'peers' || message.type === 'fault') toRespWorker(message);
+  const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
+  if (isLeaderEvent || message.type === 'peers' || message.type === 'fault') toRespWorker(message);
 }
 
 function receive(message: ToWorker, caller: Caller): void {
@@ -79,6 +83,9 @@ function receive(message: ToWorker, caller: Caller): void {
       break;
     case 'tls':
       thread.setTls?.(message.tls);
+      break;
+    case 'resp':
+      thread.setResp?.(message.resp);
       break;
     case 'caughtUp':
       identity?.caughtUp();
@@ -161,6 +168,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     change: (request) => network.service.request(request),
     leave: () => network.leave(),
     setTls: (tls) => network.setTls(tls),
+    setResp: (resp) => network.setResp(resp),
     end: async (clean) => {
       await network.close();
       identity?.close(clean);

@@ -37,6 +37,8 @@ export interface Request {
   readonly database?: number | undefined;
   /** The id of a subscriber in this process that receives no invalidations for this request. */
   readonly origin?: number | undefined;
+  /** The shards that run a write of a Redis client on all keys. Default: all. */
+  readonly shards?: readonly number[] | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
 }

@@ -46,10 +46,10 @@ export function dial(address: string, tls: TlsSource | undefined): Socket {
   return connectTo(parseAddress(address), tls?.current).setKeepAlive(true, limits.linkPingMs);
 }
 
-/** Sends `AUTH` as the first request of a socket, and removes the reply. */
-export async function authenticate(socket: Socket, auth: readonly string[]): Promise<void> {
+/** Sends a request before a Redis client uses the socket, and removes the reply. `what` names it in the error. */
+export async function prepare(socket: Socket, argv: readonly string[], what: string): Promise<void> {
   const timer = setTimeout(() => socket.destroy(), limits.linkHandshakeMs);
-  socket.write(encodeCommand(auth));
+  socket.write(encodeCommand(argv));
   let reply = '';
   await new Promise<void>((resolve) => {
     socket.once('close', resolve).on('data', (piece: Buffer) => {
@@ -61,10 +61,7 @@ export async function authenticate(socket: Socket, auth: readonly string[]): Pro
   socket.removeAllListeners('data');
   if (reply === OK) return;
   socket.destroy();
-  throw new HoldfastError(
-    /^-(\w+)/.exec(reply)?.[1] ?? 'IO',
-    'the peer has not accepted username and password',
-  );
+  throw new HoldfastError(/^-(\w+)/.exec(reply)?.[1] ?? 'IO', `the peer has not accepted ${what}`);
 }
 
 export class Connection {

@@ -13,7 +13,7 @@ import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import { LightClient } from './client.js';
-import { authenticate, dial } from './connection.js';
+import { dial, isSocketPath, prepare } from './connection.js';
 import type { ConnectOptions } from './options.js';
 import { encodeCommand, encodeTransaction } from './request.js';
 import { lightSources } from './sources.js';
@@ -94,10 +94,13 @@ export class LightEngine implements Engine {
   }
 
   async dial(): Promise<Socket> {
-    const socket = dial(this.#client.address, this.#options.tls);
+    const { address } = this.#client;
+    const socket = dial(address, this.#options.tls);
     this.#sockets.add(socket);
     socket.on('error', () => socket.destroy()).on('close', () => this.#sockets.delete(socket));
-    if (this.#options.auth.length > 0) await authenticate(socket, this.#options.auth);
+    if (this.#options.auth.length > 0) await prepare(socket, this.#options.auth, 'username and password');
+    // The port may have the option `cluster`.
+    if (!isSocketPath(address)) await prepare(socket, ['HOLDFAST.FORWARD'], 'the connection');
     return socket;
   }
 

@@ -1,13 +1,16 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
 import type { StoreStatus } from '../cluster/engine.js';
+import type { MemberReply } from '../cluster/member-changes.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
+import type { Discovery } from '../options.js';
 import type { User } from './acl/rules.js';
 import type { Users } from './acl/users.js';
 import type { ReplicaOfSettings, UpstreamServices } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { Subscriptions } from './subscriptions.js';
+import type { Topology } from './topology/view.js';
 import type { Tracking } from './tracking.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
@@ -71,6 +74,10 @@ export class Client {
   replies: 'ON' | 'OFF' | 'SKIP' = 'ON';
   noEvict = false;
   noTouch = false;
+  /** Whether the port is a node of a Redis Cluster for this client. */
+  isClusterClient = false;
+  /** Whether the client has sent `READONLY`, so that its reads are not redirected. */
+  readsAnyShard = false;
   /** Whether its next request waits because of `CLIENT PAUSE`. */
   isPaused = false;
   /** Whether `CLIENT KILL` has begun to close its connection. */
@@ -122,6 +129,7 @@ export class Client {
     this.replies = 'ON';
     this.noEvict = false;
     this.noTouch = false;
+    this.readsAnyShard = false;
     this.stopMonitor?.();
   }
 }
@@ -135,6 +143,8 @@ export interface StoreServices extends UpstreamServices {
   save(path: string): Promise<void>;
   /** Starts a snapshot of each shard. Returns false if the store has no log. */
   compactLogs(): Promise<boolean>;
+  /** Asks the leader of shard 0 to transfer its leadership to the member `name`. */
+  transferTo(name: string): Promise<MemberReply>;
   /** Emits the event `shutdown`. Returns false if it has no listener. */
   requestShutdown(client: string): Promise<boolean>;
   status(): Promise<StoreStatus>;
@@ -162,6 +172,10 @@ export interface ServerContext {
   readonly settings: Settings;
   readonly replicaOf: ReplicaOfSettings;
   readonly port: number;
+  /** Missing without the option `resp`. */
+  readonly discovery?: Discovery | undefined;
+  /** Returns the topology after the last change. Only the thread of the port has this function. */
+  readonly recentTopology?: (() => Topology | undefined) | undefined;
   readonly startedAtMs: number;
 }
 

@@ -17,6 +17,8 @@ export interface ConnectionCommand {
   readonly arity: number;
   readonly run: Run;
   readonly subcommands?: ReadonlyMap<string, ConnectionCommand>;
+  /** For subcommands of Redis that do not exist here: the reason, and what to use instead. */
+  readonly unsupported?: Readonly<Record<string, string>>;
 }
 
 /** Returns the error reply for a wrong number of arguments. */

@@ -5,6 +5,7 @@ import { REDACTED } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { SlowThresholds } from '../native/addon-activity.js';
+import type { CheckedRespOptions } from '../options.js';
 import { ACL_SETTINGS } from './acl/settings.js';
 import type { Client, ServerContext, Settings } from './client.js';
 import { integerOf } from './command.js';
@@ -45,7 +46,7 @@ const LOCAL_SETTINGS = new Map([
 /** The checked options of a store that Redis has a setting for, and that never change. */
 export interface StoreConfig {
   readonly dir: string | undefined;
-  readonly resp?: { readonly access: { readonly aclFile: string | undefined } } | undefined;
+  readonly resp?: Pick<CheckedRespOptions, 'access' | 'discovery'> | undefined;
   readonly fsync: 'always' | 'everysec';
 }
 
@@ -83,7 +84,7 @@ export function settingsOf({ dir, fsync, resp }: StoreConfig): Settings {
     ['timeout', '0'],
     ['aclfile', resp?.access.aclFile ?? ''],
     ['acl-pubsub-default', 'resetchannels'],
-    ['cluster-enabled', 'no'],
+    ['cluster-enabled', resp?.discovery.isCluster ? 'yes' : 'no'],
   ]);
 }
 

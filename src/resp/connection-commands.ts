@@ -30,6 +30,8 @@ import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';
 import { REPLICATION } from './replication/commands.js';
 import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
+import { CLUSTER_COMMANDS } from './topology/cluster.js';
+import { SENTINEL } from './topology/sentinel.js';
 import { wait } from './wait.js';
 
 function ping(argv: readonly Buffer[]): string {
@@ -51,6 +53,12 @@ function select([, index]: readonly Buffer[], client: Client): string {
   const database = databaseOf(index);
   if (typeof database === 'string') return database;
   client.database = database;
+  return encode.OK;
+}
+
+/** Turns off `MOVED` for a connection. A light client opens such connections for `holdfast/ioredis`. */
+function forward(_: readonly Buffer[], client: Client): string {
+  client.isClusterClient = false;
   return encode.OK;
 }
 
@@ -89,20 +97,24 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['LOLWUT', { arity: -1, run: lolwut }],
   ...Object.entries(PERSISTENCE),
   ...Object.entries(REPLICATION),
+  ...Object.entries(CLUSTER_COMMANDS),
+  ['SENTINEL', SENTINEL],
   [
     'INFO',
     {
       arity: -1,
-      run: async ([, ...sections], { protocol }, server) => {
+      run: async ([, ...sections], client, server) => {
         const text = await infoText(
           server,
+          client,
           sections.map((section) => section.toString('latin1')),
         );
-        return encode.verbatim(text, protocol);
+        return encode.verbatim(text, client.protocol);
       },
     },
   ],
   // For light clients.
+  ['HOLDFAST.FORWARD', { arity: 1, run: forward }],
   ['HOLDFAST.CHANGES', { arity: -2, run: changesPage }],
   [
     'HOLDFAST.STATUS',
@@ -135,6 +147,8 @@ export function connectionCommand(name: string, argv: readonly Buffer[]): BoundC
   if (!fitsArity(command.arity, argv.length)) return wrongArity(name);
   if (command.subcommands !== undefined && argv.length > 1) {
     const subcommand = nameOf(argv[1]);
+    const instead = command.unsupported?.[subcommand];
+    if (instead !== undefined) return encode.error(`ERR ${name} ${subcommand} is not supported: ${instead}`);
     command = command.subcommands.get(subcommand);
     if (command === undefined) {
       // The store has other subcommands, such as MEMORY USAGE.

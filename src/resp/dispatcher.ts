@@ -24,6 +24,8 @@ import { GATES } from './gates.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
+import { executeOnOwnShards, isPerNode } from './topology/per-node.js';
+import { redirectionOf } from './topology/redirect.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
 import { WatchedKeys } from './watched-keys.js';
@@ -56,6 +58,8 @@ const ORDERED = new Set([
   'LATENCY',
   'MEMORY',
   'CONFIG',
+  'CLUSTER',
+  'SENTINEL',
   'DEBUG',
   'WAIT',
   'HOLDFAST.WAITREPLICAS',
@@ -97,7 +101,7 @@ export class Dispatcher {
     this.#watched = new WatchedKeys(executor);
     this.#client = client;
     this.#server = server;
-    this.#pipelines = new Pipelines(executor, client);
+    this.#pipelines = new Pipelines(executor, client, (shard) => !redirectionOf(shard, client, server));
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -139,7 +143,8 @@ export class Dispatcher {
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
     const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#barrierReads > 0;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
-    if (!GATES.every((gate) => gate.isOpen(this.#client, this.#server))) return undefined;
+    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
+      return undefined;
     const pipeline = this.#pipelines.start(input, start, this.#logRequests);
     if (pipeline?.replies instanceof Promise) {
       this.#logRequests++;
@@ -333,6 +338,10 @@ export class Dispatcher {
       this.#client,
     );
     if (!command.write && !this.#reserveReply(request)) return undefined;
+    if (this.#client.isClusterClient && isPerNode(command))
+      return this.#run(command.write, (strategy) =>
+        executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
+      );
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
   }
 

@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import { Worker } from 'node:worker_threads';
 import type { Attachment, Engine } from '../cluster/engine.js';
 import { HoldfastError } from '../errors.js';
+import { formatAddress } from '../net/address.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { CheckedRespOptions } from '../options.js';
 import type { StoreServices } from './client.js';
@@ -103,6 +104,9 @@ export class Endpoint {
     // The call fails if the worker has ended, which `onFault` reports.
     if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
     this.address = await link.call('listen', { ...addresses, tls: tls?.current });
+    const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
+    if (port !== undefined && host !== '' && isShared)
+      this.#engine.announceResp?.({ address: formatAddress({ host, port }), isTls });
   }
 
   /** The numbers of connections of both threads. */
@@ -124,6 +128,8 @@ export class Endpoint {
 
   /** Closes all connections after their last reply, and stops the worker. Never rejects. */
   async close(): Promise<void> {
+    // This peer can lead for a while longer, and no client may be sent to its closed port.
+    if (this.address !== undefined) this.#engine.announceResp?.(undefined);
     await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);
     await this.#worker?.terminate();
   }

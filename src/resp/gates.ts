@@ -2,6 +2,7 @@
 
 import { ACL_GATE } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
+import { REDIRECT_GATE } from './topology/redirect.js';
 
 /** A request for a known command with a valid number of arguments. */
 export interface GatedRequest {
@@ -14,11 +15,13 @@ export interface GatedRequest {
 
 /** A check of requests. */
 export interface Gate {
-  /** Whether all requests of the client pass at present. Native pipelines only run while all gates are open. */
+  /** Set if native pipelines make the check by themselves. They only run while all other gates are open. */
+  readonly isInPipelines?: true;
+  /** Whether all requests of the client pass at present. */
   isOpen(client: Client, server: ServerContext): boolean;
   /** Returns an error reply, or `undefined` if the request passes. Only called if the gate is not open. */
   refusalOf(request: GatedRequest, client: Client, server: ServerContext): string | undefined;
 }
 
 /** The gates, in the order of their checks. */
-export const GATES: readonly Gate[] = [ACL_GATE];
+export const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE];

@@ -32,19 +32,20 @@ export function hello(
     );
   }
   client.protocol = options.protocol;
+  if (options.protocol === 0) client.isClusterClient = false;
   client.name = options.name ?? client.name;
-  return describe(client.id, options.protocol, server);
+  return describe(client, server);
 }
 
-async function describe(id: number, protocol: ReplyEncoding, { status }: ServerContext): Promise<string> {
-  const { master } = roleOf(await status());
+async function describe({ id, protocol, isClusterClient }: Client, server: ServerContext): Promise<string> {
+  const { master } = roleOf(server, await server.status());
   return encode.map(
     [
       [encode.bulk('server'), encode.bulk('redis')],
       [encode.bulk('version'), encode.bulk(REDIS_VERSION)],
       [encode.bulk('proto'), encode.integer(protocol)],
       [encode.bulk('id'), encode.integer(id)],
-      [encode.bulk('mode'), encode.bulk('standalone')],
+      [encode.bulk('mode'), encode.bulk(isClusterClient ? 'cluster' : 'standalone')],
       [encode.bulk('role'), encode.bulk(master ? 'master' : 'replica')],
       [encode.bulk('modules'), encode.array([])],
     ],

@@ -6,7 +6,7 @@ import { hostname, machine, release, type } from 'node:os';
 import type { StoreStatus } from '../cluster/engine.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
-import type { ServerContext } from './client.js';
+import type { Client, ServerContext } from './client.js';
 import { array, bulk, integer } from './encode.js';
 import { withDefaults } from './info-defaults.js';
 import { memoryFields } from './memory.js';
@@ -14,65 +14,60 @@ import { persistenceFields } from './persistence.js';
 import { upstreamOf, withUpstream } from './replicaof.js';
 import { redisReplicas, replicaFields } from './replication/info.js';
 import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
+import { type Node, topologyOf } from './topology/view.js';
 
 /** The implemented version of Redis. */
 export const REDIS_VERSION = '7.2.0';
 /** The runs of the cron thread in a second. */
 const CRON_HZ = 10;
 
-type Section = (server: ServerContext, status: StoreStatus) => readonly Field[] | Promise<readonly Field[]>;
-
-/** Splits the address of a peer. It is for other peers, not for Redis clients. */
-function placeOf(address: string): { host: string; port: string } {
-  const colon = address.lastIndexOf(':');
-  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: address.slice(colon + 1) };
-}
+type Section = (
+  server: ServerContext,
+  status: StoreStatus,
+  client: Client,
+) => readonly Field[] | Promise<readonly Field[]>;
 
 /**
- * The role of this peer in the terms of Redis. The leader of the first shard is the master, the other peers are its replicas.
- * Unlike in Redis, they accept writes.
+ * The role of this peer in the terms of Redis: see {@link topologyOf}. Unlike in Redis, replicas accept writes. A peer
+ * without a port for Redis clients appears with port 0.
  */
 export interface RedisRole {
   readonly master: boolean;
-  /** Host of the leader. Empty if there is none. */
+  /** Host of the master. Empty if there is none. */
   readonly leaderHost: string;
-  readonly leaderPort: string;
+  readonly leaderPort: number;
   /** The applied index. */
   readonly offset: number;
-  readonly replicas: readonly { host: string; port: string; up: boolean; offset: number }[];
+  readonly replicas: readonly Node[];
 }
 
 /** Returns the role of the peer with this status. */
-export function roleOf(status: StoreStatus): RedisRole {
+export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
+  const { self, peers } = topologyOf(server, status);
   const [shard] = status.shards;
-  const leader = status.peers.find(({ name }) => name === shard?.leader);
-  const { host, port } = placeOf(leader?.address ?? ':0');
-  const others = status.peers.filter(({ name }) => name !== status.name);
+  const leader = self.master ?? peers.find(({ name }) => name === shard?.leader);
   return {
-    master: shard?.role === 'leader',
-    leaderHost: host,
-    leaderPort: port,
-    offset: shard?.applied ?? 0,
-    replicas: others.map(({ name, address, up }) => ({
-      ...placeOf(address),
-      up,
-      offset: shard?.followers?.[name] ?? 0,
-    })),
+    master: shard?.role === 'leader' || self.shards.length > 0,
+    leaderHost: leader?.host ?? '',
+    leaderPort: leader?.port ?? 0,
+    offset: self.offset,
+    replicas: peers.filter(
+      (node) => node !== self && node.up && node.shards.length === 0 && (node.master ?? self) === self,
+    ),
   };
 }
 
 /** Returns the reply to `ROLE`. */
 export function roleReply(server: ServerContext, status: StoreStatus): string {
-  const { master, leaderHost, leaderPort, offset, replicas } = roleOf(status);
+  const { master, leaderHost, leaderPort, offset, replicas } = roleOf(server, status);
   if (!master) {
     const state = leaderHost === '' ? 'connect' : 'connected';
     return array([
-      ...[bulk('slave'), bulk(leaderHost), integer(Number(leaderPort))],
+      ...[bulk('slave'), bulk(leaderHost), integer(leaderPort)],
       ...[bulk(state), integer(offset)],
     ]);
   }
-  const connected = replicas.filter(({ up }) => up);
-  const entries = [...connected, ...redisReplicas(server)].map(({ host, port, offset }) =>
+  const entries = [...replicas, ...redisReplicas(server)].map(({ host, port, offset }) =>
     array([bulk(host), bulk(String(port)), bulk(String(offset))]),
   );
   return array([bulk('master'), integer(offset), array(entries)]);
@@ -87,15 +82,16 @@ function runId({ keyspaces, startedAtMs }: ServerContext): string {
 
 /** Returns an id of the first shard's term, which is the same on all peers. */
 function replicationId(server: ServerContext, status: StoreStatus): string {
-  const { leaderHost, leaderPort } = roleOf(status);
-  return leaderHost === '' ? runId(server) : sha1(leaderHost, leaderPort, status.shards[0]?.term);
+  const [shard] = status.shards;
+  const address = status.peers.find(({ name }) => name === shard?.leader)?.address;
+  return address ? sha1(address, shard?.term) : runId(server);
 }
 
-function serverFields(server: ServerContext, { name }: StoreStatus): Field[] {
+function serverFields(server: ServerContext, { name }: StoreStatus, client: Client): Field[] {
   const uptimeSeconds = Math.floor((server.nowMs() - server.startedAtMs) / 1000);
   return Object.entries({
     redis_version: REDIS_VERSION,
-    redis_mode: 'standalone',
+    redis_mode: client.isClusterClient ? 'cluster' : 'standalone',
     server_name: 'holdfast',
     holdfast_peer: name,
     node_version: process.versions.node,
@@ -140,7 +136,7 @@ function cpu(): Field[] {
 }
 
 function replication(server: ServerContext, status: StoreStatus): Field[] {
-  const { master, leaderHost, leaderPort, offset, replicas } = roleOf(status);
+  const { master, leaderHost, leaderPort, offset, replicas } = roleOf(server, status);
   if (!master) {
     return [
       ['role', 'slave'],
@@ -156,10 +152,9 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
       ['master_repl_offset', offset],
     ];
   }
-  const connected = replicas.filter(({ up }) => up);
   return [
     ['role', 'master'],
-    ...replicaFields(server, connected),
+    ...replicaFields(server, replicas),
     ['master_replid', replicationId(server, status)],
     ['master_repl_offset', offset],
   ];
@@ -208,14 +203,18 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Commandstats', commandFields],
   ['Errorstats', errorFields],
   ['Latencystats', latencyFields],
-  ['Cluster', () => [['cluster_enabled', 0]]],
+  ['Cluster', (_, __, client) => [['cluster_enabled', Number(client.isClusterClient)]]],
   ['Keyspace', keyspace],
 ]);
 
 const NOT_DEFAULT = ['Commandstats', 'Latencystats'];
 
 /** Returns the text of `INFO` with the `wanted` sections. Unknown sections are ignored, as in Redis. */
-export async function infoText(server: ServerContext, wanted: readonly string[]): Promise<string> {
+export async function infoText(
+  server: ServerContext,
+  client: Client,
+  wanted: readonly string[],
+): Promise<string> {
   const status = await server.status();
   const names = wanted.length === 0 ? ['default'] : wanted.map((name) => name.toLowerCase());
   const selects = (title: string) => (name: string) =>
@@ -224,7 +223,7 @@ export async function infoText(server: ServerContext, wanted: readonly string[])
       : ['all', 'everything', title.toLowerCase()].includes(name);
   const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
   const texts = chosen.map(async ([title, section]) => {
-    const lines = withDefaults(title, await section(server, status)).map(
+    const lines = withDefaults(title, await section(server, status, client)).map(
       ([name, value]) => `${name}:${value}\r\n`,
     );
     return `# ${title}\r\n${lines.join('')}`;

@@ -47,8 +47,11 @@ const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x
 export class Pipelines {
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
+  readonly #serves: (shard: number) => boolean;
 
-  constructor(executor: EncodedExecutor, client: Client) {
+  /** `serves` returns false if the dispatcher has to redirect the requests for a shard. */
+  constructor(executor: EncodedExecutor, client: Client, serves: (shard: number) => boolean) {
+    this.#serves = serves;
     this.#executor = executor;
     this.#client = client;
   }
@@ -82,11 +85,13 @@ export class Pipelines {
     if (executor.batch === undefined) return undefined;
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
-    if (count === 0) return undefined;
+    const shard = state[PipelineState.shard] ?? 0;
+    // `runPipeline` needs no such check, because it only reads the shards for which this peer holds a lease.
+    if (count === 0 || !this.#serves(shard)) return undefined;
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();
     const batch = { requests, count, failure: encode.failure };
-    return executor.batch(state[PipelineState.shard] ?? 0, batch, this.#client.protocol)?.then((replies) => {
+    return executor.batch(shard, batch, this.#client.protocol)?.then((replies) => {
       const errors = replies.some(isError)
         ? replies.map((reply) => (isError(reply) ? String(reply) : ''))
         : [];

@@ -6,6 +6,7 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import type { Discovery } from '../options.js';
 import { PROTECTED } from './acl/gate.js';
 import type { AclSetup } from './acl/setup.js';
 import { TRUSTED, Users } from './acl/users.js';
@@ -18,8 +19,8 @@ import type { SharedCounters } from './shared-counters.js';
 import { activityId } from './statistics.js';
 import { runTask } from './threads.js';
 
-/** Where a client connects from. `local`: loopback or a Unix domain socket. */
-export type Origin = 'in-process' | 'local' | 'network';
+/** Where a client connects from. `path`: a Unix domain socket. */
+export type Origin = 'in-process' | 'path' | 'loopback' | 'network';
 
 /** Plain data that the servers of both threads receive. */
 export interface SharedSetup {
@@ -31,6 +32,7 @@ export interface SharedSetup {
   readonly settings: Settings;
   /** `undefined` if the store has only in-process clients. */
   readonly acl: AclSetup | undefined;
+  readonly discovery: Discovery | undefined;
 }
 
 /** What the server needs of its store. */
@@ -40,6 +42,7 @@ export interface RespDependencies extends SharedSetup {
   readonly store: StoreServices;
   readonly counters: SharedCounters;
   readonly otherThread: ServerContext['otherThread'];
+  readonly recentTopology?: ServerContext['recentTopology'];
 }
 
 /** Accepts connections of Redis clients. */
@@ -59,7 +62,7 @@ export class RespServer {
 
   /** Runs a task of `onEveryThread` for the other thread. */
   runTask(name: string, args: readonly unknown[]): unknown {
-    return runTask(this.#context(), name, args);
+    return runTask(this.context(), name, args);
   }
 
   /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
@@ -94,7 +97,9 @@ export class RespServer {
     client.isRemote = origin === 'network';
     if (origin === 'in-process') client.user = TRUSTED;
     else this.#users.permissionsOf(client);
-    const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.#context());
+    const usesPort = origin === 'loopback' || origin === 'network';
+    client.isClusterClient = usesPort && this.#dependencies.discovery?.isCluster === true;
+    const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.context());
     const events = {
       onInput: (bytes: number) => {
         client.lastCommandAtMs = native.boottimeMs();
@@ -113,7 +118,8 @@ export class RespServer {
     this.#connections.set(id, connection);
   }
 
-  #context(): ServerContext {
+  /** Returns what commands read from the server. */
+  context(): ServerContext {
     return {
       ...this.#dependencies,
       nowMs: () => native.boottimeMs(),

@@ -16,6 +16,7 @@ import { RespServer } from './server.js';
 import { SharedCounters } from './shared-counters.js';
 import { withSharedReadBuffer, writeText } from './socket-io.js';
 import { ThreadLink } from './thread-link.js';
+import { TopologyWatcher } from './topology/watcher.js';
 
 const KEEP_ALIVE_MS = 300_000;
 const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
@@ -45,7 +46,10 @@ const server: RespServer = new RespServer({
         link.call('store', name, args),
   }),
   otherThread: (name, args) => link.call('task', name, args),
+  recentTopology: () => watcher.topology,
 });
+const watcher = new TopologyWatcher(() => server.context());
+engine.onChange = () => void watcher.refresh();
 
 async function listen({ tcp, path, tls }: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined> {
   acceptor = tls && new Acceptor(HANDSHAKE_LIMITS, tls);
@@ -56,6 +60,7 @@ async function listen({ tcp, path, tls }: CheckedRespOptions<TlsMaterial>): Prom
     address = { host, port };
     counters.set('port', port);
     serve(listener);
+    await watcher.refresh();
   }
   if (path !== undefined) serve(await listenOnPath(path), `${path}:0`);
   return address;
@@ -67,8 +72,9 @@ function serve(listener: Server, path?: string): void {
   const admit = (socket: Socket): void => {
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
-    const origin = path !== undefined || isLoopback(socket.remoteAddress ?? '') ? 'local' : 'network';
-    server.accept(socket, remote, path ?? `${socket.localAddress}:${socket.localPort}`, origin);
+    const origin = isLoopback(socket.remoteAddress ?? '') ? 'loopback' : 'network';
+    const local = path ?? `${socket.localAddress}:${socket.localPort}`;
+    server.accept(socket, remote, local, path === undefined ? origin : 'path');
   };
   listener.on('connection', (socket) => {
     if (acceptor === undefined || path !== undefined) admit(refusingTls(withSharedReadBuffer(socket)));

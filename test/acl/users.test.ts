@@ -42,6 +42,8 @@ describe('authentication', () => {
     const described = [...CATALOG.values()].filter(({ subcommands }) => subcommands.length === 0);
     for (const { name, arity } of [...internal, ...described]) {
       if (['auth', 'hello', 'quit', 'reset'].includes(name)) continue;
+      // It only turns off redirections, which each user of a light client needs.
+      if (name === 'HOLDFAST.FORWARD' && code === 'NOPERM') continue;
       const argv = Array.from({ length: Math.abs(arity) }, (_, at) => name.split('|')[at] ?? '1');
       expect(await client.ask(argv), name).toContain(code);
     }

@@ -36,9 +36,9 @@ describe('placement', () => {
 
   it('hands a shard to a peer that leads at least two fewer, one at a time', () => {
     const placement = settled();
-    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toEqual([{ shard: 0, to: 3 }]);
+    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
     expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 1_000)).toEqual([]);
-    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 5_000)).toEqual([{ shard: 0, to: 3 }]);
+    expect(placement.moves(1, shardsOf(1, 1, 1, 2), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
     expect(placement.moves(1, shardsOf(3, 1, 1, 2), MINUTE + 10_000)).toEqual([]);
   });
 
@@ -63,7 +63,7 @@ describe('placement', () => {
     placement.reported(3, 2);
     placement.reported(2, 0);
     expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE)).toEqual([]);
-    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 0, to: 3 }]);
+    expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
   });
 
   it('hands all shards to a peer that reaches more members, when that lasts', () => {

@@ -42,7 +42,8 @@ export function makeProject(): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-docs-'));
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(ROOT, join(folder, 'node_modules', 'holdfast'));
-  symlinkSync(join(ROOT, 'node_modules', '@types'), join(folder, 'node_modules', '@types'));
+  for (const name of ['@types', 'ioredis'])
+    symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   return folder;
 }

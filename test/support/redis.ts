@@ -31,8 +31,24 @@ export async function startRedis(
 ): Promise<Redis> {
   const port = at ?? (await freePort());
   const fixed = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'];
-  const server = spawn(program, [...fixed, ...flags], { stdio: ['ignore', 'pipe', 'ignore'] });
-  const log = await ready(server);
+  return startServer(program, [...fixed, ...flags], port, 'Ready to accept connections');
+}
+
+/** Starts a Sentinel. It writes to its configuration file `path`. */
+export async function startSentinel(path: string): Promise<Redis> {
+  const port = await freePort();
+  const flags = [path, '--sentinel', '--port', String(port), '--bind', '127.0.0.1'];
+  return startServer('redis-server', flags, port, '+monitor');
+}
+
+async function startServer(
+  program: string,
+  flags: string[],
+  port: number,
+  readyText: string,
+): Promise<Redis> {
+  const server = spawn(program, flags, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const log = await ready(server, readyText);
   return {
     port,
     log,
@@ -45,13 +61,13 @@ export async function startRedis(
   };
 }
 
-async function ready(server: ChildProcess): Promise<string> {
+async function ready(server: ChildProcess, readyText: string): Promise<string> {
   let log = '';
   server.stdout?.on('data', (chunk: Buffer) => {
     log += chunk.toString();
   });
   for (let waitedMs = 0; waitedMs < START_TIMEOUT_MS; waitedMs += 20) {
-    if (log.includes('Ready to accept connections')) return log;
+    if (log.includes(readyText)) return log;
     if (server.exitCode !== null) break;
     await sleep(20);
   }

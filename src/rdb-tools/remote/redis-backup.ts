@@ -76,12 +76,13 @@ async function unchanged(
   throw new HoldfastError('TRYAGAIN', `${redisLabel(address)}: slots moved during the backup`);
 }
 
-/** Returns the masters and their slots, or an empty array if the server is not part of a cluster. */
+/** Returns the masters and their slots, or an empty array if the server has all keys. */
 function clusterOf(address: RedisAddress, options: DumpOptions): Promise<SlotRange[]> {
   return patiently(options, async () => {
     const source = await connectedTo(address, options);
     try {
       const ranges = await slotRanges((...argv) => ask(source, argv), address);
+      if (ranges.some(({ hasAllSlots }) => hasAllSlots)) return [];
       for (const master of mastersOf(ranges)) await settled(serverAt(address, master), options);
       return ranges;
     } finally {

@@ -9,6 +9,8 @@ export interface SlotRange {
   readonly last: number;
   /** `host:port`. */
   readonly master: string;
+  /** Set if the master is a holdfast peer. Its backup contains all slots. */
+  readonly hasAllSlots?: true;
 }
 
 /** Requests the slots of all masters. Returns an empty array if the server is not part of a cluster. */
@@ -29,9 +31,19 @@ export async function slotRanges(
     if (!Array.isArray(range)) return [];
     const [first, last, master] = range as [unknown, unknown, unknown];
     if (!Array.isArray(master)) return [];
-    const [host, port] = master as [unknown, unknown];
-    return [{ first: Number(first), last: Number(last), master: labelOf(host, port, asked) }];
+    const [host, port, , metadata] = master as unknown[];
+    const mode = modeOf(metadata);
+    // Such a peer serves all keys like a single server.
+    if (mode === 'forwarding') return [];
+    const slots = { first: Number(first), last: Number(last), master: labelOf(host, port, asked) };
+    return [mode === undefined ? slots : { ...slots, hasAllSlots: true as const }];
   });
+}
+
+/** Returns the mode of a holdfast peer, or `undefined` for another server. `metadata`: a map in RESP2 or RESP3. */
+function modeOf(metadata: unknown): string | undefined {
+  const words = (Array.isArray(metadata) ? metadata : Object.entries(metadata ?? {}).flat()).map(String);
+  return words.find((_, at) => at % 2 === 1 && words[at - 1] === 'holdfast');
 }
 
 /** A server that does not know its own host name omits it. It is then the host of this connection. */

@@ -13,6 +13,7 @@ import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rul
 export const RUNS_SCRIPT = /^(eval|evalsha|fcall)(_ro)?$/;
 
 const SCRIPT_COMMANDS = COMMAND_LIST.filter(({ name }) => factOf(name) !== undefined || name === 'select');
+const ALWAYS_ALLOWED = ['HOLDFAST.UNBLOCK', 'HOLDFAST.FORWARD'];
 const CACHE = new WeakMap<User, Permissions>();
 
 /** Returns whether a command is allowed, and the subcommands or first arguments for which the opposite holds. */
@@ -95,7 +96,7 @@ export class Permissions {
 
   /** Returns `undefined` if the request is allowed. Commands without a description need an unrestricted user. */
   denialOf(request: readonly Buffer[]): Denial | undefined {
-    if (this.isUnrestricted || nameOf(request[0]) === 'HOLDFAST.UNBLOCK') return undefined;
+    if (this.isUnrestricted || ALWAYS_ALLOWED.includes(nameOf(request[0]))) return undefined;
     const [name, database = Buffer.alloc(0)] = request;
     const selects = nameOf(name) === 'HOLDFAST.DB' && excerpt(database) !== '0';
     return (

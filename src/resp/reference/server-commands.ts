@@ -55,6 +55,58 @@ SELECT index
 WAIT replicas milliseconds
   - Waits until a number of followers have the earlier writes. (noscript all_shards/agg_min)
 `,
+  cluster: `
+ASKING
+  - Does nothing, because slots never move between shards. (fast @connection)
+CLUSTER
+  - Shows the peers as the nodes of a Redis Cluster. (stale)
+CLUSTER|COUNTKEYSINSLOT slot
+  - Counts the keys of a slot. Scans its whole shard.
+CLUSTER|GETKEYSINSLOT slot count
+  - Lists keys of a slot. Scans its shard. (random)
+CLUSTER|INFO
+  - Returns whether all slots have a master. (random)
+CLUSTER|KEYSLOT name
+  - Returns the slot of a key.
+CLUSTER|MYID
+  - Returns the id of this node.
+CLUSTER|NODES
+  - Describes the nodes, one in each line. (random)
+CLUSTER|REPLICAS node-id
+  - Describes the replicas of a master. (admin random)
+CLUSTER|SHARDS
+  - Returns each master with its slots and replicas. (random)
+CLUSTER|SLAVES node-id
+  - The older name of CLUSTER REPLICAS. (admin random)
+CLUSTER|SLOTS
+  - Returns each range of slots with its master and replicas. (random)
+READONLY
+  - Lets this client read the keys of all shards without MOVED. (loading stale fast @connection)
+READWRITE
+  - Ends the effect of READONLY. (loading stale fast @connection)
+`,
+  sentinel: `
+SENTINEL
+  - Shows the peers as a master with replicas and sentinels. (admin)
+SENTINEL|CKQUORUM master-name
+  - Returns OK if this peer reaches a majority of the members.
+SENTINEL|FAILOVER master-name
+  - Transfers the leadership of the first shard to another peer.
+SENTINEL|GET-MASTER-ADDR-BY-NAME master-name
+  - Returns the host and the port of the master, or null if there is none.
+SENTINEL|MASTER master-name
+  - Describes the master.
+SENTINEL|MASTERS
+  - Like SENTINEL MASTER, as a list.
+SENTINEL|MYID
+  - Returns the id of this sentinel.
+SENTINEL|REPLICAS master-name
+  - Describes the other peers with a port as replicas.
+SENTINEL|SENTINELS master-name
+  - Describes the other members with a port as sentinels.
+SENTINEL|SLAVES master-name
+  - The older name of SENTINEL REPLICAS.
+`,
   transactions: `
 DISCARD
   - Ends a transaction without running it. (noscript loading stale fast allow_busy)

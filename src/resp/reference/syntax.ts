@@ -20,7 +20,10 @@ export interface Parameter {
 /** The name of a value determines its type. Other values are strings. */
 const TYPES: readonly (readonly [string, RegExp])[] = [
   ['key', /^(key\d?|source|destination|shard-channel)$/],
-  ['integer', /^(amount|bit|client-id|count|cursor|index|limit|offset|protocol|rank|replicas|start|stop)$/],
+  [
+    'integer',
+    /^(amount|bit|client-id|count|cursor|index|limit|offset|protocol|rank|replicas|slot|start|stop)$/,
+  ],
   ['integer', /^(num\w+|seconds|milliseconds|min-idle-ms)$/],
   ['double', /^(increment|score|weight|timeout|longitude|latitude|radius|width|height)$/],
   ['unix-time', /^unix-/],

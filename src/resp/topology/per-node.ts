@@ -1,0 +1,110 @@
+/**
+ * Commands that cluster clients send to each master. With the option `resp.cluster`, they only use the shards of this
+ * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { shardOfSlot } from '../../cluster/router.js';
+import { requestOf } from '../../commands/client-api.js';
+import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
+import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { type CommandFact, type Encoded, native } from '../../native/addon.js';
+import { decodeReply } from '../../native/reply.js';
+import type { ClientRequest } from '../blocked.js';
+import type { Client, ServerContext } from '../client.js';
+import { nameOf } from '../command.js';
+import * as encode from '../encode.js';
+import { whyNoMaster } from './view.js';
+
+const PER_NODE = ['dbsize', 'flushall', 'flushdb', 'function', 'keys', 'randomkey', 'scan'];
+const FUNCTION_WRITES = ['DELETE', 'FLUSH', 'LOAD', 'RESTORE'];
+/** A cursor of `SCAN` is a position times this number, plus the shard. See `native/src/command/route.rs`. */
+const CURSOR_SHARDS = BigInt(limits.shardsMax);
+/** The `COUNT` of each step of {@link keysInSlot}. */
+const STEP_KEYS = 1_000;
+const NO_SHARDS = encode.error(
+  "READONLY You can't write against a read only replica. This peer leads no shard",
+);
+
+/** Whether {@link executeOnOwnShards} has to run the command for a cluster client. */
+export const isPerNode = ({ name }: CommandFact): boolean => PER_NODE.includes(name);
+
+/** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */
+export function executeOnOwnShards(
+  request: ClientRequest,
+  strategy: ReadStrategy,
+  client: Client,
+  server: ServerContext,
+): Encoded | Promise<Encoded> {
+  const { argv, command } = request;
+  const run = (changes = {}) =>
+    server.executor.execute({ ...request, ...changes }, client.protocol, strategy);
+  const topology = server.recentTopology?.();
+  if (topology === undefined || topology.self.shards.length === topology.masters.length) return run();
+  const { self, masters, reached, quorum } = topology;
+  // No master would include the keys of a shard without a leader.
+  if (masters.includes(undefined))
+    return encode.error(`${reached < quorum ? 'CLUSTERDOWN' : 'TRYAGAIN'} ${whyNoMaster(topology)}`);
+  if (command.write) {
+    if (self.shards.length > 0) return run({ shards: self.shards });
+    return command.name === 'function' && !FUNCTION_WRITES.includes(nameOf(argv[1])) ? run() : NO_SHARDS;
+  }
+  const { shards } = (client.readsAnyShard && self.master) || self;
+  if (shards.length === masters.length) return run();
+  if (command.name !== 'scan') return readShards(request, shards, client, server);
+  const cursor = nextCursor(argv[1]?.toString('latin1', 0, 32) ?? '', shards);
+  if (cursor === undefined) return encode.array([encode.bulk('0'), encode.array([])]);
+  return run({ argv: [argv[0], cursor, ...argv.slice(2)] });
+}
+
+/** Skips the shards of other masters, but completes a shard that the scan has begun. Returns `undefined` at the end. */
+function nextCursor(cursor: string, shards: readonly number[]): string | undefined {
+  if (!/^\d+$/.test(cursor) || BigInt(cursor) >= CURSOR_SHARDS) return cursor;
+  return shards.find((shard) => shard >= Number(cursor))?.toString();
+}
+
+async function readShards(
+  request: ClientRequest,
+  shards: readonly number[],
+  { protocol }: Client,
+  { executor, keyspaces }: ServerContext,
+): Promise<Encoded> {
+  if (shards.length === 0) {
+    const { name } = request.command;
+    return name === 'keys' ? encode.array([]) : name === 'dbsize' ? encode.integer(0) : encode.nil(protocol);
+  }
+  const barrier = await executor.execute(requestOf(['DBSIZE']), protocol, 'barrier');
+  if (String(barrier).startsWith('-')) return barrier;
+  const handle = native.attach(
+    keyspaces.filter((_, shard) => shards.includes(shard)),
+    'local',
+    false,
+  );
+  try {
+    const reply = handle.callEncoded(addressedArgv(request), protocol);
+    if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+    return reply;
+  } finally {
+    handle.release();
+  }
+}
+
+/** Iterates over the keys of a slot. There is no index of slots, so it scans the shard in short steps. */
+export async function* keysInSlot(
+  slot: number,
+  client: Client,
+  server: ServerContext,
+): AsyncIterable<Buffer> {
+  const { executor, keyspaces, clients } = server;
+  const shard = shardOfSlot(slot, keyspaces.length);
+  for (let cursor = BigInt(shard); clients.has(client.id); await nextTurn()) {
+    const request = { ...requestOf(['SCAN', String(cursor), 'COUNT', STEP_KEYS]), database: client.database };
+    const reply = await executor.execute(request, 2, 'quickest');
+    const page = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
+    if (page instanceof HoldfastError) throw page;
+    const [next, keys] = page as [Buffer, Buffer[]];
+    yield* keys.filter((key) => native.slotOf(key) === slot);
+    cursor = BigInt(String(next));
+    if (cursor < (keyspaces.length === 1 ? 1n : CURSOR_SHARDS)) return;
+  }
+}

@@ -1,0 +1,150 @@
+/** The peers as masters and replicas, for `SENTINEL`, `CLUSTER`, `ROLE` and `INFO`. */
+import { createHash } from 'node:crypto';
+import { isIP } from 'node:net';
+import type { StoreStatus } from '../../cluster/engine.js';
+import { requestOf } from '../../commands/client-api.js';
+import type { PeerStatus } from '../../events.js';
+import { type Address, parseAddress } from '../../net/address.js';
+import { majority } from '../../raft/quorum.js';
+import type { Client, ServerContext } from '../client.js';
+
+/** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
+export const CONFIRM_MS = 1_000;
+
+/** A peer with data. Without a port that the clients of this peer can use, `port` is 0. */
+export interface Node extends Address {
+  readonly name: string;
+  /** 40 hex digits, the same on all peers and after a restart. */
+  readonly id: string;
+  /** Its port for other peers, or 0. */
+  readonly peerPort: number;
+  readonly isMember: boolean;
+  readonly up: boolean;
+  /** Its position in the log of shard 0. */
+  readonly offset: number;
+  /** The shards of which it is the master. */
+  readonly shards: number[];
+  /** Set if it is a replica, and there is a master. */
+  master?: Node | undefined;
+}
+
+/** The view of one peer. */
+export interface Topology {
+  readonly self: Node;
+  /** All peers with data, ordered by name. */
+  readonly peers: readonly Node[];
+  /** The peers with a port. */
+  readonly nodes: readonly Node[];
+  /** The master of each shard, or `undefined` if it has none. */
+  readonly masters: readonly (Node | undefined)[];
+  /** The numbers of the connected members including witnesses, and of the members that form a majority. */
+  readonly reached: number;
+  readonly quorum: number;
+  readonly status: StoreStatus;
+}
+
+/**
+ * Returns the topology for a status. The master of a shard is its leader. Without the option `cluster`, the leader of
+ * shard 0 is the master of all shards. If a leader has no port, the first member with a port forwards for it.
+ */
+export function topologyOf(server: ServerContext, status: StoreStatus, client?: Client): Topology {
+  const own = status.peers.find(({ name }) => name === status.name);
+  const ownPeer = own ?? { name: status.name, address: '', isMember: true, up: true };
+  const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, client) };
+  const others = status.peers.filter((peer) => peer !== own);
+  const peers = [self, ...others.flatMap((peer) => (peer.isWitness ? [] : nodeOf(peer, server, status)))];
+  peers.sort((a, b) => (a.name < b.name ? -1 : 1));
+  const nodes = peers.filter(({ port }) => port !== 0);
+  const substitute = nodes.find(({ isMember, up }) => isMember && up) ?? nodes.find((node) => node === self);
+  const masters = status.shards.map((own) => {
+    const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
+    if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
+    return nodes.find(({ name, up }) => name === leader && up) ?? substitute;
+  });
+  for (const [shard, master] of masters.entries()) master?.shards.push(shard);
+  assignReplicas(peers);
+  const members = [ownPeer, ...others].filter(({ isMember }) => isMember);
+  const reached = members.filter(({ up }) => up).length;
+  return { self, peers, nodes, masters, reached, quorum: majority(members.length), status };
+}
+
+/** In Redis, a replica has one master. Members come first, because replicas do not know each other. */
+function assignReplicas(peers: readonly Node[]): void {
+  const masters = peers.filter(({ shards }) => shards.length > 0);
+  const replicas = peers.filter(({ shards }) => shards.length === 0);
+  for (const [at, replica] of replicas.filter(({ isMember }) => isMember).entries())
+    replica.master = masters[at % masters.length];
+  for (const replica of replicas) replica.master ??= masters[0];
+}
+
+function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreStatus): Node {
+  const { name, address, resp, isMember, up } = peer;
+  const { host, port: peerPort } = address === '' ? { host: '', port: 0 } : parseAddress(address);
+  // A client uses TLS for all nodes or for none.
+  const isUsable = resp !== undefined && resp.isTls === (discovery?.isTls ?? resp.isTls);
+  const { applied = 0, commit = 0, leader, followers } = status.shards[0] ?? {};
+  return {
+    ...{ name, peerPort, isMember, up, shards: [] },
+    ...(isUsable ? parseAddress(resp.address) : { host, port: 0 }),
+    id: createHash('sha1').update(name).digest('hex'),
+    offset: name === status.name ? applied : name === leader ? commit : (followers?.[name] ?? 0),
+  };
+}
+
+/** Without an announced host, `client` is sent to the address that it has used. */
+function ownAddress({ discovery, counters }: ServerContext, client: Client | undefined): Address | undefined {
+  if (discovery === undefined || counters.get('port') === 0) return undefined;
+  const used = client?.localAddress.replace(/^::ffff:|:\d+$/g, '') ?? '';
+  return {
+    host: discovery.host || (isIP(used) === 0 ? '127.0.0.1' : used),
+    port: discovery.port ?? counters.get('port'),
+  };
+}
+
+/** Returns the topology as this peer sees it now. Its masters may have ended a moment ago. */
+export async function presentTopology(client: Client, server: ServerContext): Promise<Topology> {
+  return topologyOf(server, await server.status(), client);
+}
+
+/**
+ * Returns the topology after a read barrier, so that it names no dead or replaced leader. Waits for an election. If the
+ * barrier fails, the topology has no masters.
+ */
+export async function confirmedTopology(
+  client: Client,
+  server: ServerContext,
+  scope: 'first shard' | 'all shards',
+): Promise<Topology> {
+  const before = await presentTopology(client, server);
+  const isHopeless = before.reached < before.quorum && before.masters.every((master) => !master);
+  const isConfirmed =
+    !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
+  const status = await server.status();
+  const shards = status.shards.map((shard) => (isConfirmed ? shard : { ...shard, leader: undefined }));
+  return topologyOf(server, { ...status, shards }, client);
+}
+
+/** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. */
+async function passesBarrier({ executor }: ServerContext, command: string): Promise<boolean> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<string>((resolve) => {
+    timer = setTimeout(resolve, CONFIRM_MS, '-');
+  });
+  try {
+    return !String(
+      await Promise.race([executor.execute(requestOf([command]), 2, 'barrier'), late]),
+    ).startsWith('-');
+  } catch {
+    return false;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Returns why this peer names no master, for the text of an error. */
+export function whyNoMaster({ nodes, reached, quorum }: Topology): string {
+  if (nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
+  if (reached < quorum)
+    return `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
+  return 'a shard has no leader at the moment; try again';
+}
