@@ -158,7 +158,7 @@ export class RdbReading<K> implements AsyncIterable<K> {
 }
 
 /**
- * Reads the keys of an RDB file of Redis (up to version 13) or Valkey (80 and 81). The calling thread parses
+ * Reads the keys of an RDB file of Redis (up to version 14) or Valkey (80 and 81). The calling thread parses
  * it in slices of 64 KiB. O(bytes). Holds at most one value in memory.
  *
  * @example

@@ -23,7 +23,7 @@ pub const OLDEST_FIELD_EXPIRY_VERSION: u32 = 12;
 /// The first version with a checksum of eight bytes after the end opcode.
 pub const OLDEST_CHECKSUM_VERSION: u32 = 5;
 /// The newest `REDIS` version that the reader supports.
-pub const NEWEST_REDIS_VERSION: u32 = 13;
+pub const NEWEST_REDIS_VERSION: u32 = 14;
 /// The newest `VALKEY` version that the reader supports.
 pub const NEWEST_VALKEY_VERSION: u32 = 81;
 /// The oldest `VALKEY` version.
@@ -86,6 +86,10 @@ pub const HASH_METADATA_PRE_GA: u8 = 22;
 pub const HASH_LISTPACK_EX_PRE_GA: u8 = 23;
 pub const HASH_METADATA: u8 = 24;
 pub const HASH_LISTPACK_EX: u8 = 25;
+/// Redis 8.6: ends with the idempotent producers.
+pub const STREAM_4: u8 = 26;
+/// Redis 8.8: each group ends with the entries that `XNACK` has released.
+pub const STREAM_5: u8 = 27;
 
 /// In an exact snapshot: a hash table with expiring fields.
 pub const EXACT_TIMED_TABLE: u8 = HASH_METADATA;
@@ -98,6 +102,7 @@ pub const EXACT_TIMED_PACK: u8 = HASH_METADATA_PRE_GA;
 pub fn is_known_to(rdb_type: u8, version: u32) -> bool {
     match rdb_type {
         HASH_METADATA_PRE_GA | HASH_LISTPACK_EX_PRE_GA => false,
+        STREAM_4 | STREAM_5 => version >= oldest_version(rdb_type),
         HASH_METADATA | HASH_LISTPACK_EX => version >= OLDEST_FIELD_EXPIRY_VERSION,
         SET_LISTPACK | STREAM_3 => version >= OLDEST_SET_LISTPACK_VERSION,
         HASH_LISTPACK | ZSET_LISTPACK | LIST_QUICKLIST_2 | STREAM_2 => version >= OLDEST_LISTPACK_VERSION,
@@ -113,7 +118,7 @@ pub fn type_name(rdb_type: u8) -> Option<&'static str> {
         SET | SET_INTSET | SET_LISTPACK => "set",
         ZSET | ZSET_2 | ZSET_ZIPLIST | ZSET_LISTPACK => "zset",
         HASH | HASH_ZIPMAP | HASH_ZIPLIST | HASH_LISTPACK | HASH_METADATA_PRE_GA..=HASH_LISTPACK_EX => "hash",
-        STREAM | STREAM_2 | STREAM_3 => "stream",
+        STREAM | STREAM_2 | STREAM_3 | STREAM_4 | STREAM_5 => "stream",
         MODULE_2 => "module",
         _ => return None,
     })
@@ -127,6 +132,8 @@ pub fn oldest_version(rdb_type: u8) -> u32 {
         HASH_LISTPACK..=STREAM_2 => OLDEST_LISTPACK_VERSION,
         SET_LISTPACK | STREAM_3 => OLDEST_SET_LISTPACK_VERSION,
         HASH_METADATA | HASH_LISTPACK_EX => OLDEST_FIELD_EXPIRY_VERSION,
+        STREAM_4 => 13,
+        STREAM_5 => 14,
         _ => u32::MAX,
     }
 }
@@ -144,7 +151,7 @@ pub fn layout_name(rdb_type: u8) -> &'static str {
         LIST_QUICKLIST => "quicklist of ziplists",
         LIST_QUICKLIST_2 => "quicklist of listpacks",
         HASH_LISTPACK | ZSET_LISTPACK | SET_LISTPACK => "listpack",
-        STREAM | STREAM_2 | STREAM_3 => "listpacks",
+        STREAM | STREAM_2 | STREAM_3 | STREAM_4 | STREAM_5 => "listpacks",
         HASH_METADATA_PRE_GA | HASH_METADATA => "plain, with field expiry",
         HASH_LISTPACK_EX_PRE_GA | HASH_LISTPACK_EX => "listpack, with field expiry",
         MODULE_2 => "module",

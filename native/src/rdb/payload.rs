@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn accepts_the_same_versions_as_redis() {
-        for version in 0..=13 {
+        for version in 0..=14 {
             let payload = seal(vec![0, 1, b'a'], version);
             assert!(
                 restore(&payload, LimitsRef::default(), WallOffset::default()).is_ok(),

@@ -160,7 +160,7 @@ impl StreamBuilder {
             return;
         };
         let active_at_ms = match self.rdb_type {
-            format::STREAM_3 => active_at_ms.filter(|ms| *ms != -1),
+            format::STREAM_3.. => active_at_ms.filter(|ms| *ms != -1),
             _ => Some(seen_at_ms),
         };
         builder.consumers.push(ConsumerBuilder {

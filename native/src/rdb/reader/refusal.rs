@@ -21,8 +21,6 @@ pub(in crate::rdb) fn refusal_of_type(magic: Magic, rdb_type: u8) -> Option<Stri
         format::HASH_LISTPACK_EX_PRE_GA if magic == Magic::Valkey => "a hash of paths, of Valkey 9.2",
         known if format::type_name(known).is_some() => return None,
         format::MODULE_PRE_GA => "a module of a Redis 4.0 release candidate",
-        26 => "a stream of Redis 8.6",
-        27 => "a stream of Redis 8.8",
         28 => "an array of Redis 8.8",
         200..=224 => "a record of Dragonfly",
         29.. => {

@@ -22,6 +22,7 @@ enum Stage {
     ConsumerCount,
     Consumers,
     ConsumerPending,
+    Released,
 }
 
 /// The parser of a stream.
@@ -66,6 +67,7 @@ impl StreamBody {
             }
             Stage::Nodes => self.node(cursor, sink)?,
             Stage::Head => self.head(cursor, sink)?,
+            Stage::Groups if self.groups == 0 => return skip_producers(cursor).map(|()| true),
             Stage::Groups => self.group(cursor, sink)?,
             Stage::GroupPending => self.group_pending(cursor, sink)?,
             Stage::ConsumerCount => {
@@ -75,8 +77,14 @@ impl StreamBody {
             }
             Stage::Consumers => self.consumer(cursor, sink)?,
             Stage::ConsumerPending => self.consumer_pending(cursor, sink)?,
+            Stage::Released => {
+                if cursor.length()? != 0 {
+                    return cursor.bad("a released entry is not pending");
+                }
+                self.stage = Stage::Groups;
+            }
         }
-        Ok(matches!(self.stage, Stage::Groups) && self.groups == 0)
+        Ok(matches!(self.stage, Stage::Groups) && self.groups == 0 && self.rdb_type < format::STREAM_4)
     }
 
     fn node<S: Sink + ?Sized>(&mut self, cursor: &mut Cursor<'_>, sink: &mut S) -> Parsed<()> {
@@ -191,7 +199,7 @@ impl StreamBody {
         let from = cursor.offset();
         let (name, seen_at_ms) = (cursor.text()?, cursor.i64()?);
         let active_at_ms = match self.rdb_type {
-            format::STREAM_3 => Some(cursor.i64()?),
+            format::STREAM_3.. => Some(cursor.i64()?),
             _ => None,
         };
         let pending = cursor.length()?;
@@ -245,14 +253,28 @@ impl StreamBody {
             return Ok(());
         }
         let unclaimed = self.claims.iter().filter(|(_, claimed)| !**claimed);
+        let (hint, next) = match self.rdb_type {
+            format::STREAM_5 => (": XNACK is not supported", Stage::Released),
+            _ => ("", Stage::Groups),
+        };
         // The lowest id, so that the error message does not depend on the order in the hash table.
         if let Some(id) = unclaimed.map(|(id, _)| id).min() {
-            return cursor.bad(format!("pending entry {id} belongs to no consumer"));
+            return cursor.bad(format!("pending entry {id} belongs to no consumer{hint}"));
         }
         self.groups -= 1;
-        self.stage = Stage::Groups;
+        self.stage = next;
         Ok(())
     }
+}
+
+/// Skips the two settings and the two counters of idempotent producers. A stream that has producers is refused.
+fn skip_producers(cursor: &mut Cursor<'_>) -> Parsed<()> {
+    let (_seconds, _size, producers) = (cursor.length()?, cursor.length()?, cursor.length()?);
+    if producers > 0 {
+        return cursor.bad("the stream has idempotent producers: XADD with IDMP is not supported");
+    }
+    let (_added, _duplicates) = (cursor.length()?, cursor.length()?);
+    Ok(())
 }
 
 fn id(cursor: &mut Cursor<'_>) -> Parsed<StreamId> {

@@ -44,7 +44,7 @@ impl ValueBody {
     #[inline]
     pub fn new(rdb_type: u8, magic: Magic) -> Self {
         let stage = match rdb_type {
-            format::STREAM | format::STREAM_2 | format::STREAM_3 => {
+            format::STREAM | format::STREAM_2 | format::STREAM_3 | format::STREAM_4 | format::STREAM_5 => {
                 Stage::Stream(Box::new(StreamBody::new(rdb_type)))
             }
             format::MODULE_2 => Stage::Module(ModuleBody::begin()),

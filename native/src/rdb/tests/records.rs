@@ -40,7 +40,7 @@ fn load(bytes: &[u8], target: &Keyspace) -> LoadStats {
 
 #[test]
 fn versions_by_magic() {
-    for version in 5..=13 {
+    for version in 5..=14 {
         assert!(read(&file_of(format!("REDIS{version:04}").as_bytes(), &[&string()])).is_ok());
     }
     for known in ["VALKEY080", "VALKEY081"] {
@@ -48,7 +48,6 @@ fn versions_by_magic() {
     }
     for unknown in [
         "REDIS0000",
-        "REDIS0014",
         "REDIS0015",
         "REDIS9999",
         "VALKEY011",
@@ -112,11 +111,9 @@ fn types_22_and_23_are_those_of_the_magic() {
 
 #[test]
 fn unsupported_types_are_named() {
-    let cases: [(&[u8], u8, &str); 11] = [
+    let cases: [(&[u8], u8, &str); 9] = [
         (b"REDIS0013", 6, "a module of a Redis 4.0 release candidate"),
         (b"REDIS0013", 8, "unknown type 8"),
-        (b"REDIS0013", 26, "a stream of Redis 8.6"),
-        (b"REDIS0013", 27, "a stream of Redis 8.8"),
         (b"REDIS0013", 28, "an array of Redis 8.8"),
         (b"REDIS0013", 29, "type 29"),
         (b"REDIS0013", 33, "type 33"),
