@@ -27,7 +27,7 @@ fn rule_of(name: &str) -> Option<Rule> {
         | "sadd" | "srem" | "smove" | "sunionstore" | "sinterstore" | "sdiffstore"
         | "zrem" | "zpopmin" | "zpopmax" | "zmpop" | "zdiffstore"
         | "xdel" | "xsetid" | "xgroup" | "xack"
-        | "del" | "unlink" | "persist" | "rename" | "renamenx" | "copy" | "move" | "swapdb"
+        | "del" | "unlink" | "persist" | "rename" | "renamenx" | "copy" | "move"
         | "publish" | "spublish" => |db, argv, _| db.propagate(argv),
         "set" | "setnx" | "setex" | "psetex" | "getset" | "getdel" | "delifeq" | "incrbyfloat" | "pfmerge"
         | "restore" | "zunionstore" | "zinterstore" | "zrangestore" | "geosearchstore" => {
@@ -55,6 +55,7 @@ fn rule_of(name: &str) -> Option<Rule> {
         "xreadgroup" => stream::propagate::xreadgroup,
         "xclaim" => stream::propagate::xclaim,
         "xautoclaim" => stream::propagate::xautoclaim,
+        "swapdb" => swap,
         "function" => libraries,
         // The commands that they call are propagated.
         "eval" | "evalsha" | "fcall" | "holdfast.as" | "holdfast.follow"
@@ -223,6 +224,14 @@ fn popped_members(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
     let members: Vec<_> = bulks(reply).collect();
     if !members.is_empty() {
         joined(db, &[b"SREM", argv[1]], &members);
+    }
+}
+
+/// Each of several shards swaps only its own keys, which no command can express.
+fn swap(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    match db.scripts().shard.get() {
+        Some((_, 2..)) => db.backlog().invalidate(),
+        _ => db.propagate(argv),
     }
 }
 
