@@ -28,7 +28,7 @@ const SLOW = [
   'test/failover/witness.test.ts',
   'test/monitoring/{cluster,serve}.test.ts',
   'test/package.test.ts',
-  'test/upstream/{follow,random}.test.ts',
+  'test/upstream/{follow,interruptions,random}.test.ts',
   'test/redis-engine/*.test.ts',
   'test/replication/*.test.ts',
   'test/pubsub/*.test.ts',

@@ -148,6 +148,8 @@ export interface Engine {
   /** Resolves when the store is ready. */
   start(): Promise<void>;
   load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult>;
+  /** The data directory, if there is one. */
+  readonly dir?: string | undefined;
   /** With a copy of the data: runs a write on one shard, whatever its keys. */
   writeShard?(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
   status(): Promise<StoreStatus>;

@@ -36,6 +36,7 @@ const WAITING_EVERY_MS = 5_000;
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine {
   readonly kind: Engine['kind'];
+  readonly dir: string | undefined;
   readonly local: StoreReads;
   readonly leased: StoreReads;
   readonly #options: CheckedOptions;
@@ -60,6 +61,7 @@ export class PeerEngine implements Engine {
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, lost?: HoldfastError) {
     this.#options = options;
+    this.dir = options.dir;
     this.#events = events;
     this.#lost = lost;
     this.kind = options.role;

@@ -1,6 +1,7 @@
 /** The public `Upstream`: a store follows a Redis or Valkey server, and then takes over. */
 
 import type { EventEmitter } from 'node:events';
+import { tmpdir } from 'node:os';
 import type { Engine } from '../cluster/engine.js';
 import { storedStatus, type UpstreamStatus } from '../cluster/upstream-status.js';
 import { checkNames, checkSignal } from '../commands/options.js';
@@ -29,11 +30,11 @@ export interface FollowOptions {
   replace?: boolean;
   /** Certificates for a `rediss://` address. Default: the authorities that Node.js trusts. */
   tls?: ClientTlsOptions;
-  /** Directory for the RDB file of a full copy. Default: that of the system. */
+  /** Directory for the RDB file of a full copy. Default: `dir` of the store, or else that of the system. */
   tmpDir?: string;
   /** Called when the state changes, and once a second while connected. An exception in it is an uncaught exception. */
   onProgress?: (status: UpstreamStatus) => void;
-  /** Closes the connection at any time. A store that has begun to load remains read-only. */
+  /** Closes the connection at any time. A store that has become read-only remains so. */
   signal?: AbortSignal;
 }
 
@@ -74,8 +75,8 @@ export class Upstream {
    * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves when the store has a
    * copy, and applies further writes. Until {@link takeOver}, all peers refuse other writes with `READONLY`.
    *
-   * This process reconnects by itself. The event `followFailed` reports an error that stops it. A further call, also
-   * on another peer or after a restart, continues at the committed offset.
+   * Once the server has accepted it, this process reconnects by itself. The event `followFailed` reports an error
+   * that stops it. A further call, also on another peer or after a restart, continues at the committed offset.
    *
    * @throws TypeError at once, for an invalid address or option.
    * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
@@ -151,7 +152,7 @@ export class Upstream {
 
   #start(url: string, options: FollowOptions, resolve: () => void, reject: (error: unknown) => void): void {
     const access = this.#access();
-    const { replace = false, tmpDir } = options;
+    const { replace = false, tmpDir = this.#engine.dir ?? tmpdir() } = options;
     const ending = new AbortController();
     const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
     const onProgress = (): void => {

@@ -1,8 +1,7 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { temporaryBackupPath } from '../cluster/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../cluster/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
@@ -31,7 +30,8 @@ const RETRY_MS_MAX = 2_000;
 const CATCH_UP_POLL_MS = 2;
 
 const HINTS: Readonly<Record<string, string>> = {
-  NOT_EMPTY: 'use the option replace to discard the data of the store',
+  NOT_EMPTY:
+    'only if the server has the right data, use the option replace, which discards the data of the store',
   OOM: 'raise maxMemory, and follow again',
   DIVERGED: 'follow again with the option replace for a new copy',
   NOT_SUPPORTED: 'remove its use, and follow again with the option replace',
@@ -46,7 +46,7 @@ export interface LinkOptions {
   readonly address: RedisAddress;
   readonly peer: string;
   readonly replace: boolean;
-  readonly tmpDir: string | undefined;
+  readonly tmpDir: string;
   readonly signal: AbortSignal;
   /** Called when the state changes, and once a second. Must not throw. */
   readonly onProgress: () => void;
@@ -57,7 +57,10 @@ export class UpstreamLink {
   readonly #options: LinkOptions;
   readonly #writer: ShardWriter;
   #status: LinkStatus = { state: 'connecting' };
-  #hasStreamed = false;
+  /** The replication id, since the server has accepted `PSYNC` for the first time. */
+  #acceptedId: string | undefined;
+  /** The decoder of the last connection that has reached the stream. */
+  #decoder: StreamDecoder | undefined;
   #serverOffset: number | undefined;
 
   constructor(access: ShardAccess, options: LinkOptions) {
@@ -80,9 +83,9 @@ export class UpstreamLink {
     try {
       await this.#writer.open(replace);
       for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
-        const error = await this.#session().catch((thrown: unknown) => thrown);
+        const error = await this.#session();
         signal.throwIfAborted();
-        if (!this.#hasStreamed || !isTemporary(error)) throw error;
+        if (this.#acceptedId === undefined) throw error;
         if (this.#status.state === 'streaming') waitMs = RETRY_MS_MIN;
         this.#report({ state: 'connecting', error: { code: error.code, message: error.message } });
         await sleep(waitMs, undefined, { signal });
@@ -93,35 +96,43 @@ export class UpstreamLink {
     }
   }
 
-  /** Resolves when the server has nothing that the store has not committed. */
+  /**
+   * Resolves when the store has committed all writes of the server. Messages and expiries can keep the stream busy.
+   * So it is enough that the store has committed a section, `from` one offset `to` another, with nothing else.
+   */
   async catchUp(signal: AbortSignal): Promise<void> {
     const source = await this.#connect(signal);
     try {
-      for (;;) {
+      for (let [from, to] = [-1, -1]; ; await sleep(CATCH_UP_POLL_MS, undefined, { signal })) {
         const server = await positionOf(source);
         const own = this.#status.state === 'streaming' ? this.#writer.committed : undefined;
-        if (own?.replicationId === server.replicationId && own.offset === server.offset) return;
-        await sleep(CATCH_UP_POLL_MS, undefined, { signal });
+        if (own?.replicationId !== server.replicationId || own.offset < to) continue;
+        if (own.offset === server.offset || (this.#decoder?.writeOffset ?? Infinity) <= from) return;
+        [from, to] = [Math.min(own.offset, server.offset), server.offset];
       }
     } finally {
       source.close();
     }
   }
 
-  /** Uses one connection for the stream, until it fails. */
-  async #session(): Promise<never> {
+  /** Uses one connection for the stream, until it fails. Returns an error that may pass, and throws any other. */
+  async #session(): Promise<HoldfastError> {
     const ending = new AbortController();
     const signal = AbortSignal.any([ending.signal, this.#options.signal]);
+    let source: ByteSource | undefined;
+    let heartbeat: NodeJS.Timeout | undefined;
     try {
-      const source = await this.#connect(signal);
+      source = await this.#connect(signal);
       // A missing permission for `INFO` must not appear only at the take-over.
       this.#serverOffset = (await positionOf(source)).offset;
       void this.#measureLag(signal);
-      const heartbeat = setInterval(() => this.#heartbeat(source), HEARTBEAT_MS);
-      return await this.#synchronize(source)
-        .then((position) => this.#stream(source, position))
-        .finally(() => clearInterval(heartbeat));
+      heartbeat = setInterval(this.#heartbeat.bind(this, source), HEARTBEAT_MS);
+      return await this.#stream(source, await this.#synchronize(source));
+    } catch (error) {
+      if (isTemporary(error, source)) return error;
+      throw error;
     } finally {
+      clearInterval(heartbeat);
       ending.abort();
     }
   }
@@ -157,7 +168,7 @@ export class UpstreamLink {
 
   /** Continues at the committed position, or copies all data. Returns the start of the stream. */
   async #synchronize(source: ByteSource): Promise<StreamPosition> {
-    const replace = this.#options.replace && !this.#hasStreamed;
+    const replace = this.#options.replace && this.#decoder === undefined;
     const { positions, committed } = this.#writer;
     const own = replace ? undefined : committed;
     await introduce(source);
@@ -172,17 +183,16 @@ export class UpstreamLink {
     if (kind === 'CONTINUE' && own !== undefined) {
       if (!isSameHistory && positions.some((each) => each?.offset !== own.offset))
         throw new HoldfastError('DIVERGED', 'a shard has commands that the new primary may lack');
+      this.#acceptedId = replicationId;
       await this.#writer.commit([], { ...own, replicationId }, true);
       return { ...own, replicationId };
     }
     if (kind !== 'FULLRESYNC' || !/^\d{1,16}$/.test(offset))
       throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`);
     // A server that has restarted without its data must not empty the only other copy.
-    if (!isSameHistory && !replace)
-      throw new HoldfastError(
-        'NOT_EMPTY',
-        'the server has another replication id than the copy in the store, as after a restart',
-      );
+    this.#acceptedId ??= replicationId;
+    if (replace ? replicationId !== this.#acceptedId : !isSameHistory)
+      throw new HoldfastError('NOT_EMPTY', 'the server has a new replication id, as after a restart');
     return this.#copy(source, { replicationId, offset: Number(offset) }, replace);
   }
 
@@ -191,26 +201,28 @@ export class UpstreamLink {
     start: Omit<StreamPosition, 'database'>,
     replace: boolean,
   ): Promise<StreamPosition> {
-    const { tmpDir = tmpdir(), signal } = this.#options;
+    const { tmpDir, signal } = this.#options;
     const onProgress = (bytes: number, totalBytes: number | undefined): void => {
       this.#status = { ...this.#status, progress: { bytes, totalBytes } };
     };
-    const directory = await mkdtemp(join(tmpDir, 'holdfast-follow-'));
+    // An empty store has nothing to lose. It must not accept writes, or pass for a finished move.
+    if (!replace && this.#writer.positions.every((each) => each === undefined))
+      await this.#writer.begin({ ...start, database: 0 }, false);
+    const path = temporaryBackupPath(tmpDir);
     try {
-      const path = join(directory, 'dump.rdb');
       this.#report({ state: 'receiving' });
       await receiveFile(source, path, onProgress);
       this.#report({ state: 'loading' });
       return await loadCopy(path, start, this.#writer, { replace, onProgress, signal });
     } finally {
-      await rm(directory, { recursive: true, force: true });
+      await rm(path, { force: true });
     }
   }
 
   /** Reads the next bytes only after a commit, so a slow store leaves the stream in the buffers of the server. */
   async #stream(source: ByteSource, start: StreamPosition): Promise<never> {
     const decoder = new StreamDecoder(start, this.#writer.shards);
-    this.#hasStreamed = true;
+    this.#decoder = decoder;
     this.#report({ state: 'streaming' });
     for (;;) {
       this.#acknowledge(source);
@@ -241,8 +253,10 @@ export class UpstreamLink {
   }
 }
 
-function isTemporary(error: unknown): error is HoldfastError {
-  return error instanceof HoldfastError && (error.code === 'IO' || PASSING.has(error.code));
+/** `IO` with a working connection comes from the temporary file. A new attempt would only burden the server. */
+function isTemporary(error: unknown, source: ByteSource | undefined): error is HoldfastError {
+  if (!(error instanceof HoldfastError)) return false;
+  return error.code === 'IO' ? (source?.hasFailed ?? true) : PASSING.has(error.code);
 }
 
 /** Returns the end of the server's stream. */
@@ -252,6 +266,12 @@ async function positionOf(source: ByteSource): Promise<Omit<StreamPosition, 'dat
   if (header.startsWith('-')) throw serverError(source.label, header.slice(1));
   const bytes = Number(/^\$(\d+)$/.exec(header)?.[1]);
   const text = bytes <= limits.respLineBytesMax ? String(await source.exactly(bytes + 2)) : '';
+  // A store that follows itself would apply each write again and again.
+  if (/^repl_backlog_offset:/m.test(text))
+    throw new HoldfastError(
+      'ERR',
+      'it is a holdfast store; add a member to its cluster, or restore a backup',
+    );
   const replicationId = /^master_replid:(\w+)/m.exec(text)?.[1];
   const offset = /^master_repl_offset:(\d+)/m.exec(text)?.[1];
   if (replicationId === undefined || offset === undefined)

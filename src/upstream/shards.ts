@@ -13,7 +13,7 @@ import {
   type StreamPosition,
 } from '../cluster/upstream-status.js';
 import { HoldfastError } from '../errors.js';
-import { codeOf } from '../kinds.js';
+import { codeOf, messageOf } from '../kinds.js';
 import { type Argument, native } from '../native/addon.js';
 
 /** Size of a batch for one shard. Reads of the shard wait while it runs. */
@@ -44,7 +44,11 @@ export async function release({ keyspaces, writeShard }: ShardAccess, force: boo
     throw new HoldfastError('DIVERGED', 'the copy is incomplete; follow the server again');
   await Promise.all(
     texts.map((text, shard) => writeShard(shard, ['HOLDFAST.FOLLOW', force ? '*' : text, ''])),
-  );
+  ).catch((cause: unknown) => {
+    // `follow` would refuse the keys of a released shard, and suggest to replace them.
+    const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
+    throw new HoldfastError(codeOf(cause) ?? 'ERR', text, { cause });
+  });
   return true;
 }
 

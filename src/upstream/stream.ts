@@ -13,6 +13,8 @@ import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
 /** Estimated memory of a request in addition to its arguments. */
 const REQUEST_OVERHEAD_BYTES = 128;
 const SET = Buffer.from('SET');
+/** A server that refuses writes still sends messages, and removes expired keys and fields. */
+const WITHOUT_WRITERS = new Set(['PUBLISH', 'SPUBLISH', 'DEL', 'UNLINK', 'HDEL']);
 
 type Argv = readonly Buffer[];
 
@@ -20,6 +22,8 @@ type Argv = readonly Buffer[];
 export class StreamDecoder {
   /** The end of the last complete command or transaction. */
   position: StreamPosition;
+  /** The end of the last command that needs a writer, or else the start of the stream. */
+  writeOffset: number;
   /** The offset after the received bytes. */
   #received: number;
   readonly #shards: number;
@@ -30,6 +34,7 @@ export class StreamDecoder {
 
   constructor(position: StreamPosition, shards: number) {
     this.position = position;
+    this.writeOffset = position.offset;
     this.#received = position.offset;
     this.#database = position.database;
     this.#shards = shards;
@@ -68,6 +73,7 @@ export class StreamDecoder {
     if (name === 'MULTI' || name === 'EXEC') this.#isInTransaction = name === 'MULTI';
     else if (name === 'SELECT') this.#database = databaseOf(argv);
     else if (name !== 'PING' && name !== 'REPLCONF') {
+      if (!WITHOUT_WRITERS.has(name)) this.writeOffset = offset;
       const prefix = this.#database === 0 ? [] : ['HOLDFAST.DB', String(this.#database)];
       for (const command of translate(name, argv, this.#shards)) {
         const resp = Buffer.from(array([...prefix, ...command].map(bulk)), 'latin1');
@@ -78,15 +84,8 @@ export class StreamDecoder {
 }
 
 function refusal(code: string, argv: Argv, reason: string): HoldfastError {
-  return new HoldfastError(
-    code,
-    `${JSON.stringify(
-      argv
-        .slice(0, 2)
-        .map((each) => excerpt(each))
-        .join(' '),
-    )} ${reason}`,
-  );
+  const start = argv.slice(0, 2).map((each) => excerpt(each));
+  return new HoldfastError(code, `${JSON.stringify(start.join(' '))} ${reason}`);
 }
 
 function databaseOf(argv: Argv): number {

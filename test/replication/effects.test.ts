@@ -8,7 +8,7 @@ import { Generator } from '../differential/generate.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { freePeers } from '../support/cluster.js';
 import { SeededRandom } from '../support/random.js';
-import { redisVersion } from '../support/redis.js';
+import { redisVersion, SERVERS } from '../support/redis.js';
 import { library, PATIENT, RESP, replicaOf } from './support.js';
 
 const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 15);
@@ -57,7 +57,7 @@ function sendBatch(client: Redis, generator: Generator, random: SeededRandom): P
   );
 }
 
-for (const program of ['redis-server', 'valkey-server']) {
+for (const program of SERVERS) {
   const version = redisVersion(program);
   const hasFieldExpiries = program === 'valkey-server' && Number.parseInt(version ?? '', 10) >= 9;
 

@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { Keyspace, open } from 'holdfast';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { start } from '../cli/run-cli.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { RawClient, request } from '../resp/raw-client.js';
 import { Authority, LOCAL_NAMES } from '../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
+import { redisVersion, SERVERS, startRedis } from '../support/redis.js';
 import { clientOf, library, PATIENT, RESP, replicaOf } from './support.js';
 
 /** Attaches to the keyspace of the store that was opened last. Ids are consecutive. */
@@ -19,7 +19,9 @@ function newestKeyspace(): Keyspace {
   return Keyspace.attach(next.id - 1);
 }
 
-describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 }, () => {
+describe.for(SERVERS)('%s', { timeout: 60_000 }, (program) => {
+  const test = anyTest.skipIf(redisVersion(program) === undefined);
+
   test('follows a follower under load and through a failover, and takes over', async () => {
     await using cluster = await TestCluster.open({ ...RESP, shards: 2 });
     const { name: leader } = await (await cluster.leader()).status();
@@ -29,7 +31,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
       while (writes < lastWrite) await cluster.store(other).rpush(`list:${++writes % 500}`, writes);
     });
     await expect.poll(() => writes, PATIENT).toBeGreaterThan(500);
-    await using replica = await replicaOf(cluster.store(followed));
+    await using replica = await replicaOf(cluster.store(followed), program);
     expect(await replica.caughtUp()).toBe(1);
     await cluster.stop(leader);
     lastWrite = writes + 1000;
@@ -47,7 +49,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
     using keyspace = newestKeyspace();
     await store.set('saved', 1);
     await store.save(join(dir.path, 'old.rdb'));
-    await using replica = await replicaOf(store);
+    await using replica = await replicaOf(store, program);
     const { source, server } = replica;
     await replica.caughtUp();
     expect((await infoOf(source)).slave0).toContain(`ip=127.0.0.1,port=${server.port},state=online`);
@@ -69,7 +71,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
 
   test('is disconnected while it is too slow, and recovers', async () => {
     await using store = await open(RESP);
-    await using replica = await replicaOf(store);
+    await using replica = await replicaOf(store, program);
     await replica.source.config('SET', 'repl-backlog-size', 1_000_000);
     await replica.caughtUp();
     process.kill(replica.server.pid, 'SIGSTOP');
@@ -82,7 +84,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
 
   test('receives evictions, messages and the writes of the fast path', async () => {
     await using store = await open({ ...RESP, maxMemory: 2_000_000, maxMemoryPolicy: 'allkeys-random' });
-    await using replica = await replicaOf(store);
+    await using replica = await replicaOf(store, program);
     using subscriber = clientOf(replica.server.port);
     await Promise.all([replica.caughtUp(), subscriber.subscribe('news')]);
     const message = new Promise((resolve) => subscriber.on('message', (_, text) => resolve(text)));
@@ -108,15 +110,17 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
     await using store = await open({ resp: { port: 0, tls } });
     const flags = `--dir ${dir.path} --replicaof 127.0.0.1 ${store.respAddress?.port} --tls-replication yes
       --tls-cert-file ${tls.certFile} --tls-key-file ${tls.keyFile} --tls-ca-cert-file ${tls.caFile}`;
-    await using server = await startRedis(flags.split(/\s+/));
+    await using server = await startRedis(flags.split(/\s+/), undefined, program);
     using target = clientOf(server.port);
     for (const length of [1, 10_000_000]) {
       await store.set('key', Buffer.alloc(length));
       await expect.poll(() => target.strlen('key'), PATIENT).toBe(length);
     }
   });
+});
 
-  test('redis-cli and holdfast rdb backup receive files, writes and pings', async () => {
+describe.skipIf(redisVersion() === undefined)('tools', { timeout: 60_000 }, () => {
+  anyTest('redis-cli and holdfast rdb backup receive files, writes and pings', async () => {
     using dir = temporaryDirectory();
     await using store = await open(RESP);
     const [port, file] = [String(store.respAddress?.port), join(dir.path, 'file.rdb')];
@@ -157,7 +161,7 @@ describe.skipIf(redisVersion() === undefined)('redis-server', { timeout: 60_000 
   });
 });
 
-test('random handshakes leave no attached replica', { timeout: 60_000 }, async () => {
+anyTest('random handshakes leave no attached replica', { timeout: 60_000 }, async () => {
   await using store = await open(RESP);
   const option = fc.constantFrom(
     'ack',

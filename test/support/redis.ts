@@ -15,6 +15,9 @@ export function redisVersion(program = 'redis-server'): string | undefined {
   return status === 0 ? /v=([0-9.]+)/.exec(stdout)?.[1] : undefined;
 }
 
+/** The programs that the tests of replication use, if they are on the `PATH`. */
+export const SERVERS = ['redis-server', 'valkey-server'];
+
 /** A running redis-server. */
 export interface Redis extends AsyncDisposable {
   readonly port: number;

@@ -2,19 +2,22 @@
 import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { test as anyTest, describe, expect, onTestFinished } from 'vitest';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
-import { redisVersion } from '../support/redis.js';
+import { redisVersion, SERVERS } from '../support/redis.js';
 import { keepWriting, nextFailure, startPrimary, until } from './support.js';
 
 const library = (name: string) =>
   `#!lua name=${name}\nredis.register_function('${name}', function() return 1 end)`;
 const fails = (call: Promise<unknown>, code: string) => expect(call).rejects.toMatchObject({ code });
 
-describe.skipIf(redisVersion() === undefined)('following redis-server', { timeout: 90_000 }, () => {
+describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
+  const test = anyTest.skipIf(redisVersion(program) === undefined);
+  const start = (...flags: string[]) => startPrimary(flags, program);
+
   test('copies functions and messages, and refuses writes until it takes over', async () => {
-    await using primary = await startPrimary();
+    await using primary = await start();
     await using store = await open();
     await primary.client.function('LOAD', library('before'));
     await store.upstream.follow(primary.url);
@@ -37,12 +40,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('keeps a key that expires during the copy, or in a snapshot, until the server decides', async () => {
-    await using primary = await startPrimary([
-      '--rdb-key-save-delay',
-      '1000000',
-      '--repl-diskless-sync',
-      'no',
-    ]);
+    await using primary = await start('--rdb-key-save-delay', '1000000', '--repl-diskless-sync', 'no');
     using dir = temporaryDirectory();
     await using first = await open({ dir: dir.path });
     await primary.client.multi().set('a', 1, 'PX', 2000).set('b', 1, 'PX', 2000).exec();
@@ -68,7 +66,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('reconnects with a partial copy, or with a full one after the backlog has overflowed', async () => {
-    await using primary = await startPrimary(['--repl-backlog-size', '16kb', '--repl-diskless-sync', 'no']);
+    await using primary = await start('--repl-backlog-size', '16kb', '--repl-diskless-sync', 'no');
     await using store = await open();
     const { client } = primary;
     await store.upstream.follow(primary.url);
@@ -90,7 +88,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('keeps its data without replace, after an unusable copy, and when the server has another history', async () => {
-    await using primary = await startPrimary(['--databases', '20']);
+    await using primary = await start('--databases', '20');
     await using store = await open();
     await store.set('own', 1);
     await fails(store.upstream.follow(primary.url), 'NOT_EMPTY');
@@ -116,7 +114,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
     ['DIVERGED', 'MOVE a 17'],
     ['NOT_SUPPORTED', 'SELECT 17'],
   ] as const)('stops with %s at %s', async ([code, command]) => {
-    await using primary = await startPrimary(['--databases', '20', '--repl-diskless-sync', 'no']);
+    await using primary = await start('--databases', '20', '--repl-diskless-sync', 'no');
     using dir = temporaryDirectory();
     await using store = await open({ dir: dir.path, shards: 2 });
     await store.upstream.follow(primary.url);
@@ -134,7 +132,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('stops at the memory limit instead of evicting', async () => {
-    await using primary = await startPrimary();
+    await using primary = await start();
     await using store = await open({ maxMemory: 2_000_000, maxMemoryPolicy: 'allkeys-lru' });
     await primary.client.call('DEBUG', 'POPULATE', 60_000, 'key', 100);
     await fails(store.upstream.follow(primary.url), 'OOM');
@@ -142,7 +140,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('acknowledges no write without a majority', async () => {
-    await using primary = await startPrimary(['--repl-diskless-sync', 'no']);
+    await using primary = await start('--repl-diskless-sync', 'no');
     await using cluster = await TestCluster.open({ durable: true, timeoutMs: 1000 });
     const store = cluster.store('a');
     await store.upstream.follow(primary.url);
@@ -158,7 +156,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('applies each write once when a leader is killed, and then the following peer', async () => {
-    await using primary = await startPrimary(['--repl-backlog-size', '100mb']);
+    await using primary = await start('--repl-backlog-size', '100mb');
     await using cluster = await ProcessCluster.open({ shards: 2, resp: { port: 0 } });
     const connect = async (name: string) => {
       const client = new Redis(await cluster.peer(name).ask<number>('respPort'), '127.0.0.1').on(
@@ -189,7 +187,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 
   test('REPLICAOF uses masteruser and masterauth, and shows no password', async () => {
-    await using primary = await startPrimary();
+    await using primary = await start();
     await using store = await open();
     const client = createRedis(store);
     await primary.client.acl('SETUSER', 'mover', 'on', '>s3cret@/%', '+psync', '+replconf', '+ping', '+info');
@@ -209,7 +207,7 @@ describe.skipIf(redisVersion() === undefined)('following redis-server', { timeou
   });
 });
 
-test.skipIf(redisVersion('valkey-server') === undefined)(
+anyTest.skipIf(redisVersion('valkey-server') === undefined)(
   'applies the commands of valkey-server 9',
   async () => {
     await using primary = await startPrimary([], 'valkey-server');

@@ -6,20 +6,15 @@ import { FAMILIES } from '../differential/families/index.js';
 import { Generator } from '../differential/generate.js';
 import { TestCluster } from '../support/cluster.js';
 import { SeededRandom } from '../support/random.js';
-import { redisVersion } from '../support/redis.js';
+import { redisVersion, SERVERS } from '../support/redis.js';
 import { keepWriting, type Primary, startPrimary, until } from './support.js';
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
 const SPLIT = /^(DEL|UNLINK|MSET|MSETNX)$/i;
 /** The replication stream does not contain these properties of groups and consumers. */
-const NOT_REPLICATED = [
-  'seen-time',
-  'active-time',
-  'entries-read',
-  'lag',
-  'radix-tree-keys',
-  'radix-tree-nodes',
-];
+const NOT_REPLICATED = /^((seen|active)-time|entries-read|lag|radix-tree-\w+)$/;
+/** Redis 8 reports features that a store does not have. */
+const NOT_SUPPORTED = /^((idmp|pids|iids)-\w+|nacked-count)$/;
 
 function spansSlots(request: readonly (string | Buffer)[]): boolean {
   try {
@@ -50,12 +45,8 @@ function replicated(reply: unknown): unknown {
   if (!Array.isArray(reply)) return String(reply);
   const isIdle = (item: unknown) =>
     Array.isArray(item) && item.includes('seen-time') && item.at(-1).length === 0;
-  return reply
-    .filter(
-      (item, at) =>
-        !isIdle(item) && !NOT_REPLICATED.includes(item) && !NOT_REPLICATED.includes(reply[at - 1]),
-    )
-    .map(replicated);
+  const isOmitted = (name: unknown) => NOT_REPLICATED.test(String(name)) || NOT_SUPPORTED.test(String(name));
+  return reply.filter((item, at) => !isIdle(item) && !isOmitted(item) && !isOmitted(reply[at - 1])).map(replicated);
 }
 
 /** A server omits a few changes from its stream. Such a key must be equal to that of a real replica. */
@@ -87,7 +78,7 @@ async function expectEqual(primary: Primary, replica: Primary, store: Store): Pr
   }
 }
 
-for (const program of ['redis-server', 'valkey-server']) {
+for (const program of SERVERS) {
   describe.skipIf(redisVersion(program) === undefined)(program, { timeout: 120_000 }, () => {
     test.for([
       { shards: 1, diskless: 'yes' },

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { HoldfastError, Keyspace } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
 import { array, bulk } from '../../dist/resp/encode.js';
-import { type RoutedRequest, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
+import { type RoutedRequest, release, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
 import { StreamDecoder } from '../../dist/upstream/stream.js';
 
 const WORDS = 'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL 1 2 a b'.split(' ');
@@ -64,4 +64,26 @@ test('a batch that has reached only some shards takes effect once, and its write
   await second.commit(twice.requests, twice, true);
   await expect(first.commit(twice.requests, twice, true)).rejects.toMatchObject({ code: 'CONFLICT' });
   expect([shards[2]?.get('a'), shards[0]?.get('b')]).toEqual(['2', '2']);
+});
+
+test('a take-over that has reached only some shards asks for force, which completes it', async () => {
+  using first = new Keyspace();
+  using second = new Keyspace();
+  let isCut = true;
+  const access: ShardAccess = {
+    keyspaces: [first.id, second.id],
+    writeShard: async (shard, [name, ...args]) => {
+      if (isCut && shard === 1 && args[1] === '') throw new HoldfastError('NO_QUORUM', 'no majority');
+      return (shard === 0 ? first : second).call(String(name), ...args);
+    },
+  };
+  const writer = new ShardWriter(access, { host: '', port: 0, peer: '' }, new AbortController().signal);
+  await writer.commit([], decode(''), true);
+  await expect(release(access, false)).rejects.toMatchObject({
+    code: 'NO_QUORUM',
+    message: expect.stringContaining('take over with force'),
+  });
+  isCut = false;
+  await release(access, true);
+  expect([first.call('INCR', 'a'), second.call('INCR', 'b')]).toEqual([1, 1]);
 });

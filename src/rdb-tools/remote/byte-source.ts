@@ -21,6 +21,8 @@ export interface ReachOptions {
 /** Reads the bytes of a connection in order. Backpressure stops the sender while nothing is read. */
 export class ByteSource {
   readonly label: string;
+  /** Whether a read has failed, because the connection has ended. */
+  hasFailed = false;
   readonly #socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
   #held: Buffer = Buffer.alloc(0);
@@ -117,10 +119,11 @@ export class ByteSource {
     try {
       const { value, done } = await this.#chunks.next();
       if (!done && value !== undefined) return value;
+      throw this.#trouble ?? new Error('the connection was closed');
     } catch (cause) {
+      this.hasFailed = true;
       throw ioError(this.label, cause);
     }
-    throw ioError(this.label, this.#trouble ?? new Error('the connection was closed'));
   }
 }
 

@@ -1,6 +1,7 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { storedStatus } from '../../cluster/upstream-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
@@ -37,10 +38,12 @@ export interface StreamPosition {
   readonly offset: number;
 }
 
-/** Resolves when this process has applied all acknowledged writes of all shards. */
-export async function catchUp({ executor }: ServerContext): Promise<void> {
+/** Resolves when this process has applied all acknowledged writes of all shards, and has all data. */
+export async function catchUp({ executor, keyspaces }: ServerContext): Promise<void> {
   const reply = String(await executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
   if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
+  if (storedStatus(keyspaces)?.isComplete === false)
+    throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
 }
 
 /** Serves a connection after `PSYNC` or `SYNC`, until it is closed. */
