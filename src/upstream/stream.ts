@@ -112,6 +112,10 @@ function translate(name: string, argv: Argv, shards: number): Argv[] {
     }
     case 'HGETDEL':
       return [[Buffer.from('HDEL'), ...argv.slice(1, 2), ...argv.slice(4)]];
+    case 'HSETEX':
+      return [withFieldsLast(argv, 2)];
+    case 'HPEXPIREAT':
+      return [withFieldsLast(argv, 1)];
     case 'XADD':
     case 'XTRIM':
       return [withoutLimit(argv)];
@@ -122,6 +126,13 @@ function translate(name: string, argv: Argv, shards: number): Argv[] {
 
 function sets(pairs: Argv, options: Argv): Argv[] {
   return pairs.flatMap((_, at) => (at % 2 === 0 ? [[SET, ...pairs.slice(at, at + 2), ...options]] : []));
+}
+
+/** Redis 8 also accepts options after the fields, and keeps this order. A field has `width` arguments. */
+function withFieldsLast(argv: Argv, width: number): Argv {
+  const start = argv.findIndex((argument, at) => at > 1 && nameOf(argument) === 'FIELDS');
+  const end = start + 2 + width * Number(argv[start + 1]);
+  return end > start ? [...argv.slice(0, start), ...argv.slice(end), ...argv.slice(start, end)] : argv;
 }
 
 /** A server replaces an approximate threshold by the exact one, but keeps the `LIMIT`, which is then invalid. */

@@ -46,7 +46,9 @@ function replicated(reply: unknown): unknown {
   const isIdle = (item: unknown) =>
     Array.isArray(item) && item.includes('seen-time') && item.at(-1).length === 0;
   const isOmitted = (name: unknown) => NOT_REPLICATED.test(String(name)) || NOT_SUPPORTED.test(String(name));
-  return reply.filter((item, at) => !isIdle(item) && !isOmitted(item) && !isOmitted(reply[at - 1])).map(replicated);
+  return reply
+    .filter((item, at) => !isIdle(item) && !isOmitted(item) && !isOmitted(reply[at - 1]))
+    .map(replicated);
 }
 
 /** A server omits a few changes from its stream. Such a key must be equal to that of a real replica. */

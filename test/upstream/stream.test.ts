@@ -6,7 +6,10 @@ import { array, bulk } from '../../dist/resp/encode.js';
 import { type RoutedRequest, release, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
 import { StreamDecoder } from '../../dist/upstream/stream.js';
 
-const WORDS = 'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL 1 2 a b'.split(' ');
+const WORDS =
+  'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL HSETEX FIELDS 1 2 a b'.split(
+    ' ',
+  );
 const encode = (argv: string[]): string => array(argv.map(bulk));
 
 function decode(text: string, pieceBytes = text.length) {
@@ -38,6 +41,21 @@ test('a transaction counts only after its end', () => {
   const text = [['MULTI'], ['SELECT', '2'], ['INCR', 'a'], ['EXEC']].map(encode).join('');
   expect(decode(text.slice(0, -1))).toMatchObject({ requests: [], offset: 0, database: 0 });
   expect(decode(text)).toMatchObject({ requests: [{}], offset: text.length, database: 2 });
+});
+
+test('options after the fields of a hash do not become fields', () => {
+  using keyspace = new Keyspace();
+  const lines = [
+    'HSETEX fields FIELDS 1 a 1 PXAT 4102444800000',
+    'HSETEX fields FNX FIELDS 1 b 2',
+    'HPEXPIREAT fields 4102444800001 FIELDS 1 b NX',
+  ];
+  const { requests } = decode(lines.map((line) => encode(line.split(' '))).join(''));
+  keyspace.call('HOLDFAST.FOLLOW', '', 'next', 'RUN', Buffer.concat(requests.map(({ resp }) => resp)));
+  expect(keyspace.hgetall('fields')).toEqual({ a: '1', b: '2' });
+  expect(keyspace.call('HPEXPIRETIME', 'fields', 'FIELDS', 2, 'a', 'b')).toEqual([
+    4102444800000, 4102444800001,
+  ]);
 });
 
 test('a batch that has reached only some shards takes effect once, and its writer cannot continue', async () => {
