@@ -42,12 +42,15 @@ const unpredictable = (fieldLives: readonly string[]): Family => ({
   ).map((make) => ({ make, fixed: true })),
 });
 
+/** Redis 8 lowers an `entries-read` that exceeds the `entries-added` of its stream. */
+const setsCounters = (request: Request): boolean =>
+  request.some((each) => /^ENTRIES(READ|ADDED)$/i.test(String(each)));
+
 /** Sends random requests: alone, in transactions and in scripts. */
-function sendBatch(client: Redis, generator: Generator, random: SeededRandom): Promise<unknown> {
-  const requests = Array.from({ length: BATCH }, () => generator.next()).flatMap((request): Request[] => {
+function sendBatch(client: Redis, next: () => Request, random: SeededRandom): Promise<unknown> {
+  const requests = Array.from({ length: BATCH }, next).flatMap((request): Request[] => {
     const mayBlock = /^(B[LRZ]|XREAD)/i.test(String(request[0]));
-    if (mayBlock || random.once(10))
-      return [['MULTI'], request, ...random.some(0, 2, () => generator.next()), ['EXEC']];
+    if (mayBlock || random.once(10)) return [['MULTI'], request, ...random.some(0, 2, next), ['EXEC']];
     return [
       random.once(10) ? ['EVAL', 'redis.call(unpack(ARGV))', '1', request[1] ?? '', ...request] : request,
     ];
@@ -59,7 +62,9 @@ function sendBatch(client: Redis, generator: Generator, random: SeededRandom): P
 
 for (const program of SERVERS) {
   const version = redisVersion(program);
-  const hasFieldExpiries = program === 'valkey-server' && Number.parseInt(version ?? '', 10) >= 9;
+  const major = Number.parseInt(version ?? '', 10);
+  const hasFieldExpiries = program === 'valkey-server' && major >= 9;
+  const isRedis8 = program === 'redis-server' && major >= 8;
 
   describe.skipIf(version === undefined)(program, { timeout: 60_000 + 200 * BATCHES }, () => {
     test.each([0, 1, 3])('has the effects of random commands, with %i logs', async (shards) => {
@@ -71,8 +76,12 @@ for (const program of SERVERS) {
       const random = new SeededRandom(shards + 1);
       const lives = ['0', '1', hasFieldExpiries ? '9000000' : '3'];
       const generator = new Generator(random, [...FAMILIES, unpredictable(lives)]);
+      const next = (): Request => {
+        const request = generator.next();
+        return isRedis8 && setsCounters(request) ? next() : request;
+      };
       for (let batch = 0; batch < BATCHES; batch++) {
-        await sendBatch(replica.source, generator, random);
+        await sendBatch(replica.source, next, random);
         await replica.expectEqual();
       }
       expect((await infoOf(replica.source)).sync_full).toBe('1');

@@ -1,12 +1,9 @@
 /** A real Redis or Valkey that follows a store. */
-import { join } from 'node:path';
 import type { Store } from 'holdfast';
-import { diffRdb } from 'holdfast/rdb';
 import { Redis } from 'ioredis';
 import { expect } from 'vitest';
 import { ask, infoOf } from '../resp/ask.js';
-import { temporaryDirectory } from '../support/cluster.js';
-import { startRedis } from '../support/redis.js';
+import { startPrimary } from '../upstream/support.js';
 
 export const RESP = { resp: { port: 0 } };
 export const PATIENT = { timeout: 20_000, interval: 20 };
@@ -20,18 +17,11 @@ export function clientOf(port: number | undefined): Redis & Disposable {
 
 /** Starts a replica. `source` and `target` are clients of the store and of the replica. */
 export async function replicaOf(store: Store, program = 'redis-server') {
-  const dir = temporaryDirectory();
-  const server = await startRedis(['--dir', dir.path], undefined, program);
-  const [source, target] = [clientOf(store.respAddress?.port), clientOf(server.port)];
+  const server = await startPrimary([], program);
+  const [source, target] = [clientOf(store.respAddress?.port), server.client];
   await target.replicaof('127.0.0.1', store.respAddress?.port ?? 0);
   const caughtUp = () => ask(source, 'HOLDFAST.WAITREPLICAS 1 20000');
-  const differences = async (): Promise<unknown[]> => {
-    const [ours, theirs] = [join(dir.path, 'store.rdb'), join(dir.path, 'dump.rdb')];
-    await Promise.all([store.save(ours, { version: 12 }), target.save()]);
-    const found = [];
-    for await (const difference of diffRdb(ours, theirs, { strings: true })) found.push(difference);
-    return found;
-  };
+  const differences = () => server.differences(store);
   return {
     server,
     source,
@@ -46,9 +36,7 @@ export async function replicaOf(store: Store, program = 'redis-server') {
     },
     async [Symbol.asyncDispose](): Promise<void> {
       source.disconnect();
-      target.disconnect();
       await server[Symbol.asyncDispose]();
-      dir.remove();
     },
   };
 }

@@ -16,6 +16,7 @@ export async function startPrimary(flags: readonly string[] = [], program = 'red
   return {
     client,
     port: server.port,
+    pid: server.pid,
     url: `redis://127.0.0.1:${server.port}`,
     /** Returns a number of `INFO`. */
     stat: async (name: string) => Number(new RegExp(`^${name}:(\\d+)`, 'm').exec(await client.info())?.[1]),
