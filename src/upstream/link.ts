@@ -5,15 +5,14 @@ import { temporaryBackupPath } from '../cluster/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../cluster/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
-import { limits } from '../limits.js';
 import type { ByteSource } from '../rdb-tools/remote/byte-source.js';
 import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
 import {
+  ask,
   connectedTo,
   introduce,
   PASSING,
   receiveFile,
-  serverError,
   statusLine,
 } from '../rdb-tools/remote/replica.js';
 import { loadCopy } from './full-copy.js';
@@ -247,7 +246,7 @@ export class UpstreamLink {
   #explained(cause: unknown): HoldfastError {
     const code = cause instanceof HoldfastError ? cause.code : 'IO';
     const label = redisLabel(this.#options.address);
-    const reason = messageOf(cause).replace(`${label}: `, '').replace(`${code} `, '');
+    const reason = messageOf(cause).replace(`${label}: `, '').replace(`${code} `, '').replace(/\.$/, '');
     const hint = code in HINTS ? `; ${HINTS[code]}` : '';
     return new HoldfastError(code, `cannot follow ${label}: ${reason}${hint}`, { cause });
   }
@@ -261,11 +260,7 @@ function isTemporary(error: unknown, source: ByteSource | undefined): error is H
 
 /** Returns the end of the server's stream. */
 async function positionOf(source: ByteSource): Promise<Omit<StreamPosition, 'database'>> {
-  source.send(['INFO', 'replication']);
-  const header = await source.line();
-  if (header.startsWith('-')) throw serverError(source.label, header.slice(1));
-  const bytes = Number(/^\$(\d+)$/.exec(header)?.[1]);
-  const text = bytes <= limits.respLineBytesMax ? String(await source.exactly(bytes + 2)) : '';
+  const text = String(await ask(source, ['INFO', 'replication']));
   // A store that follows itself would apply each write again and again.
   if (/^repl_backlog_offset:/m.test(text))
     throw new HoldfastError(

@@ -16,7 +16,7 @@ const isReceiving = (store: Store) => until(() => store.upstream.status()?.progr
 const temporaryFiles = (dir: string) =>
   readdirSync(dir).filter((name) => name.startsWith('holdfast-backup-'));
 
-/** Starts a server whose copy takes 30 seconds. */
+/** Starts a server that needs 30 seconds for a copy. */
 async function startSlow(program: string): Promise<Primary> {
   const primary = await startPrimary(['--rdb-key-save-delay', '100000'], program);
   await primary.client.mset(Array.from({ length: 300 }, (_, i) => [`k${i}`, randomBytes(20_000)]).flat());

@@ -2,16 +2,11 @@
 import { HoldfastError } from '../../errors.js';
 import { inspectRdb, type Report } from '../inspect.js';
 import { joinFiles } from '../join.js';
-import type { ByteSource, ReachOptions } from './byte-source.js';
+import type { ReachOptions } from './byte-source.js';
 import type { Output } from './output.js';
 import { type RedisAddress, redisLabel, serverAt } from './redis-address.js';
 import { mastersOf, type SlotRange, slotRanges } from './redis-slots.js';
-import { connectedTo, type DumpOptions, patiently, serverError, takeDump } from './replica.js';
-
-/** Limits for replies, against servers that send something else. */
-const DEPTH_MAX = 8;
-const ITEMS_MAX = 1_000_000;
-const TEXT_BYTES_MAX = 16 * 1024 * 1024;
+import { ask, connectedTo, type DumpOptions, patiently, takeDump } from './replica.js';
 
 /** Writes the backup to `output`. */
 export async function dumpRedis(
@@ -102,38 +97,4 @@ async function settled(address: RedisAddress, options: ReachOptions): Promise<vo
   } finally {
     source.close();
   }
-}
-
-async function ask(source: ByteSource, argv: readonly string[]): Promise<unknown> {
-  source.send(argv);
-  return reply(source, 0);
-}
-
-async function reply(source: ByteSource, depth: number): Promise<unknown> {
-  const line = await source.line();
-  const rest = line.slice(1);
-  const length = Number(rest);
-  switch (line[0]) {
-    case '+':
-      return rest;
-    case '-':
-      throw serverError(source.label, rest);
-    case ':':
-      return length;
-    case '$':
-      if (length < 0) return null;
-      if (length <= TEXT_BYTES_MAX) return (await source.exactly(length + 2)).toString('utf8', 0, length);
-      break;
-    case '*':
-      if (length < 0) return null;
-      if (length <= ITEMS_MAX && depth < DEPTH_MAX) {
-        const items: unknown[] = [];
-        for (let i = 0; i < length; i++) items.push(await reply(source, depth + 1));
-        return items;
-      }
-  }
-  throw new HoldfastError(
-    'PROTOCOL',
-    `${source.label}: unexpected reply ${JSON.stringify(line.slice(0, 80))}`,
-  );
 }

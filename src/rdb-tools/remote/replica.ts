@@ -4,7 +4,7 @@
  * count this replica.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HoldfastError, withoutArguments } from '../../errors.js';
+import { HoldfastError, protocolError, withoutArguments } from '../../errors.js';
 import { writeAll } from '../../rdb/new-file.js';
 import { ByteSource, type ReachOptions } from './byte-source.js';
 import { openForWriting } from './output.js';
@@ -26,6 +26,11 @@ const RETRY_EVERY_MS = 250;
 /** Maximum number of bytes that are read at once. */
 const PIECE_BYTES = 1024 * 1024;
 const MARK_BYTES = 40;
+
+/** Limits for replies, against servers that send something else. */
+const DEPTH_MAX = 8;
+const ITEMS_MAX = 1_000_000;
+const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The end of the file: its length, or a marker that follows it. */
 type Length = { readonly bytes: number } | { readonly mark: Buffer };
@@ -70,10 +75,7 @@ function synchronizing(address: RedisAddress, options: DumpOptions): Promise<Byt
       options.onSnapshot();
       const reply = await statusLine(source);
       if (reply.startsWith('FULLRESYNC')) return source;
-      throw new HoldfastError(
-        'PROTOCOL',
-        `${source.label}: unexpected reply to PSYNC: ${JSON.stringify(reply)}`,
-      );
+      throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`, source.label);
     } catch (error) {
       source.close();
       throw error;
@@ -149,15 +151,44 @@ export async function statusLine(source: ByteSource): Promise<string> {
   const line = await nextLine(source);
   if (line.startsWith('+')) return line.slice(1);
   if (!line.startsWith('-'))
-    throw new HoldfastError(
-      'PROTOCOL',
-      `${source.label}: unexpected reply ${JSON.stringify(line.slice(0, 80))}`,
-    );
+    throw protocolError(`unexpected reply ${JSON.stringify(line.slice(0, 80))}`, source.label);
   throw serverError(source.label, line.slice(1));
 }
 
+/** Sends a request, and returns its reply. Throws error replies. */
+export async function ask(source: ByteSource, argv: readonly string[]): Promise<unknown> {
+  source.send(argv);
+  return reply(source, 0);
+}
+
+async function reply(source: ByteSource, depth: number): Promise<unknown> {
+  const line = await source.line();
+  const rest = line.slice(1);
+  const length = Number(rest);
+  switch (line[0]) {
+    case '+':
+      return rest;
+    case '-':
+      throw serverError(source.label, rest);
+    case ':':
+      return length;
+    case '$':
+      if (length < 0) return null;
+      if (length <= TEXT_BYTES_MAX) return (await source.exactly(length + 2)).toString('utf8', 0, length);
+      break;
+    case '*':
+      if (length < 0) return null;
+      if (length <= ITEMS_MAX && depth < DEPTH_MAX) {
+        const items: unknown[] = [];
+        for (let i = 0; i < length; i++) items.push(await reply(source, depth + 1));
+        return items;
+      }
+  }
+  throw protocolError(`unexpected reply ${JSON.stringify(line.slice(0, 80))}`, source.label);
+}
+
 /** Converts an error reply. */
-export function serverError(label: string, text: string): HoldfastError {
+function serverError(label: string, text: string): HoldfastError {
   if (/^NOAUTH\b/.test(text)) return passwordWanted(label);
   return new HoldfastError(
     /^[A-Z][A-Z0-9]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
@@ -180,10 +211,7 @@ async function lengthOf(source: ByteSource): Promise<Length> {
   if (mark !== undefined) return { mark: Buffer.from(mark, 'latin1') };
   const bytes = /^\$(\d{1,15})$/.exec(line)?.[1];
   if (bytes !== undefined) return { bytes: Number(bytes) };
-  throw new HoldfastError(
-    'PROTOCOL',
-    `${source.label}: expected an RDB file, received ${JSON.stringify(line.slice(0, 80))}`,
-  );
+  throw protocolError(`expected an RDB file, received ${JSON.stringify(line.slice(0, 80))}`, source.label);
 }
 
 async function receive(

@@ -14,7 +14,7 @@ import {
 } from '../command.js';
 import * as encode from '../encode.js';
 import { activityId } from '../statistics.js';
-import { catchUp, ReplicaLink, type ReplicaOptions, type StreamPosition } from './link.js';
+import { catchUp, ReplicaLink, type ReplicaOptions, type WantedPosition } from './link.js';
 
 const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
@@ -59,7 +59,7 @@ function replconf(argv: readonly Buffer[], client: Client): string {
   return encode.OK;
 }
 
-function startLink(client: Client, server: ServerContext, wanted?: StreamPosition): string {
+function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(

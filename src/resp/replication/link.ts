@@ -33,7 +33,7 @@ export interface ReplicaOptions {
 }
 
 /** The arguments of `PSYNC`. `offset` is the number of bytes that the replica has. */
-export interface StreamPosition {
+export interface WantedPosition {
   readonly id: string;
   readonly offset: number;
 }
@@ -52,7 +52,7 @@ export class ReplicaLink {
   readonly #server: ServerContext;
   readonly #options: ReplicaOptions;
   /** `undefined` after `SYNC`, which has no acknowledgements. */
-  readonly #wanted: StreamPosition | undefined;
+  readonly #wanted: WantedPosition | undefined;
   readonly #closed = new AbortController();
   #reader: NativeBacklogReader | undefined;
   #phase: 'preparing' | 'snapshot' | 'stream' = 'preparing';
@@ -62,7 +62,7 @@ export class ReplicaLink {
   #idleTicks = 0;
   #wake = (): void => {};
 
-  constructor(client: Client, server: ServerContext, options: ReplicaOptions, wanted?: StreamPosition) {
+  constructor(client: Client, server: ServerContext, options: ReplicaOptions, wanted?: WantedPosition) {
     this.#client = client;
     this.#server = server;
     this.#options = options;
