@@ -11,6 +11,7 @@ import {
   TransactionError,
 } from 'holdfast';
 import { describe } from 'vitest';
+import { Meter } from '../../src/commands/meter.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { describeBlocking } from './suite/blocking.js';
 import { describeCommands } from './suite/index.js';
@@ -49,7 +50,7 @@ function promised(surface: SyncCommands<string> | SyncCommands<Buffer>, bytes: b
       }
     },
   };
-  return Reflect.construct(AsyncCommands, [executor, bytes]);
+  return Reflect.construct(AsyncCommands, [executor, bytes, new Meter()]);
 }
 
 async function openPromised(): Promise<Subject> {

@@ -10,6 +10,7 @@ import { limits } from '../../src/limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { encodeFrame, FrameKind } from '../../src/net/frame.js';
 import type { LinkPeer } from '../../src/net/link.js';
+import { TIMERS } from '../../src/raft/limits.js';
 import { helloOf } from '../net/hello.js';
 import { makePeer, members, until } from '../net/links.js';
 
@@ -24,7 +25,8 @@ afterEach(() => opened?.close());
 async function openRelay(peers: readonly LinkPeer[]): Promise<RelayNetwork> {
   const { port1, port2 } = new MessageChannel();
   const backlog = backlogBytes();
-  const setup = { peers, backlog, shards: [{ replica: keyspace.id }] } as unknown as WorkerSetup;
+  const shards = [{ replica: keyspace.id }];
+  const setup = { peers, backlog, shards, timers: TIMERS } as unknown as WorkerSetup;
   const [self = expect.fail('no peers')] = peers;
   const sockets: SocketsSetup = {
     ...{ secret: undefined, listen: self.address, lostData: false },
