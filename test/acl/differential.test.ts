@@ -82,8 +82,9 @@ test.skipIf(!redisVersion()?.startsWith('7.0'))(
     await using server = await startRedis();
     const [ours, theirs] = [await clientOf(portOf(await storeWith({}))), await clientOf(server.port)];
     const known = (await theirs.call('COMMAND', 'LIST')) as string[];
+    // Unlike in Redis, PUBSUB HELP has the category of its group.
     const commands = [...CATALOG.values()].filter(
-      ({ name, subcommands }) => known.includes(name) && subcommands.length === 0,
+      ({ name, subcommands }) => known.includes(name) && subcommands.length === 0 && name !== 'pubsub|help',
     );
     expect(commands.length).toBeGreaterThan(300);
     const property = fc.asyncProperty(
