@@ -106,6 +106,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
+    events.on('quorum', ({ lost }) => lost && this.#resp?.endPortClients());
     this.#feeds = new Feeds(() => engine.sources());
     this.#timeoutMs = timeoutMs;
     // The data may be wrong, so it must not replace older backups.

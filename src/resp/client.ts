@@ -58,6 +58,8 @@ export class Client {
   user: Pick<User, 'id' | 'name'> | undefined;
   /** Whether its address is beyond loopback. */
   isRemote = false;
+  /** False for an in-process client, and on the Unix domain socket. */
+  usesPort = false;
   /** The selected database. */
   database = 0;
   name = '';

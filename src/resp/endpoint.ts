@@ -40,6 +40,7 @@ export interface ApplicationFunctions {
 export interface WorkerFunctions {
   listen(addresses: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined>;
   setTls(tls: TlsMaterial): void;
+  endPortClients(): void;
   close(): Promise<void>;
   task(name: string, args: readonly unknown[]): unknown;
 }
@@ -117,6 +118,11 @@ export class Endpoint {
   /** Records the event `disk` for `INFO`. */
   setDiskFull(isFull: boolean): void {
     this.#counters.set('isDiskFull', Number(isFull));
+  }
+
+  /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */
+  endPortClients(): void {
+    this.#link?.call('endPortClients').catch(() => {});
   }
 
   /** Opens an in-process connection, and returns the end of the client. */

@@ -97,8 +97,8 @@ export class RespServer {
     client.isRemote = origin === 'network';
     if (origin === 'in-process') client.user = TRUSTED;
     else this.#users.permissionsOf(client);
-    const usesPort = origin === 'loopback' || origin === 'network';
-    client.isClusterClient = usesPort && this.#dependencies.discovery?.isCluster === true;
+    client.usesPort = origin === 'loopback' || origin === 'network';
+    client.isClusterClient = client.usesPort && this.#dependencies.discovery?.isCluster === true;
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.context());
     const events = {
       onInput: (bytes: number) => {

@@ -31,6 +31,7 @@ let acceptor: Acceptor | undefined;
 const link = new ThreadLink<WorkerFunctions, ApplicationFunctions>(parentPort, {
   listen,
   setTls: (tls) => acceptor?.setTls(tls),
+  endPortClients: () => watcher.endPortClients(),
   close,
   task: (name, args) => server.runTask(name, args),
 });

@@ -18,6 +18,9 @@ export class TcpProxy {
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
   readonly #targets = new Set<Socket>();
+  /** The first chunk of each client. */
+  readonly #greetings = new WeakMap<Socket, Buffer>();
+  #blocked: string | undefined;
   #held: (() => void)[] = [];
 
   private constructor(target: string) {
@@ -60,6 +63,12 @@ export class TcpProxy {
     for (const client of this.#clients) client.destroy();
   }
 
+  /** Closes the present and future connections whose first chunk contains `text`. */
+  block(text: string): void {
+    this.#blocked = text;
+    for (const client of this.#clients) if (this.#greetings.get(client)?.includes(text)) client.destroy();
+  }
+
   async close(): Promise<void> {
     this.release();
     this.cut();
@@ -83,6 +92,8 @@ export class TcpProxy {
       else this.#held.push(action);
     };
     client.on('data', (chunk) => {
+      if (chunks === 0) this.#greetings.set(client, chunk);
+      if (chunks === 0 && this.#blocked !== undefined) this.block(this.#blocked);
       forward(() => target.write(chunk));
       chunks += 1;
     });

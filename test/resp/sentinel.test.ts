@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { checkOpenOptions } from '../../dist/options.js';
 import { TIMERS } from '../../dist/raft/limits.js';
 import { start } from '../cli/run-cli.js';
+import { TcpProxy } from '../net/tcp-proxy.js';
 import { Authority, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { nodesOf, PATIENT, shapeOf } from '../support/discovery.js';
@@ -110,6 +111,40 @@ test('a leader without a majority names no master', async () => {
   expect(await ask(redis, `SENTINEL FAILOVER ${name}`)).toMatch(/^MASTERDOWN/);
   expect(await flagsOf(redis, 'MASTERS')).toEqual({ 0: 's_down,o_down,master,disconnected' });
   expect(Object.values(await flagsOf(redis, `SLAVES ${name}`))).not.toContain('slave');
+});
+
+test('ioredis leaves a leader that is cut off from the other peers, but not from its clients', async () => {
+  using dir = temporaryDirectory();
+  const listen = await freePeers(['a', 'b', 'c']);
+  const proxyOf = (name: string) => TcpProxy.open(listen[name] ?? '');
+  const [toA, toB, toC] = await Promise.all([proxyOf('a'), proxyOf('b'), proxyOf('c')]);
+  const peers = { a: toA.address, b: toB.address, c: toC.address };
+  const start = (name: string) => {
+    const resp = { port: 0, path: join(dir.path, name) };
+    return open({ name, peers, listen: listen[name] ?? '', timeoutMs: 4_000, resp });
+  };
+  const stores = await Promise.all([start('a'), start('b'), start('c')]);
+  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))));
+  await allKnow({ stores }, 3);
+  await lead({ stores }, 'c');
+  const [a, , c] = stores;
+  const client = () => ending(new Redis({ sentinels: [addressOf(c)], name }));
+  const [writer, blocked, local] = [client(), client(), ending(new Redis(join(dir.path, 'c')))];
+  const messages = await messagesOf(client(), 'news');
+  const popped = blocked.blpop('jobs', 0);
+  const localId = await local.client('ID');
+  await expect.poll(async () => (await infoOf(writer)).blocked_clients, PATIENT).toBe('1');
+  expect(await servingPeer(writer)).toBe('c');
+
+  for (const proxy of [toA, toB]) proxy.block('"name":"c"');
+  await toC.close();
+  // Without this reply, ioredis would repeat the write.
+  expect(await ask(writer, 'INCR n')).toMatch(/^(NO_QUORUM|TIMEOUT)/);
+  expect(await servingPeer(writer)).not.toBe('c');
+  await writer.rpush('jobs', 'first');
+  expect(await popped).toEqual(['jobs', 'first']);
+  await expect.poll(() => a.publish('news', 'hello').then(() => messages), PATIENT).toContain('news hello');
+  expect(await local.client('ID')).toBe(localId);
 });
 
 test('a follower does not name a leader that has just stopped replying', async () => {

@@ -5,6 +5,8 @@ import { expect, onTestFinished, vi } from 'vitest';
 import { type ClusterOptions, TestCluster } from '../support/cluster.js';
 import { PATIENT, portsKnown } from '../support/discovery.js';
 
+type Peers = Pick<TestCluster, 'stores'>;
+
 export const portOf = (store: Store): number => store.respAddress?.port ?? 0;
 export const addressOf = (store: Store) => ({ host: '127.0.0.1', port: portOf(store) });
 
@@ -18,7 +20,7 @@ export function connect(store: Store, options: Omit<RedisOptions, 'replyMapping'
   return ending(new Redis({ ...addressOf(store), ...options }));
 }
 
-export function allKnow(cluster: TestCluster, ports: number): Promise<void> {
+export function allKnow(cluster: Peers, ports: number): Promise<void> {
   return portsKnown(() => cluster.stores.map((store) => store.status()), ports);
 }
 
@@ -30,7 +32,7 @@ export async function openPeers(options: ClusterOptions = {}): Promise<TestClust
 }
 
 /** Makes the peer `leaders[shard]` the leader of each shard, and waits until all peers know it. */
-export async function lead(cluster: TestCluster, leaders: string): Promise<void> {
+export async function lead(cluster: Peers, leaders: string): Promise<void> {
   const attempt = async (store: Store) => {
     const { shards } = await store.status();
     for (const { shard, role } of shards)

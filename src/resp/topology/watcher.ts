@@ -38,6 +38,19 @@ export class TopologyWatcher {
     }
   }
 
+  /**
+   * Closes the connections of the port if another peer has one, because ioredis only asks for the master when it connects.
+   * Pending requests receive their replies first. Otherwise clients would repeat writes that can still take effect.
+   */
+  endPortClients(): void {
+    const { nodes = [], self } = this.topology ?? {};
+    if (nodes.every((node) => node === self)) return;
+    for (const { usesPort, protocol, replica, connection } of this.#context().clients.values()) {
+      // Light clients change their peer by themselves, and Redis replicas cannot.
+      if (usesPort && protocol !== 0 && replica === undefined) connection.end();
+    }
+  }
+
   /** Returns the messages about the differences to the previous topology. */
   *#changes(topology: Topology, name: string): Iterable<[channel: string, text: string]> {
     const [oldMaster, before] = [this.#master, this.#instances];
