@@ -7,6 +7,9 @@ x-environment: &environment
   HOLDFAST_RESP_PASSWORD_FILE: /run/secrets/password
   HOLDFAST_BACKUP_DIR: /data/backups
   HOLDFAST_MAX_MEMORY: 1gb
+  # Sentinel and cluster clients are sent to the published ports. For clients in containers of this network,
+  # remove this variable and HOLDFAST_RESP_ANNOUNCE_PORT.
+  HOLDFAST_RESP_ANNOUNCE_HOST: 127.0.0.1
 
 # No `depends_on`: the first start needs all peers at the same time.
 x-peer: &peer
@@ -23,17 +26,17 @@ x-peer: &peer
 services:
   a:
     <<: *peer
-    environment: { <<: *environment, HOLDFAST_NAME: a }
+    environment: { <<: *environment, HOLDFAST_NAME: a, HOLDFAST_RESP_ANNOUNCE_PORT: 6381 }
     volumes: ['data-a:/data']
     ports: ['127.0.0.1:6381:6379', '127.0.0.1:9601:9600']
   b:
     <<: *peer
-    environment: { <<: *environment, HOLDFAST_NAME: b }
+    environment: { <<: *environment, HOLDFAST_NAME: b, HOLDFAST_RESP_ANNOUNCE_PORT: 6382 }
     volumes: ['data-b:/data']
     ports: ['127.0.0.1:6382:6379', '127.0.0.1:9602:9600']
   c:
     <<: *peer
-    environment: { <<: *environment, HOLDFAST_NAME: c }
+    environment: { <<: *environment, HOLDFAST_NAME: c, HOLDFAST_RESP_ANNOUNCE_PORT: 6383 }
     volumes: ['data-c:/data']
     ports: ['127.0.0.1:6383:6379', '127.0.0.1:9603:9600']
 

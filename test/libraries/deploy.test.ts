@@ -8,7 +8,7 @@ import { Job } from 'kubernetes-models/batch/v1';
 import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
-import { parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import { peerList } from '../../src/cli/arguments.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
@@ -46,6 +46,15 @@ test.skipIf(COMPOSE === undefined)('the compose file passes Docker Compose', () 
   const check = (text: string) => sh(`${COMPOSE} -p holdfast -f - config -q`, text.replace(/^name: .*/m, ''));
   expect(check(read('docker/compose.yaml'))).toMatchObject({ status: 0 });
   expect(check(read('docker/compose.yaml').replace('read_only', 'readonly')).status).not.toBe(0);
+});
+
+test('the containers of the compose file announce the ports that they publish', () => {
+  const { services } = parse(read('docker/compose.yaml'), { merge: true });
+  for (const name of ['a', 'b', 'c']) {
+    const { HOLDFAST_RESP_ANNOUNCE_HOST: host, HOLDFAST_RESP_ANNOUNCE_PORT: port } =
+      services[name].environment;
+    expect(services[name].ports).toContain(`${host}:${port}:6379`);
+  }
 });
 
 /** Throws if a manifest does not match the schema of its kind. Returns all manifests. */
