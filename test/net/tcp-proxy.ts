@@ -63,7 +63,7 @@ export class TcpProxy {
     for (const client of this.#clients) client.destroy();
   }
 
-  /** Closes the present and future connections whose first chunk contains `text`. */
+  /** Closes each connection with `text` in its first chunk, now and later. */
   block(text: string): void {
     this.#blocked = text;
     for (const client of this.#clients) if (this.#greetings.get(client)?.includes(text)) client.destroy();
