@@ -1,10 +1,11 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
-import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/recover.js';
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
+import { RECOVERY_STAGING } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { open } from '../store.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
@@ -21,8 +22,6 @@ export interface RecoverCommandOptions extends CredentialFlags {
   limits?: Partial<CollectionLimits>;
 }
 
-/** The directory inside `dir` into which a backup is loaded. An interrupted command leaves no partial store. */
-const STAGING = 'recovering';
 /** The files of a store. */
 const STORE_FILE = /^(identity\.json|shard-\d+)$/;
 
@@ -55,7 +54,7 @@ async function ofBackup(
 ): Promise<string> {
   const { peers = {}, shards = 1, limits = {} } = options;
   const members = Object.entries(peers).map(([name, address]) => ({ name, address, id: 0 }));
-  const dir = join(peer.dir, STAGING);
+  const dir = join(peer.dir, RECOVERY_STAGING);
   const removeStaging = () => rmSync(dir, { recursive: true, force: true });
   const lock = DirectoryLock.acquire(peer.dir);
   try {
@@ -64,17 +63,24 @@ async function ofBackup(
         'ERR',
         `${peer.dir} contains a store: use an empty directory, or omit --backup`,
       );
-    await refuseMajority(members, { ...peer, members });
+    // After a failure or a signal the directory remains, so that the peer does not start without the data.
     removeStaging();
+    mkdirSync(dir);
+    await refuseMajority(members, { ...peer, members }).catch((error) => {
+      removeStaging();
+      throw error;
+    });
+    printLine(`Loading ${backup}`);
     const store = await open({ name: peer.name, dir, shards, limits });
     const { keys } = await store.load(backup).finally(() => store.close());
     await recoverCluster({ ...peer, dir, members });
     for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
     syncDirectory(peer.dir);
+    removeStaging();
+    syncDirectory(peer.dir);
     const written = statSync(backup).mtime.toISOString();
     return `Loaded ${keys} keys of ${backup}, last modified ${written}. Writes after this backup are lost.`;
   } finally {
-    removeStaging();
     lock.release();
   }
 }

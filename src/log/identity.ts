@@ -5,7 +5,7 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
@@ -18,6 +18,9 @@ import { corrupt, fileError, isDiskFull, newerFormat, replaceFile, syncDirectory
 import { versionError } from './entry-version.js';
 import { LogFile } from './log-file.js';
 import { type LogPosition, readWatermark } from './log-watermark.js';
+
+/** The directory inside a data directory into which `holdfast recover` loads a backup. */
+export const RECOVERY_STAGING = 'recovering';
 
 /** Limits for the encodings of collections, by name. */
 export type FoundingLimits = Readonly<Record<string, number>>;
@@ -127,6 +130,7 @@ export class Identity {
    * missing.
    */
   static open(dir: string, options: IdentityOptions): Identity {
+    refuseUnfinishedRecovery(dir);
     const path = join(dir, fileName);
     const found = readRecord(path);
     const bootId = options.bootId ?? readBootId();
@@ -380,6 +384,14 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
   const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
   const log = logs.map((name) => join(dir, name)).find(matters);
   if (log !== undefined) throw corrupt(join(dir, fileName), 0, `${reason}, but ${log} exists`);
+}
+
+/** Such a directory would start an empty cluster, although the operator expects the data of the backup. */
+function refuseUnfinishedRecovery(dir: string): void {
+  const staging = join(dir, RECOVERY_STAGING);
+  if (!existsSync(staging)) return;
+  const text = `${staging} exists, so \`holdfast recover --backup\` has not finished`;
+  throw new HoldfastError('IO', `${text}: repeat that command, or use an empty directory`);
 }
 
 /** With `fsync: 'everysec'`, the last second can be lost if the system has restarted. */

@@ -100,8 +100,8 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
   await Promise.all(['k1', 'k2', 'k3'].map((key) => cluster.store('b').set(key, key)));
   await cluster.store('b').save(backup);
   const peers = cluster.names.map((name) => `${name}=${cluster.address(name)}`).join();
-  const restore = () =>
-    run(['recover', cluster.dir('a'), '--name', 'a', '--backup', backup, '--peers', peers, '--shards', '2']);
+  const restore = (file = backup) =>
+    run(['recover', cluster.dir('a'), '--name', 'a', '--backup', file, '--peers', peers, '--shards', '2']);
   const destroy = async (name: string) => {
     await cluster.stop(name);
     rmSync(cluster.dir(name), { recursive: true });
@@ -112,6 +112,8 @@ test('a backup becomes a new cluster when no peer is left', TIMEOUT, async () =>
     stderr: expect.stringContaining('b, c can be reached'),
   });
   await Promise.all(['b', 'c'].map(destroy));
+  expect((await restore(`${backup}.missing`)).stderr).toContain('ENOENT');
+  await expect(cluster.start('a')).rejects.toThrow('`holdfast recover --backup` has not finished');
   expect(await restore()).toMatchObject({ exitCode: 0, stdout: expect.stringContaining('Loaded 3 keys') });
   expect(await restore()).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('contains a store') });
 
