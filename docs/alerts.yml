@@ -34,7 +34,8 @@ groups:
           runbook: docs/operations.md#holdfastdiskfull
 
       - alert: HoldfastMemberDown
-        expr: min by (job, remote) (holdfast_peer_up{role!="replica"}) == 0
+        # An isolated peer reports all others as down, so only peers with a quorum count.
+        expr: min by (job, remote) (holdfast_peer_up{role!="replica"} and on (job, peer) holdfast_quorum == 1) == 0
         for: 5m
         labels: { severity: warning }
         annotations:

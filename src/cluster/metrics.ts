@@ -13,7 +13,7 @@ const STATUS_MS = 5_000;
 
 /** The state of a shard on this peer. */
 export interface ShardMetrics extends ShardStatus {
-  /** Number of elections with a winner that this peer has seen, including transfers and the first leader. */
+  /** Number of elections with a winner that this peer has seen after its first leader, including transfers. */
   readonly elections: number;
   /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
   readonly lag: Readonly<Record<string, number>>;
@@ -67,7 +67,8 @@ export class PeerMetrics {
     if (event.event === 'disk') this.#isDiskFull = event.full;
     else if (event.event === 'failover') addDuration(this.#failovers, event.unavailableMs);
     else if (event.event === 'leader' && event.leader !== 0) {
-      const { term = 0, count = 0 } = this.#elections.get(event.shard) ?? {};
+      // The first leader can be older than this process.
+      const { term = 0, count = -1 } = this.#elections.get(event.shard) ?? {};
       if (event.term > term) this.#elections.set(event.shard, { term: event.term, count: count + 1 });
     }
   }

@@ -19,6 +19,9 @@ const nextQuorum = (store: Store) =>
 test('metrics follow a failover, a lost majority and its return', LONG, async () => {
   await using cluster = await TestCluster.open({ durable: true, snapshotLogBytes: 4096 });
   const first = await cluster.leader();
+  const before = await Promise.all(cluster.stores.map(clusterOf));
+  for (const { elections, term } of before.flatMap((metrics) => metrics?.shards ?? []))
+    expect(elections).toBeLessThan(term);
   await cluster.stop(first.name);
   const leader = await cluster.leader();
   for (let i = 0; i < 20; i++) await leader.set(`k${i}`, 'x'.repeat(1000));
@@ -28,7 +31,7 @@ test('metrics follow a failover, a lost majority and its return', LONG, async ()
   const metrics = await clusterOf(await cluster.leader());
   expect(metrics?.fsync.count).toBeGreaterThanOrEqual(20);
   expect(metrics?.failover.count).toBeGreaterThan(0);
-  expect(metrics?.shards[0]?.elections).toBeGreaterThanOrEqual(2);
+  expect(metrics?.shards[0]?.elections).toBeGreaterThanOrEqual(1);
   expect(metrics?.shards[0]?.lag[first.name]).toBeGreaterThanOrEqual(20);
 
   const loss = nextQuorum(leader);
@@ -115,26 +118,49 @@ describe('the text for Prometheus', () => {
 
   const withPromtool = test.skipIf(promtool(['--version']).status !== 0);
 
-  withPromtool('lets the dashboard show the first errors of a code', LONG, () => {
-    using dir = temporaryDirectory();
+  function queryOf(panel: string): string {
     const panels: { title: string; targets: { expr: string }[] }[] = JSON.parse(
       read('grafana-dashboard.json'),
     ).panels;
-    const query = panels.find(({ title }) => title === 'Errors')?.targets[0]?.expr ?? '';
-    const expr = query.replaceAll('$__rate_interval', '1m').replaceAll(/\$job|\$peer/g, 'a');
+    const query = panels.find(({ title }) => title === panel)?.targets[0]?.expr ?? '';
+    return query.replaceAll('$__rate_interval', '1m').replaceAll('$job', 'a').replaceAll('$peer', '.+');
+  }
+
+  function checkQueries(tests: readonly object[]): void {
+    using dir = temporaryDirectory();
+    const path = `${dir.path}/test.json`;
+    writeFileSync(path, JSON.stringify({ tests: tests.map((one) => ({ interval: '15s', ...one })) }));
+    expect(promtool(['test', 'rules', path])).toMatchObject({ status: 0, stderr: '' });
+  }
+
+  withPromtool('lets the dashboard show the first errors of a code', LONG, () => {
+    const expr = queryOf('Errors');
     const at = (time: string, value: number) => ({
       expr,
       eval_time: time,
       exp_samples: [{ labels: '{code="NO_QUORUM"}', value }],
     });
     const series = 'holdfast_errors_total{job="a",peer="a",code="NO_QUORUM"}';
-    const input = { interval: '15s', input_series: [{ series, values: '_x8 70x20' }] };
-    const path = `${dir.path}/test.json`;
-    writeFileSync(
-      path,
-      JSON.stringify({ tests: [{ ...input, promql_expr_test: [at('150s', 70), at('5m', 0)] }] }),
-    );
-    expect(promtool(['test', 'rules', path])).toMatchObject({ status: 0 });
+    checkQueries([
+      { input_series: [{ series, values: '_x8 70x20' }], promql_expr_test: [at('150s', 70), at('5m', 0)] },
+    ]);
+  });
+
+  withPromtool('lets the dashboard ignore the view of an isolated peer', LONG, () => {
+    const expr = queryOf('Members down');
+    const series = (othersQuorum: number) =>
+      ['a', 'b', 'c'].flatMap((peer) => [
+        { series: `holdfast_quorum{job="a",peer="${peer}"}`, values: `${peer === 'c' ? 0 : othersQuorum}` },
+        ...['a', 'b', 'c'].map((remote) => ({
+          series: `holdfast_peer_up{job="a",peer="${peer}",remote="${remote}"}`,
+          values: `${Number((peer === 'c') === (remote === 'c'))}`,
+        })),
+      ]);
+    const expecting = (value: number) => [{ expr, eval_time: '0s', exp_samples: [{ labels: '{}', value }] }];
+    checkQueries([
+      { input_series: series(1), promql_expr_test: expecting(1) },
+      { input_series: series(0), promql_expr_test: expecting(3) },
+    ]);
   });
 
   withPromtool('and the alert rules pass promtool', LONG, () => {
