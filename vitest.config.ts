@@ -45,6 +45,9 @@ const SLOW = [
 /** These tests have their own packages and configuration: see `npm run test:libraries`. */
 const LIBRARIES = 'test/libraries/**';
 
+// Node.js would parse these certificates at each start, and the tests start thousands of processes.
+delete process.env.NODE_EXTRA_CA_CERTS;
+
 export default defineConfig({
   resolve: {
     // The tests use the built package, as worker threads have to.
