@@ -135,16 +135,17 @@ export function secretFileOption(): Option {
 export async function readSecret(
   { secretFile }: SecretSource,
   variable = 'HOLDFAST_SECRET',
+  noun = 'secret',
 ): Promise<string | undefined> {
   if (secretFile === undefined) {
     const secret = process.env[variable];
     return secret === '' ? undefined : secret;
   }
   const text = await readFile(secretFile, 'utf8').catch((cause: Error) => {
-    throw new FileError('IO', `the secret file cannot be read: ${cause.message}`, { cause });
+    throw new FileError('IO', `the ${noun} file cannot be read: ${cause.message}`, { cause });
   });
   const secret = text.trimEnd();
-  if (secret === '') throw new FileError('IO', `the secret file ${secretFile} is empty`);
+  if (secret === '') throw new FileError('IO', `the ${noun} file ${secretFile} is empty`);
   return secret;
 }
 

@@ -102,7 +102,7 @@ async function serve(
     maxMemoryPolicy,
     maxMemorySamples,
     notifyKeyspaceEvents: options.notifyKeyspaceEvents,
-    ...respOf(options, await readSecret({ secretFile: options.respPasswordFile }, 'HOLDFAST_RESP_PASSWORD')),
+    ...respOf(options, await readPassword(options)),
     ...backupOf(options),
   };
   const on = {
@@ -110,7 +110,7 @@ async function serve(
     shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
   };
   const http = await monitoring.listen();
-  log('opening', { name, address: peers?.[name], dir, shards, http });
+  log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
   const store = await asUsage(() => monitoring.open({ name, shards, signal: ending.signal, on, ...given }));
   const resp = store.respAddress;
   log('ready', { name, resp: resp && formatAddress(resp), respPath: options.respPath });
@@ -119,6 +119,10 @@ async function serve(
   await store.close();
   log('closed', { name });
   if (!(reason instanceof Shutdown)) throw reason;
+}
+
+function readPassword({ respPasswordFile }: ServeOptions): Promise<string | undefined> {
+  return readSecret({ secretFile: respPasswordFile }, 'HOLDFAST_RESP_PASSWORD', 'password');
 }
 
 function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 'resp'> {

@@ -155,11 +155,9 @@ export class MemberService {
       if (voters.every(isOther) || current.filter(isOther).length >= needed) continue;
       const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
       const names = absent.map((peer) => peer.name).join(', ');
-      return waiting(
-        names === ''
-          ? `shard ${shard} needs ${needed} of its ${voters.length} members`
-          : `${names} must catch up with shard ${shard} first`,
-      );
+      if (names === '') return waiting(`shard ${shard} needs ${needed} of its ${voters.length} members`);
+      const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
+      return waiting(`${names} must ${steps} with shard ${shard} first`);
     }
     return { done: true };
   }

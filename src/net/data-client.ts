@@ -12,7 +12,7 @@ import {
   type RestoreKey,
   type RestoreReply,
 } from './restore-codec.js';
-import { performHandshake, type SocketHandshakeOptions } from './socket-handshake.js';
+import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 
 /** Receives a backup. */
@@ -72,7 +72,7 @@ export function connectDataClient(
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
       onReady: (connection, _role, peer) => resolve(new Client(connection, peer, label)),
-      onFailed: reject,
+      onFailed: (error, claimed) => reject(withPortHint(error, claimed)),
     };
     performHandshake(socket, options);
   });

@@ -34,12 +34,14 @@ export interface SocketHandshakeOptions extends HandshakeOptions {
   readonly onFailed: (error: HoldfastError, claimed: Hello | undefined) => void;
 }
 
+const NO_HANDSHAKE = 'no handshake within';
+
 /** Runs the handshake on a socket, and then calls either `onReady` or `onFailed`. */
 export function performHandshake(socket: Socket, options: SocketHandshakeOptions): Connection {
   const { label, timeoutMs, signal, onReady, onFailed } = options;
   const handshake = new Handshake(options);
   const onTimeout = (): void =>
-    connection.destroy(new HoldfastError('IO', `${label}: no handshake within ${timeoutMs} ms`));
+    connection.destroy(new HoldfastError('IO', `${label}: ${NO_HANDSHAKE} ${timeoutMs} ms`));
   const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: given up`));
   const timer = setTimeout(onTimeout, timeoutMs);
   const cleanUp = (): void => {
@@ -93,6 +95,16 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   signal?.addEventListener('abort', onAbort);
   if (signal?.aborted) onAbort();
   return connection;
+}
+
+/** Adds advice for the user of a tool, if the other side has accepted the connection but does not reply like a peer. */
+export function withPortHint(error: HoldfastError, claimed: Hello | undefined): HoldfastError {
+  const isStranger = error.code === 'PROTOCOL' || error.message.includes(NO_HANDSHAKE);
+  if (claimed !== undefined || !isStranger) return error;
+  return new HoldfastError(
+    error.code,
+    `${error.message}; is this a port of \`peers\`, not one for Redis or HTTP?`,
+  );
 }
 
 function nameOf(hello: Hello | undefined): string | undefined {

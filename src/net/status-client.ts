@@ -5,7 +5,7 @@ import type { Connection } from './connection.js';
 import { type Frame, FrameKind } from './frame.js';
 import { clientHello, type Hello } from './handshake.js';
 import { decodeJson, encodeJson } from './json-body.js';
-import { performHandshake } from './socket-handshake.js';
+import { performHandshake, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 
 /** A connection for status requests. */
@@ -46,7 +46,7 @@ export async function connectClient(
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
       onReady: (connection, _role, peer) => resolve(new Client(connection, peer, label, timeoutMs)),
-      onFailed: reject,
+      onFailed: (error, claimed) => reject(withPortHint(error, claimed)),
     });
   });
 }

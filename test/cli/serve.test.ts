@@ -99,6 +99,12 @@ describe('serve and status', () => {
     expect(stderr).toMatch(/^holdfast: IO: .*\n$/);
   });
 
+  it('point to the right port if that for Redis clients is used', { timeout: WITHIN_MS }, async () => {
+    const [, address = ''] = /ready name=a resp=(\S+)/.exec(peers.get('a')?.stdout() ?? '') ?? [];
+    const { stderr } = await run(['status', '--peer', address]);
+    expect(stderr).toContain('is this a port of `peers`');
+  });
+
   it('write log lines: words, or JSON', { timeout: WITHIN_MS }, async () => {
     expect(peers.get('a')?.stdout()).toMatch(
       /^\d{4}-\d\d-\d\dT\S+Z opening name=a address=127\.0\.0\.1:\d+ /,

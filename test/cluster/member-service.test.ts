@@ -44,7 +44,7 @@ describe('whether a peer may stop', () => {
 
   it('is false at once when another member disconnects, before a leader reports it', async () => {
     const reply = await serviceOf(['b', 'c']).request({ action: 'stop', name: 'b' });
-    expect(reply).toEqual({ done: false, reason: 'a must catch up with shard 0 first' });
+    expect(reply).toEqual({ done: false, reason: 'a must be connected and catch up with shard 0 first' });
   });
 
   it('is false while the voters change, because the new voters may need it', async () => {
