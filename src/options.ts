@@ -303,7 +303,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
   const role = checkRole(options);
   const name = text(options.name ?? (role === 'replica' ? `replica-${randomName()}` : 'main'), 'name');
   const peers = checkPeers(options.peers);
-  const self = checkSelf(name, role, peers);
+  const self = checkSelf(name, role, peers, options.name !== undefined);
   const fsync = options.fsync ?? 'always';
   if (fsync !== 'always' && fsync !== 'everysec') throw new TypeError("fsync must be 'always' or 'everysec'");
   if (options.fsync !== undefined && options.dir === undefined) throw new TypeError('fsync needs dir');
@@ -384,11 +384,12 @@ function checkRole(options: OpenOptions): PeerRole {
 }
 
 /** Returns this process as the others see it. */
-function checkSelf(name: string, role: PeerRole, peers: readonly LinkPeer[]): LinkPeer {
+function checkSelf(name: string, role: PeerRole, peers: readonly LinkPeer[], isNamed: boolean): LinkPeer {
   const self = peers.find((peer) => peer.name === name);
   if (role === 'replica' && peers.length === 0) throw new TypeError("role: 'replica' needs peers");
   if (self !== undefined || role === 'replica' || peers.length === 0) return self ?? { name, address: '' };
   const names = peers.map((peer) => peer.name).join(', ');
+  if (!isNamed) throw new TypeError(`peers needs name; set it to the name of this peer, one of ${names}`);
   throw new TypeError(`name ${JSON.stringify(name)} is not among the peers: ${names}`);
 }
 

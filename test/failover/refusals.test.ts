@@ -13,7 +13,7 @@ describe('options', () => {
   test.each<[string, unknown, RegExp]>([
     ['an unknown option', { name: 'a', peers, shard: 3 }, /unknown option "shard"/],
     ['a list of peers without the own name', { name: 'd', peers }, /"d" is not among the peers/],
-    ['no own name', { peers }, /"main" is not among the peers/],
+    ['no own name', { peers }, /peers needs name; .* a, b, c$/],
     [
       'two peers at one address',
       { name: 'a', peers: { a: 'h:1', b: 'h:1' } },
