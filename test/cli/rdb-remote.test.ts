@@ -46,7 +46,7 @@ describe('rdb restore', () => {
   }, async () => {
     const { exitCode, stdout, stderr } = await restore('--json', '--match', 'shop:small');
     expect(exitCode).toBe(1);
-    expect(stderr).toBe('holdfast: BUSYKEY: the key "shop:small" already exists\n');
+    expect(stderr).toMatch(/^holdfast: BUSYKEY: the key "shop:small" already exists.* --on-conflict .*\n$/);
     expect(JSON.parse(stdout)).toMatchObject({ restored: 0, skipped: 1, error: { code: 'BUSYKEY' } });
   });
 

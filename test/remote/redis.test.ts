@@ -140,7 +140,7 @@ describe.skipIf(version === undefined)('one Redis', () => {
     const error = await restoreRdb(sample.path, url, { match: 'shop:small' }).catch(
       (error: unknown) => error,
     );
-    expect(error).toMatchObject({ code: 'BUSYKEY', message: 'the key "shop:small" already exists' });
+    expect(error).toMatchObject({ code: 'BUSYKEY', message: expect.stringContaining('"shop:small"') });
     const replaced = await restoreRdb(sample.path, url, { onConflict: 'replace', match: 'shop:*' });
     expect(replaced).toMatchObject({ restored: 2, unwanted: sample.keys - 2 });
     expect(await client.get('shop:small')).toBe('S');

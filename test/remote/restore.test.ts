@@ -115,7 +115,7 @@ describe('restoring into a running store', () => {
     const store = await empty();
     await store.set('shop:small', 'mine');
     const error = await failureOf(restoreRdb(sample.path, cluster.address('b'), { secret, match: 'shop:*' }));
-    expect(error).toMatchObject({ code: 'BUSYKEY', message: 'the key "shop:small" already exists' });
+    expect(error).toMatchObject({ code: 'BUSYKEY', message: expect.stringContaining('"shop:small"') });
     expect(error.report.skipped).toBe(1);
     expect(await store.get('shop:small')).toBe('mine');
   });

@@ -295,7 +295,8 @@ export class RestoreRun {
     if (lost) this.#counts.unsure++;
     else this.#counts.skipped++;
     if (lost || this.#options.onConflict !== 'fail') return;
-    this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists`);
+    const advice = 'To continue, set onConflict or --on-conflict to skip or replace';
+    this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists. ${advice}`);
   }
 
   #refusedBy({ key, isLibrary }: SlottedKey, { code = 'ERR', message = '' }: Verdict): void {
