@@ -89,6 +89,19 @@ export interface StoreEvents {
   certificate: [CertificateStatus];
   /** The files of a TLS option cannot be used, or its certificate has expired. The previous content stays in use. */
   certificateFailed: [{ readonly option: string; readonly code: string; readonly message: string }];
+  /**
+   * This process has reached another state of following the Redis `server` (`host:port`), or has taken over.
+   * `streaming` means that the copy is complete. `code` and `message` contain the reason for connecting again.
+   */
+  follow: [
+    | {
+        readonly state: 'connecting' | 'receiving' | 'loading' | 'streaming';
+        readonly server: string;
+        readonly code?: string;
+        readonly message?: string;
+      }
+    | { readonly state: 'takenOver'; readonly force: boolean },
+  ];
   /** This process has stopped following a Redis server because of an error. See `Store.upstream`. */
   followFailed: [{ readonly code: string; readonly message: string }];
   /** A scheduled backup is complete. */
@@ -132,6 +145,7 @@ export const EVENTS = [
   'repair',
   'certificate',
   'certificateFailed',
+  'follow',
   'followFailed',
   'backup',
   'backupFailed',

@@ -9,9 +9,14 @@ import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';
 import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
-import { parseRedisAddress, type RedisAddress, redisAt } from '../rdb-tools/remote/redis-address.js';
+import {
+  parseRedisAddress,
+  type RedisAddress,
+  redisAt,
+  redisLabel,
+} from '../rdb-tools/remote/redis-address.js';
 import type { UpstreamServices } from '../resp/replicaof.js';
-import type { UpstreamLink } from './link.js';
+import type { LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';
 
 const FOLLOW_TYPES = {
@@ -54,6 +59,8 @@ interface Following {
   readonly ended: Promise<void>;
   link?: UpstreamLink;
   error?: UpstreamStatus['error'];
+  /** The state in the last event `follow`. */
+  emitted?: UpstreamStatus['state'];
 }
 
 /** Moves the data of a running Redis or Valkey server to a store. See `Store.upstream`. */
@@ -75,8 +82,9 @@ export class Upstream {
    * Follows the server at `redis[s]://[user:password@]host[:port]` as its replica. Resolves when the store has a
    * copy, and applies further writes. Until {@link takeOver}, all peers refuse other writes with `READONLY`.
    *
-   * Once the server has accepted it, this process reconnects by itself. The event `followFailed` reports an error
-   * that stops it. A further call, also on another peer or after a restart, continues at the committed offset.
+   * Once the server has accepted it, this process reconnects by itself. The event `follow` reports each new state,
+   * and `followFailed` an error that stops it. A further call, also on another peer or after a restart, continues at
+   * the committed offset.
    *
    * @throws TypeError at once, for an invalid address or option.
    * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
@@ -157,8 +165,10 @@ export class Upstream {
     const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
     const onProgress = (): void => {
       const status = signal.aborted ? undefined : this.status();
-      if (status !== undefined) queueMicrotask(() => options.onProgress?.(status));
-      if (status?.state === 'streaming') resolve();
+      if (status === undefined) return;
+      this.#emitState(following, status);
+      queueMicrotask(() => options.onProgress?.(status));
+      if (status.state === 'streaming') resolve();
     };
     const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
       const { UpstreamLink } = await import('./link.js');
@@ -189,6 +199,15 @@ export class Upstream {
       ended: started.then((link) => link.run()).catch(onEnd),
     };
     this.#following = following;
+    if (!signal.aborted) this.#emitState(following, { state: 'connecting' });
+  }
+
+  /** Emits `follow` if the state has changed. An exception of a listener must not reach the link. */
+  #emitState(following: Following, { state, error }: LinkStatus): void {
+    if (state === following.emitted || state === 'detached') return;
+    following.emitted = state;
+    const server = redisLabel(following.address);
+    queueMicrotask(() => this.#events.emit('follow', { state, server, ...error }));
   }
 
   async #takeOver(force: boolean, timeoutMs: number): Promise<boolean> {
@@ -197,12 +216,14 @@ export class Upstream {
     if (!force) {
       const status = this.status();
       if (status === undefined) return false;
-      if (following === undefined || status.state === 'detached') throw detached(status);
+      if (following === undefined || status.state === 'detached') throw detached(status, this.#peer);
       await caughtUp(following, timeoutMs);
     }
     await this.#stop(new HoldfastError('ABORTED', 'the store has taken over'));
     if (this.#following === following) this.#following = undefined;
-    return release(access, force);
+    const wasReadOnly = await release(access, force);
+    if (wasReadOnly) queueMicrotask(() => this.#events.emit('follow', { state: 'takenOver', force }));
+    return wasReadOnly;
   }
 
   async #stop(reason: HoldfastError): Promise<void> {
@@ -237,11 +258,15 @@ async function caughtUp({ started, ending }: Following, timeoutMs: number): Prom
   }
 }
 
-function detached({ peer, error }: UpstreamStatus): HoldfastError {
-  const reason = error?.message ?? `peer ${peer} had the connection last`;
+function detached({ peer, error }: UpstreamStatus, self: string): HoldfastError {
+  const reason = error === undefined ? '' : ` (${error.message})`;
+  const advice =
+    peer === self
+      ? 'Follow it first'
+      : `Take over on peer ${peer}, which had the connection last. If that peer no longer follows, follow here first`;
   return new HoldfastError(
     'DETACHED',
-    `this process does not follow the server (${reason}). Follow it first, or use force to accept missing writes`,
+    `this process does not follow the server${reason}. ${advice}, or use force to accept missing writes`,
   );
 }
 

@@ -18,7 +18,9 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
 
   test('copies functions and messages, and refuses writes until it takes over', async () => {
     await using primary = await start();
-    await using store = await open();
+    const lines: unknown[] = [];
+    const info = (fields: Record<string, unknown>) => fields.event === 'follow' && lines.push(fields);
+    await using store = await open({ logger: { ...console, info } });
     await primary.client.function('LOAD', library('before'));
     await store.upstream.follow(primary.url);
     const messages = await store.subscribe('news');
@@ -37,6 +39,12 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
     await store.upstream.takeOver();
     expect(await primary.differences(store)).toEqual([]);
     expect([await store.incr('k'), store.upstream.status()]).toEqual([1, undefined]);
+    expect(await store.upstream.takeOver({ force: true })).toBe(false);
+    const server = `127.0.0.1:${primary.port}`;
+    expect(lines).toMatchObject([
+      ...['connecting', 'receiving', 'loading', 'streaming'].map((state) => ({ state, server })),
+      { state: 'takenOver', force: false },
+    ]);
   });
 
   test('keeps a key that expires during the copy, or in a snapshot, until the server decides', async () => {
@@ -56,6 +64,7 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
     await using store = await open({ dir: dir.path });
     await fails(store.set('k', 1), 'READONLY');
     await fails(store.upstream.takeOver(), 'DETACHED');
+    await expect(store.upstream.takeOver()).rejects.toThrow('the server. Follow it first');
     await store.upstream.follow(primary.url);
     await store.upstream.takeOver();
     expect([await store.exists('a'), await store.exists('b'), await primary.stat('sync_full')]).toEqual([
@@ -70,6 +79,8 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
     await using store = await open();
     const { client } = primary;
     await store.upstream.follow(primary.url);
+    const events: unknown[] = [];
+    store.on('follow', (event) => events.push(event));
     await client
       .pipeline()
       .select(3)
@@ -80,6 +91,7 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
       .wait(1, 0)
       .exec();
     expect([await primary.differences(store), await primary.stat('sync_partial_ok')]).toEqual([[], 1]);
+    expect(events).toMatchObject([{ state: 'connecting', code: 'IO' }, { state: 'streaming' }]);
     const overflow = client.multi().client('KILL', 'TYPE', 'REPLICA').del('n');
     for (let i = 0; i < 30; i++) overflow.set(`k${i}`, 'x'.repeat(20_000));
     await overflow.exec();
@@ -177,10 +189,13 @@ describe.for(SERVERS)('following %s', { timeout: 90_000 }, (program) => {
     await primary.client.wait(1, 0);
     await cluster.peer(first).kill();
     const client = await connect(second);
-    await expect(client.replicaof('NO', 'ONE')).rejects.toThrow('DETACHED');
+    await expect(client.replicaof('NO', 'ONE')).rejects.toThrow(
+      new RegExp(`^DETACHED .* Take over on peer ${first},`),
+    );
     await client.replicaof('127.0.0.1', primary.port);
     await stop();
     await primary.client.config('SET', 'min-replicas-to-write', 99);
+    await expect(primary.client.del('unused-key')).rejects.toThrow('NOREPLICAS');
     await client.replicaof('NO', 'ONE');
     expect(await client.lrange('b', 0, -1)).toEqual(await primary.client.lrange('b', 0, -1));
     expect([await client.incr('a'), await primary.stat('sync_full')]).toEqual([count + 1, 1]);
