@@ -1,5 +1,5 @@
 /** Histograms of durations. All have the same buckets, so that those of threads and peers can be added. */
-import { performance } from 'node:perf_hooks';
+import { performance } from './timers.js';
 
 const BOUNDS_MS = [
   0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000, 60_000,
@@ -20,7 +20,7 @@ export interface Histogram {
 /** The counts of a histogram in shared memory. A single thread writes them, and they outlive this thread. */
 export type Durations = Float64Array;
 
-/** Returns the time for measurements, which no result depends on. Fake timers of tests do not replace it. */
+/** Returns the time for measurements, which no result depends on. */
 export const stopwatchMs = (): number => performance.now();
 
 /** Returns empty counts. */

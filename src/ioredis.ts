@@ -2,6 +2,7 @@
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 import type { Store } from './store.js';
+import { clearTimeout, setTimeout } from './timers.js';
 
 /** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
 const RETRY_STEP_MS = 50;

@@ -38,6 +38,7 @@ import type { AclSetup } from './resp/acl/setup.js';
 import type { Settings, StoreServices } from './resp/client.js';
 import { settingsOf } from './resp/config.js';
 import type { Endpoint, RespAddress } from './resp/endpoint.js';
+import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
 
 /** Options of {@link Store.save}. */

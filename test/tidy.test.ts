@@ -18,6 +18,7 @@ import {
   machinePaths,
   realmChecks,
   registryAddresses,
+  replaceableTimers,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
 
@@ -102,6 +103,18 @@ const RULES: readonly Rule[] = [
       file('src/store.ts', 'new Date()'),
     ],
     kept: [file('test/api/keys.test.ts', 'Date.now()'), file('src/store.ts', 'new Date(0)')],
+  },
+  {
+    name: 'library code uses no timer that a test runner replaces',
+    check: replaceableTimers,
+    broken: [
+      file('src/commands/lock.ts', 'const now = Date.now();'),
+      file('src/store.ts', 'process.nextTick(flush);'),
+      file('src/store.ts', 'AbortSignal.timeout(5)'),
+      file('src/store.ts', 'globalThis.setTimeout(flush, 5)'),
+      file('src/store.ts', "import { setTimeout as sleep } from 'node:timers/promises';"),
+    ],
+    kept: [file('src/cli/main.ts', 'Date.now()'), file('src/store.ts', 'new Date(0); nextTick(flush);')],
   },
   {
     name: 'kinds are checked for all realms',

@@ -6,6 +6,8 @@ import { mkdir, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { native } from '../native/addon.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import {
   type BadBackup,
   backupPath,
@@ -102,7 +104,7 @@ export class BackupSchedule {
   #waitForNext(): void {
     if (this.#ending.signal.aborted) return;
     const { everyMs } = this.#options;
-    const sinceMs = Date.now() - (this.#latest?.savedAtMs ?? Number.NEGATIVE_INFINITY);
+    const sinceMs = native.wallMs() - (this.#latest?.savedAtMs ?? Number.NEGATIVE_INFINITY);
     // If the clock was set back, the next backup follows after one interval at the latest.
     const waitMs = Math.min(everyMs, Math.max(0, everyMs - sinceMs));
     this.#later(waitMs);
@@ -111,7 +113,7 @@ export class BackupSchedule {
   #later(waitMs: number): void {
     if (this.#ending.signal.aborted) return;
     this.#timer = setTimeout(() => {
-      const savedAtMs = Date.now();
+      const savedAtMs = Math.floor(native.wallMs());
       const path = backupPath(this.#options.dir, this.#store.name, savedAtMs);
       this.#work = this.#guarded(path, () => this.#make(path, savedAtMs)).then(() =>
         this.#later(this.#options.everyMs),

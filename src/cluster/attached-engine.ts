@@ -5,6 +5,7 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import type { MemberId } from '../raft/types.js';
+import { setImmediate } from '../timers.js';
 import { isShardReply } from './callers.js';
 import { ShardClient } from './client.js';
 import type { Attachment, StoreStatus } from './engine.js';

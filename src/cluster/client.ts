@@ -6,6 +6,7 @@ import type { Attempt, RequestBatch } from '../commands/executor.js';
 import { copyError, HoldfastError } from '../errors.js';
 import type { Argument, Encoded, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
+import { queueMicrotask } from '../timers.js';
 import type { ShardReply } from './callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from './entry-payload.js';
 import { PendingBatch } from './pending-batch.js';

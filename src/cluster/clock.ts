@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto';
 import { native } from '../native/addon.js';
 import type { Milliseconds } from '../raft/types.js';
+import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.js';
 
 /**
  * After this uptime, the wall clock is accepted even if the kernel does not report it as synchronized (rule

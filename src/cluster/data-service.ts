@@ -23,6 +23,7 @@ import {
   RestoreOutcome,
   type RestoreRefusal,
 } from '../net/restore-codec.js';
+import { performance } from '../timers.js';
 import { decodeText, type ShardClient } from './client.js';
 import { asBuffer } from './entry-payload.js';
 import type { Failure, FromData, ToData } from './protocol.js';

@@ -4,6 +4,7 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { checkRdb, LIBRARY_SLOT, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
+import { performance } from '../timers.js';
 import type { ShardId } from './protocol.js';
 import { shardOfSlot } from './router.js';
 

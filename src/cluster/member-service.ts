@@ -9,6 +9,7 @@ import { decodeJson, encodeJson } from '../net/json-body.js';
 import { votersOf } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../raft/types.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { HostStatus, PeerInfo, ShardId, ShardReport } from './protocol.js';
 import { readRespPort } from './resp-ports.js';

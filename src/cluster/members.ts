@@ -1,9 +1,9 @@
 /** `store.members`: lists and changes the members of a cluster. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../options.js';
+import { sleep, timeoutSignal } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-changes.js';
 
 const ASK_EVERY_MS = 100;
@@ -17,7 +17,7 @@ export async function untilDone(
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
 ): Promise<Extract<MemberReply, { done: true }>> {
-  const expired = AbortSignal.timeout(timeoutMs);
+  const expired = timeoutSignal(timeoutMs);
   for (;;) {
     const reply = await ask(request);
     if (reply.done) return reply;

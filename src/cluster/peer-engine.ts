@@ -18,6 +18,7 @@ import {
 } from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
 import { saveFile } from '../rdb/index.js';
+import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../timers.js';
 import { decodeText } from './client.js';
 import { type Engine, StoreReads, type StoreStatus, type Why } from './engine.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';

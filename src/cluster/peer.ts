@@ -15,6 +15,7 @@ import { type Argument, type NativeMemoryLimit, native } from '../native/addon.j
 import { backlogBytes } from '../net/backlog.js';
 import type { TlsSource } from '../net/tls-files.js';
 import type { MemberId } from '../raft/types.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { ShardClient } from './client.js';
 import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';

@@ -1,5 +1,6 @@
 /** Decides from the leaders of the shards whether this peer is connected to a working majority. */
 import type { Timers } from '../raft/types.js';
+import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import type { ShardId } from './protocol.js';
 
 /** A shard may lack a leader for the longer of both times. An election with split votes takes less. */

@@ -16,6 +16,7 @@ import type { PeerConnection } from '../net/peer-link.js';
 import type { TlsMaterial } from '../net/tls.js';
 import { type Configuration, type Member, versionOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { readFounding } from './founding.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import { decodeReport, encodeReport, MemberService } from './member-service.js';

@@ -12,6 +12,7 @@ import { decodeMessage } from '../net/message-codec.js';
 import type { TlsMaterial } from '../net/tls.js';
 import { digestOf } from '../options.js';
 import { type Configuration, versionOf } from '../raft/configuration.js';
+import { clearInterval, queueMicrotask, setInterval } from '../timers.js';
 import { type Caller, Callers, isShardReply } from './callers.js';
 import { processClock } from './clock.js';
 import { checkTimers, foundingOf, newId } from './founding.js';

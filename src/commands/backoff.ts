@@ -1,5 +1,5 @@
 /** The pause before another attempt. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { sleep } from '../timers.js';
 
 /** Short, because a waiting call notices `close()` and its signal only after the pause. */
 const PAUSE_MS_MAX = 100;

@@ -19,6 +19,7 @@ import {
   type ReplyValue,
 } from '../native/addon.js';
 import { type Waiter, wakeUpSocket } from '../native/wake-up-socket.js';
+import { setImmediate } from '../timers.js';
 import { unwatchAbort, watchAbort } from './abort-watch.js';
 import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
 import { requestOf } from './client-api.js';

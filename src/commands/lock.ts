@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { HoldfastError } from '../errors.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
+import { performance } from '../timers.js';
 import { count, positive } from './arguments.js';
 import { backOff } from './backoff.js';
 import { failureOf } from './call-error.js';
@@ -102,7 +103,7 @@ export class Lock implements AsyncDisposable {
     );
     // A counter starts at the time in microseconds, so that tokens also grow after it was flushed or evicted.
     const [, token, isTaken] = await multi
-      .setnx(this.#counter, Date.now() * 1000)
+      .setnx(this.#counter, Math.floor(native.wallMs()) * 1000)
       .incr(this.#counter)
       .set(this.#key, this.#owner, { nx: true, px: this.#ttlMs })
       .exec();

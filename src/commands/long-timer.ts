@@ -1,16 +1,19 @@
-import { native } from '../native/addon.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 
 /** The longest delay of a Node.js timer. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** A timer without a limit for its delay. */
+/**
+ * A timer without a limit for its delay, which never fires early. Its deadline is on the clock by which the
+ * timers run: with a second clock that stands still, it would set its timer again forever.
+ */
 export class LongTimer {
   readonly #deadlineMs: number;
   readonly #callback: () => void;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(delayMs: number, callback: () => void) {
-    this.#deadlineMs = native.boottimeMs() + delayMs;
+    this.#deadlineMs = performance.now() + delayMs;
     this.#callback = callback;
     this.#start();
   }
@@ -20,8 +23,8 @@ export class LongTimer {
   }
 
   #start(): void {
-    const leftMs = Math.ceil(this.#deadlineMs - native.boottimeMs());
-    const onDelay = () => (native.boottimeMs() < this.#deadlineMs ? this.#start() : this.#callback());
+    const leftMs = Math.ceil(this.#deadlineMs - performance.now());
+    const onDelay = () => (performance.now() < this.#deadlineMs ? this.#start() : this.#callback());
     this.#timer = setTimeout(onDelay, Math.min(Math.max(leftMs, 0), DELAY_MS_MAX));
   }
 }

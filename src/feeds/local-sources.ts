@@ -3,6 +3,7 @@ import { HoldfastError } from '../errors.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { decodeReplies, decodeReply } from '../native/reply.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
+import { setImmediate } from '../timers.js';
 import {
   endOfPage,
   type MessageSource,

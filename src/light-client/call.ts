@@ -4,6 +4,7 @@ import { messageOf } from '../kinds.js';
 import type { ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
 import { thrownBy } from '../resp/encode.js';
+import { clearTimeout } from '../timers.js';
 import type { Connection } from './connection.js';
 
 /** What a {@link Call} sends and expects. */

@@ -6,6 +6,7 @@
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { Call, type CallOptions } from './call.js';
 import { Connection } from './connection.js';
 import type { ConnectOptions } from './options.js';

@@ -11,6 +11,7 @@ import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { thrownBy } from '../resp/encode.js';
 import { GOODBYE } from '../resp/waits.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { Call } from './call.js';
 import type { ConnectOptions } from './options.js';
 import { ReplySplitter } from './reply-splitter.js';

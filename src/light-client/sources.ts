@@ -13,6 +13,7 @@ import {
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../native/reply.js';
+import { clearInterval, setInterval } from '../timers.js';
 import type { Call } from './call.js';
 import { LightClient, type LightClientEvents } from './client.js';
 import type { ConnectOptions } from './options.js';

@@ -14,6 +14,7 @@ import {
 import { HoldfastError } from '../errors.js';
 import { addDuration, stopwatchMs } from '../histogram.js';
 import { messageOf } from '../kinds.js';
+import { clearInterval, setInterval } from '../timers.js';
 import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';

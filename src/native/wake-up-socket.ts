@@ -5,6 +5,7 @@
  */
 import { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';
+import { setImmediate } from '../timers.js';
 import { type Argument, type NativeHandle, native, type WaiterKind } from './addon.js';
 import type { NativeSubscriber } from './addon-subscriber.js';
 

@@ -6,6 +6,7 @@ import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { peerNameProblem, type TlsMaterial, verificationProblem } from './tls.js';
 
 const PREFIX_BYTES = 3;

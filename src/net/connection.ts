@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
+import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './frame.js';
 import { socketError } from './tls.js';
 
@@ -76,7 +77,7 @@ export class Connection {
     if (!this.#corked) {
       this.#corked = true;
       this.#socket.cork();
-      process.nextTick(() => {
+      nextTick(() => {
         this.#corked = false;
         this.#socket.uncork();
       });

@@ -1,6 +1,7 @@
 import { HoldfastError, protocolError } from '../errors.js';
 import { limits } from '../limits.js';
 import { ByteWriter } from '../log/byte-cursor.js';
+import { clearInterval, setInterval } from '../timers.js';
 import { formatAddress, parseAddress } from './address.js';
 import type { Connection } from './connection.js';
 import { encodeFrame, type Frame, FrameKind, noShard } from './frame.js';

@@ -1,4 +1,5 @@
 import { HoldfastError } from '../errors.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { type Address, formatAddress } from './address.js';
 import type { Connection } from './connection.js';
 import type { Hello } from './handshake.js';

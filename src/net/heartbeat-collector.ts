@@ -1,4 +1,5 @@
 import type { Heartbeat, HeartbeatReply } from '../raft/types.js';
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import type { Connection } from './connection.js';
 import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './message-codec.js';
 

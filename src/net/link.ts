@@ -22,6 +22,7 @@ import { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
+import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
 import { type Address, formatAddress, parseAddress } from './address.js';
 import { Backlog, backlogBytes, freeSlot } from './backlog.js';

@@ -5,6 +5,7 @@
 import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
 import { codeOf } from '../kinds.js';
+import { clearInterval, setInterval } from '../timers.js';
 import type { Address } from './address.js';
 
 /** Time between two connection attempts. */

@@ -1,6 +1,7 @@
 import { HoldfastError, protocolError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
 import type { Backlog } from './backlog.js';
 import type { Connection, Traffic } from './connection.js';

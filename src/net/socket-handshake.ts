@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { Connection } from './connection.js';
 import { type Frame, FrameKind } from './frame.js';
 import {

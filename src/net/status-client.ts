@@ -1,5 +1,6 @@
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
 import { formatAddress, parseAddress } from './address.js';
 import type { Connection } from './connection.js';
 import { type Frame, FrameKind } from './frame.js';

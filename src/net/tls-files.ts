@@ -7,6 +7,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../errors.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';
+import { native } from '../native/addon.js';
+import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './tls.js';
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */
@@ -82,7 +84,8 @@ export class TlsSource {
     try {
       const [cert, key, ca] = [await read(certFile), await read(keyFile), await read(caFile)];
       const material = { cert, key, ca, ...rules };
-      if (isDeepStrictEqual(material, this.#material) && Date.now() <= this.#expiresAtMs) return this.current;
+      if (isDeepStrictEqual(material, this.#material) && native.wallMs() <= this.#expiresAtMs)
+        return this.current;
       this.#expiresAtMs = check(material, this.#setup);
       this.#material = material;
       return material;
@@ -147,10 +150,10 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
   }
   const missing = usages.find((usage) => own.keyUsage?.includes(USAGES[usage]) === false);
   if (missing !== undefined) throw refusal(`needs the extended key usage ${missing}`);
-  if (Date.now() < Date.parse(own.validFrom))
+  if (native.wallMs() < Date.parse(own.validFrom))
     throw refusal(`is not valid before ${new Date(own.validFrom).toJSON()}; check the clock`);
   const expiresAtMs = Math.min(...chain.map(expiryOf));
-  if (Date.now() > expiresAtMs) {
+  if (native.wallMs() > expiresAtMs) {
     const subject = expiresAtMs === expiryOf(own) ? '' : 'has an authority that ';
     throw refusal(`${subject}expired at ${new Date(expiresAtMs).toJSON()}; renew it`);
   }

@@ -1,5 +1,4 @@
 import { tmpdir } from 'node:os';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isUint8Array } from 'node:util/types';
 import { isMisuse } from '../kinds.js';
 import { native } from '../native/addon.js';
@@ -7,6 +6,7 @@ import { asFailure } from '../rdb/corrupt.js';
 import { checkOptions } from '../rdb/options.js';
 import { pathOf } from '../rdb/source.js';
 import type { Watched } from '../rdb/watched.js';
+import { nextTurn } from '../timers.js';
 import { checkVersion } from './convert.js';
 import { writeHead, writeValue } from './encode.js';
 import { FACT, FactWriter } from './facts.js';

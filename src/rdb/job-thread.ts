@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { constants, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { setImmediate as immediate } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
+import { nextTurn as immediate } from '../timers.js';
 import { CorruptRdbError, ownCode } from './corrupt.js';
 import {
   BEGUN,

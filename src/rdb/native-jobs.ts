@@ -1,6 +1,6 @@
 /** Jobs on native threads: saves, loads and digests. The calling thread polls their progress. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { NativeJob, NativeSystemError } from '../native/addon.js';
+import { sleep } from '../timers.js';
 import { asFailure } from './corrupt.js';
 import { threadsMax } from './pool.js';
 import { systemError } from './system-error.js';

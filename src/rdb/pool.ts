@@ -2,11 +2,11 @@
  * The worker pool for RDB files. Threads start with the first job, and end when there is none for a while.
  */
 import { availableParallelism } from 'node:os';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { nextTurn } from '../timers.js';
 import { CorruptRdbError } from './corrupt.js';
 import {
   CANCELLED,

@@ -2,12 +2,12 @@
 import { constants, open as openDescriptor } from 'node:fs';
 import { type FileHandle, open, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 import { HoldfastError } from '../errors.js';
 import { isUrl } from '../kinds.js';
+import { nextTurn } from '../timers.js';
 import { asFailure } from './corrupt.js';
 
 /** An RDB file: its path, its bytes, or a stream of chunks, such as a Readable or a socket. */

@@ -6,6 +6,7 @@ import type { Argument, ReplyValue } from '../native/addon.js';
 import { errorOfLine, integer, tooLong } from '../native/reply.js';
 import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
 import { type ConnectLimits, openRedis } from '../rdb-tools/remote/redis-client.js';
+import { clearTimeout, nextTick, setTimeout } from '../timers.js';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */
 const KEEP_ALIVE_MS = 10_000;
@@ -86,7 +87,7 @@ export class RedisLink {
     const { stream } = this.client;
     if (stream.writableCorked === 0) {
       stream.cork();
-      process.nextTick(() => stream.uncork());
+      nextTick(() => stream.uncork());
     }
     const encoded = args.map((argument) => (Buffer.isBuffer(argument) ? argument : String(argument)));
     return this.client.callBuffer(String(name), encoded);

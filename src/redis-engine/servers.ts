@@ -7,6 +7,7 @@ import { copyError, HoldfastError } from '../errors.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
 import { type RedisAddress, redisLabel, serverAt, serverOf } from '../rdb-tools/remote/redis-address.js';
 import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../rdb-tools/remote/redis-slots.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { Exchange, RedisLink } from './link.js';
 import { RedisServer } from './server.js';
 

@@ -7,6 +7,7 @@ import { requestOf } from '../commands/client-api.js';
 import type { BlockingExecutor, Request } from '../commands/executor.js';
 import type { HoldfastError } from '../errors.js';
 import type { ReplyValue } from '../native/addon.js';
+import { performance } from '../timers.js';
 import { single } from './exchange.js';
 import type { Exchange } from './link.js';
 import type { RedisServer } from './server.js';

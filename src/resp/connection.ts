@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
+import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import type { ClientConnection } from './client.js';
 import type { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';

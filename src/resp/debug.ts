@@ -1,11 +1,11 @@
 /** `LOLWUT`, `DEBUG` and `SCRIPT KILL`. */
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { requestOf } from '../commands/client-api.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { withoutTouch } from '../native/no-touch.js';
 import { decodeReply } from '../native/reply.js';
 import { digest } from '../rdb/index.js';
+import { nextTurn, sleep } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from './command.js';
 import * as encode from './encode.js';

@@ -1,6 +1,7 @@
 /** Passes the messages of a native subscriber to a connection. */
 import type { NativeSubscriber } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
+import { clearImmediate, setImmediate } from '../timers.js';
 
 /** Receives the content of an {@link Inbox}. */
 export interface InboxOwner {

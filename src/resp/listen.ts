@@ -4,10 +4,10 @@ import { closeSync, lstatSync, openSync, rmSync } from 'node:fs';
 import { connect, createServer, type ListenOptions, type Server } from 'node:net';
 import { constants } from 'node:os';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
+import { sleep } from '../timers.js';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
 const LOCK_RETRY_MS = 5;

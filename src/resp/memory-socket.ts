@@ -1,6 +1,6 @@
 /** A connection within one thread. It has backpressure, and can be half closed, as a socket. */
 import { Duplex } from 'node:stream';
-import { setImmediate } from 'node:timers';
+import { nextTick, setImmediate } from '../timers.js';
 
 /** Unread bytes above which the other end waits. */
 const BUFFERED_BYTES_MAX = 64 * 1024;
@@ -21,7 +21,7 @@ export class MemorySocket extends Duplex {
   static pair(): readonly [client: MemorySocket, server: MemorySocket] {
     // Requests wait for the end of the turn. Otherwise a loop of commands would starve timers and I/O.
     const client = new MemorySocket(setImmediate, false);
-    const server = new MemorySocket(process.nextTick, true);
+    const server = new MemorySocket(nextTick, true);
     client.#other = server;
     server.#other = client;
     return [client, server];

@@ -2,6 +2,7 @@
 import { threadId } from 'node:worker_threads';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import { queueMicrotask } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';

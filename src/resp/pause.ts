@@ -1,4 +1,6 @@
 /** `CLIENT PAUSE`. It delays the Redis clients of this process, but not the methods of the store or other peers. */
+
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { nameOf, timeoutOf, wrongSubcommand } from './command.js';
 import * as encode from './encode.js';

@@ -7,6 +7,7 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { Discovery } from '../options.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { PROTECTED } from './acl/gate.js';
 import type { AclSetup } from './acl/setup.js';
 import { TRUSTED, Users } from './acl/users.js';

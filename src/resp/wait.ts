@@ -1,6 +1,6 @@
 /** `WAIT`. A majority already has each acknowledged write, so it only adds safety for larger numbers. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreStatus } from '../cluster/engine.js';
+import { sleep } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { integerOf, NOT_INTEGER, timeoutOf } from './command.js';
 import * as encode from './encode.js';

@@ -16,6 +16,7 @@ import {
   redisLabel,
 } from '../rdb-tools/remote/redis-address.js';
 import type { UpstreamServices } from '../resp/replicaof.js';
+import { queueMicrotask, timeoutSignal } from '../timers.js';
 import type { LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';
 
@@ -241,7 +242,7 @@ export class Upstream {
 }
 
 async function caughtUp({ started, ending }: Following, timeoutMs: number): Promise<void> {
-  const timeout = AbortSignal.timeout(timeoutMs);
+  const timeout = timeoutSignal(timeoutMs);
   const link = await started;
   try {
     await link.catchUp(AbortSignal.any([ending.signal, timeout]));

@@ -1,6 +1,5 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
 import { rm } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryBackupPath } from '../cluster/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../cluster/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
@@ -15,6 +14,7 @@ import {
   receiveFile,
   statusLine,
 } from '../rdb-tools/remote/replica.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
 import { StreamDecoder } from './stream.js';

@@ -4,7 +4,6 @@
  */
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
-import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
 import type { Engine } from '../cluster/engine.js';
 import {
   decodePosition,
@@ -15,6 +14,7 @@ import {
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { type Argument, native } from '../native/addon.js';
+import { nextTurn as immediate, sleep } from '../timers.js';
 
 /** Size of a batch for one shard. Reads of the shard wait while it runs. */
 export const BATCH_BYTES = 256 * 1024;

@@ -3,9 +3,10 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { writeRdb } from '../../dist/rdb-tools/index.js';
 import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { OPEN_TIMEOUT_MS, recordTimers } from '../support/timers.js';
 
 describe('options', () => {
   const peers = { a: '127.0.0.1:7600', b: '127.0.0.1:7601', c: '127.0.0.1:7602' };
@@ -90,21 +91,16 @@ describe('opening a peer', () => {
   /** Opens two peers, and returns their errors. Their time is over when each has heard that it is refused. */
   async function openBoth(options: (i: number) => OpenOptions) {
     const peers = await freePeers(['a', 'b']);
-    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
-    try {
-      const opened: Promise<Store>[] = [];
-      const heard = Object.keys(peers).map(
-        (name, i) =>
-          new Promise((refused) => opened.push(open({ name, peers, ...options(i), on: { refused } }))),
-      );
-      const outcomes = Promise.allSettled(opened);
-      const refused = await Promise.all(heard);
-      vi.runOnlyPendingTimers();
-      vi.useRealTimers();
-      return { refused, outcomes: await outcomes };
-    } finally {
-      vi.useRealTimers();
-    }
+    using timers = recordTimers();
+    const opened: Promise<Store>[] = [];
+    const heard = Object.keys(peers).map(
+      (name, i) =>
+        new Promise((refused) => opened.push(open({ name, peers, ...options(i), on: { refused } }))),
+    );
+    const outcomes = Promise.allSettled(opened);
+    const refused = await Promise.all(heard);
+    timers.expire(OPEN_TIMEOUT_MS);
+    return { refused, outcomes: await outcomes };
   }
 
   test('with another secret is refused by both sides, with the reason', async () => {

@@ -11,6 +11,13 @@ import { Authority } from '../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
+// `QuorumWatch` gets the global timers, which its test replaces. The stores come from `dist`, and keep the real ones.
+vi.mock('../../src/timers.js', () => ({
+  setTimeout: (work: () => void, ms: number) => setTimeout(work, ms),
+  clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
+  setImmediate,
+}));
+
 const LONG = { timeout: 60_000 };
 const clusterOf = async (store: Store) => (await store.metrics()).cluster;
 const nextQuorum = (store: Store) =>

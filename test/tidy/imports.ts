@@ -7,6 +7,7 @@ import type { SourceFile } from './tree.js';
  * listed without their ending.
  */
 const LAYERS: readonly (readonly string[])[] = [
+  ['timers'],
   ['raft', 'errors', 'limits', 'kinds', 'histogram'],
   ['native'],
   ['events', 'commands', 'rdb', 'log'],

@@ -13,10 +13,9 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/cluster/clock.ts': 'defines the clocks of the shards',
   'src/cluster/sockets.ts': 'gives the link its dice',
   'src/cluster/load.ts': 'tells how long a load took',
-  'src/backups/schedule.ts': 'knows when a backup is due',
-  'src/net/tls-files.ts': 'checks certificates by the clock that OpenSSL uses',
+  'src/commands/long-timer.ts': 'never ends a wait early',
   'src/commands/backoff.ts': 'spreads the attempts of competing callers',
-  'src/commands/lock.ts': 'limits the wait, and starts counters at the present time',
+  'src/commands/lock.ts': 'limits the wait',
   'src/redis-engine/servers.ts': 'limits the repetitions of a request',
   'src/redis-engine/waits.ts': 'passes the remaining time to the server',
   'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
@@ -42,6 +41,23 @@ export function clockReads(file: SourceFile): string[] {
     file.text,
   );
   return found === null ? [] : [`${file.path}: reads ${found[0]}; time and chance come from outside`];
+}
+
+/**
+ * Ways to the timers and clocks that test runners replace. The linter finds the plain global names, such as
+ * `setTimeout`. The command line is exempt, because it runs in a process of its own.
+ */
+export function replaceableTimers(file: SourceFile): string[] {
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/timers.ts' || isCommandLine(file.path))
+    return [];
+  const ways = [
+    /\bDate\.now\b|\bnew Date\(\)/,
+    /\bprocess\.(nextTick|hrtime|uptime)\b|\bAbortSignal\.timeout\b/,
+    /\bglobalThis\.(set|clear|queue|performance)\w*|'node:timers[^']*'|\bperformance\b.*'node:perf_hooks'/,
+  ];
+  return ways
+    .flatMap((way) => way.exec(file.text)?.[0] ?? [])
+    .map((found) => `${file.path}: test runners replace ${found}; use src/timers.ts or native.wallMs()`);
 }
 
 /** Checks of a kind that fail for objects of another realm. The command line runs in a realm of its own. */

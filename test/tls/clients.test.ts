@@ -6,7 +6,8 @@ import { connect } from 'node:tls';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { native } from '../../dist/native/addon.js';
 import { DAY_MS, LOCAL_NAMES, mount, pemOf } from '../support/certificates.js';
 import { authorities, next, WITHIN } from './support.js';
 
@@ -84,8 +85,7 @@ describe('the port for Redis clients with TLS', WITHIN, () => {
 
   it('reports a certificate that expires while it is in use', async () => {
     await using store = await open({ resp: { port: 0, tls: server } });
-    onTestFinished(() => void vi.useRealTimers());
-    vi.setSystemTime(Date.now() + 2 * DAY_MS);
+    using _ = vi.spyOn(native, 'wallMs').mockReturnValue(Date.now() + 2 * DAY_MS);
     expect((await next(store, 'certificateFailed')).message).toMatch(/^resp.tls: .* expired at .*; renew it/);
   });
 

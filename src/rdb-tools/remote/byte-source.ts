@@ -4,6 +4,7 @@ import { connect as connectTls } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
 import { isError, messageOf } from '../../kinds.js';
 import { serverNameOf } from '../../net/tls.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
 import { type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Maximum length of a protocol line. */

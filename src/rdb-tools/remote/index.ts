@@ -4,6 +4,7 @@ import { isError } from '../../kinds.js';
 import { parseAddress } from '../../net/address.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from '../../net/tls-options.js';
 import type { KeyFilter } from '../../rdb/index.js';
+import { performance } from '../../timers.js';
 import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
 import type { Output } from './output.js';
 import { isRedisAddress, redisAt } from './redis-address.js';

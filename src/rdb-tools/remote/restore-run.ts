@@ -2,13 +2,13 @@
  * Restores the keys of a file in batches, with a limited number of bytes in flight. Keys are sent again until
  * they have a result, or until there is no progress for too long.
  */
-import { setImmediate as immediate, setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import { RestoreOutcome, restoreKeyBytes } from '../../net/restore-codec.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
+import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../timers.js';
 import { keysOf } from './records.js';
 import { type RefusedKey, RestoreError, type RestoreReport } from './report.js';
 import type { SlottedKey, Target, Verdict } from './target.js';

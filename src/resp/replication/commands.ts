@@ -1,7 +1,7 @@
 /** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
+import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,

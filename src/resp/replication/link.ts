@@ -1,6 +1,5 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { storedStatus } from '../../cluster/upstream-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import { HoldfastError } from '../../errors.js';
@@ -9,6 +8,7 @@ import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { NativeBacklogReader } from '../../native/addon-backlog.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import * as encode from '../encode.js';
 import { activityId } from '../statistics.js';

@@ -2,7 +2,6 @@
  * Commands that cluster clients send to each master. With the option `resp.cluster`, they only use the shards of this
  * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { shardOfSlot } from '../../cluster/router.js';
 import { requestOf } from '../../commands/client-api.js';
 import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
@@ -10,6 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';
 import { decodeReply } from '../../native/reply.js';
+import { nextTurn } from '../../timers.js';
 import type { ClientRequest } from '../blocked.js';
 import type { Client, ServerContext } from '../client.js';
 import { nameOf } from '../command.js';

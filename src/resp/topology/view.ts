@@ -6,6 +6,7 @@ import { requestOf } from '../../commands/client-api.js';
 import type { PeerStatus } from '../../events.js';
 import { type Address, parseAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
@@ -128,7 +129,7 @@ export async function confirmedTopology(
 async function passesBarrier({ executor }: ServerContext, command: string): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<string>((resolve) => {
-    timer = setTimeout(resolve, CONFIRM_MS, '-');
+    timer = setTimeout(() => resolve('-'), CONFIRM_MS);
   });
   try {
     return !String(
