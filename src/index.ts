@@ -52,7 +52,7 @@ export type {
   GeosearchstoreOptions,
   GeoUnit,
 } from './commands/geo.js';
-export type { FieldValue, HrandfieldOptions } from './commands/hashes.js';
+export type { FieldValue, HrandfieldOptions, HscanOptions } from './commands/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/lists.js';
 export type { Lock, LockOptions } from './commands/lock.js';

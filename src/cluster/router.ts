@@ -73,5 +73,5 @@ function crossSlot(): HoldfastError {
 
 function anySlot(): HoldfastError {
   const text = 'CROSSSLOT A pattern in request may name keys of any slot';
-  return new HoldfastError('CROSSSLOT', `${text}: it is refused with several shards`);
+  return new HoldfastError('CROSSSLOT', `${text}: with several shards it needs a {hash tag} before its *`);
 }

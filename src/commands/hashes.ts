@@ -16,7 +16,7 @@ import {
 import type { Definitions } from './definition.js';
 import { checkCondition, type ExpireCondition } from './keys.js';
 import { flag, optionsOf } from './options.js';
-import { type Cursor, cursorArgument, pushScanOptions, type ScanOptions } from './scan.js';
+import { type Cursor, cursorArgument, SCAN_OPTIONS, type ScanOptions } from './scan.js';
 import * as shape from './shapes.js';
 import type { Bulk, Chosen, Fields, OneOrMany, OptionalCount, Reply, Sync, Variant } from './variants.js';
 
@@ -28,6 +28,18 @@ export interface HrandfieldOptions {
   /** Return `[field, value]` instead of fields. Needs a count. */
   withValues?: boolean | undefined;
 }
+
+/** Options of `hscan`. */
+export interface HscanOptions extends ScanOptions {
+  /** Return `fields` instead of `entries`, so that large values are not copied. Needs Redis 7.4 on a Redis server. */
+  noValues?: boolean | undefined;
+}
+
+type HashPage<NoValues, B extends Bulk> = NoValues extends true
+  ? { cursor: string; fields: B[] }
+  : { cursor: string; entries: FieldValue<B>[] };
+
+const pushHscanOptions = optionsOf<HscanOptions>('hscan', { ...SCAN_OPTIONS, noValues: flag });
 
 type RandomFields<Values, N extends number | undefined, B extends Bulk> = Values extends true
   ? FieldValue<B>[]
@@ -86,11 +98,11 @@ export interface HashReads<F extends Variant> {
    *
    * Redis: `HSCAN`. O(`count`) for each call.
    */
-  hscan(
+  hscan<How extends [options?: HscanOptions | undefined]>(
     key: Bytes,
     cursor: Cursor,
-    options?: ScanOptions,
-  ): Reply<F, { cursor: string; entries: FieldValue<F['bulk']>[] }>;
+    ...how: How
+  ): Reply<F, HashPage<Chosen<How[0], 'noValues'>, F['bulk']>>;
   /**
    * Returns for each field the seconds until it expires, rounded up. -1: no expiry. -2: the field or key does
    * not exist.
@@ -282,8 +294,12 @@ export const hashReads = {
   hvals: { encode: (key) => ['HVALS', bytes(key, 'key')], shape: shape.bulks },
   hscan: {
     encode: (key, cursor, options) =>
-      pushScanOptions(['HSCAN', bytes(key, 'key'), cursorArgument(cursor)], options),
-    shape: (reply) => {
+      pushHscanOptions(['HSCAN', bytes(key, 'key'), cursorArgument(cursor)], options),
+    shape: (reply, [, , options]) => {
+      if (options?.noValues === true) {
+        const { cursor, page } = shape.scanned(reply, shape.bulks);
+        return { cursor, fields: page };
+      }
       const { cursor, page } = shape.scanned(reply, fieldValues);
       return { cursor, entries: page };
     },

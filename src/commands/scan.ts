@@ -41,8 +41,8 @@ export function cursorArgument(cursor: Cursor): Argument {
   return typeof cursor === 'string' ? bytes(cursor, 'cursor') : integer(cursor, 'cursor');
 }
 
-/** Appends the options of `hscan`, `sscan` and `zscan`. */
-export const pushScanOptions = optionsOf<ScanOptions>('scan', {
-  match: bytesOption,
-  count: countOption,
-});
+/** The encoders of the options that all scans of collections have. */
+export const SCAN_OPTIONS = { match: bytesOption, count: countOption };
+
+/** Appends the options of `sscan` and `zscan`. */
+export const pushScanOptions = optionsOf<ScanOptions>('scan', SCAN_OPTIONS);

@@ -12,7 +12,8 @@ import type { FieldValue } from './hashes.js';
 import type { KeyScanOptions } from './keys.js';
 import { Lock, type LockOptions } from './lock.js';
 import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
-import { FIRST_PAGE, type ScanOptions, scanFrom } from './scan.js';
+import { checkNames } from './options.js';
+import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from './scan.js';
 import type { ScoredMember } from './sorted-sets.js';
 import { type ReadCommands, reads, type ScanIterators, type WriteCommands, writes } from './table.js';
 import { Transaction } from './transaction.js';
@@ -74,8 +75,9 @@ export class ReadOnlyCommands<B extends Bulk> {
 
   /** Iterates over the fields and values of a hash with `HSCAN`. */
   hscanIterator(key: Bytes, options?: ScanOptions): Generator<FieldValue<B>, void, undefined> {
+    checkNames('hscanIterator', options ?? {}, Object.keys(SCAN_OPTIONS));
     const pages = scanFrom(reads.hscan, key, FIRST_PAGE, options);
-    return this.#each(pages, ({ entries }) => entries as FieldValue<B>[]);
+    return this.#each(pages, (page) => ('entries' in page ? page.entries : []) as FieldValue<B>[]);
   }
 
   /** Iterates over the members of a set with `SSCAN`. */

@@ -163,7 +163,7 @@ describe('shards', () => {
     expect(await b.sort_ro('{tag}l')).toEqual(['1', '2']);
     expect(await b.sort('{tag}l', { store: '{tag}sorted' })).toBe(2);
     const refused = { code: 'CROSSSLOT', message: expect.stringContaining('A pattern in request') };
-    await expect(a.sort_ro('{tag}l', { by: '{tag}w:*' })).rejects.toMatchObject(refused);
+    await expect(a.sort_ro('{tag}l', { by: 'w:*{tag}' })).rejects.toMatchObject(refused);
     await expect(a.sort('{tag}l', { get: 'x:*' })).rejects.toMatchObject(refused);
     await expect(a.sort('{tag}l', { store: 'foo' })).rejects.toMatchObject({ code: 'CROSSSLOT' });
     await a.zadd('{tag}z', { m: 1 });

@@ -32,6 +32,7 @@ export const ON_REDIS_7_0: Skipped = {
     'hashes: fields expire, and the hash with the last of them',
     'hashes: conditions, times and Dates of field expiry',
     'hashes: field expiry in a transaction, and on bytes',
+    'hashes: hscan with noValues returns only the fields',
     'hashes: a scan misses no field that is put back, with an expiry or without',
     'streams: several streams are read at once',
   ],

@@ -7,8 +7,8 @@ use super::handle::{Handle, Mode};
 use super::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
 use super::{blocked_clients, fast_collections, fast_path, generic, resp_reply};
 use crate::clock;
-use crate::command::route::SHARDS_MAX;
-use crate::command::{Grows, Keys, Spec, categorized, resolve};
+use crate::command::route::{SHARDS_MAX, slot_keys};
+use crate::command::{Args, Grows, KeyList, Keys, Spec, categorized, resolve};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{Keyspace, MemoryLimit, Statistics};
@@ -226,24 +226,32 @@ fn slot(env: napi_env, [key]: [napi_value; 1]) -> Outcome {
 
 /// The slots of the keys of a request, null if it may access any key.
 fn slots(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
-    map_keys(env, args, |key| integer(env, i64::from(slot_of(key))))
+    map_keys(env, args, slot_keys, |key| integer(env, i64::from(slot_of(key))))
 }
 
-fn map_keys(env: napi_env, args: napi_value, convert: impl Fn(&[u8]) -> Outcome) -> Outcome {
+fn map_keys(
+    env: napi_env,
+    args: napi_value,
+    find: for<'a> fn(&Spec, Args<'a>) -> Option<KeyList<'a>>,
+    convert: impl Fn(&[u8]) -> Outcome,
+) -> Outcome {
     let mut requests = Requests::default();
     requests.read(env, args, "argv")?;
     let args = requests.all_args();
-    let spec = resolve(&args, LOCAL)?;
-    if spec.needs_all(&args) {
+    let Some(keys) = find(resolve(&args, LOCAL)?, &args) else {
         return null(env);
-    }
-    let keys = spec.keys_of(&args);
+    };
     array(env, keys.as_slice(), |key: &&[u8]| convert(key))
 }
 
 /// The keys of a request, null if it may access any key.
 fn request_keys(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
-    map_keys(env, args, |key| bulk(env, key, false, true))
+    map_keys(
+        env,
+        args,
+        |spec, argv| (!spec.needs_all(argv)).then(|| spec.keys_of(argv)),
+        |key| bulk(env, key, false, true),
+    )
 }
 
 /// The clock of leases, in milliseconds with a fraction.

@@ -200,11 +200,12 @@ fn hscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let Some(hash) = db.get::<HashValue>(argv[1])? else {
         return scan::reply(0, Vec::new());
     };
-    let options = ScanOptions::parse(&argv[3..])?;
+    let (options, has_no_values) = ScanOptions::parse_for_hash(&argv[3..])?;
     let mut found = Vec::new();
     let next = hash.scan(cursor, options.count, &mut |field, value| {
         if options.wants(field.as_bytes(&mut itoa::Buffer::new())) {
-            found.extend([field.into(), value.into()]);
+            found.push(field.into());
+            found.extend((!has_no_values).then(|| value.into()));
         }
     });
     scan::reply(next, found)

@@ -5,7 +5,7 @@
 
 use super::execute::{execute_resolved, resolve};
 use super::transaction::execute_transaction_now;
-use super::{Args, CommandResult, Keys, Spec, scan, split_database};
+use super::{Args, CommandResult, KeyList, Keys, Spec, scan, sort, split_database};
 use crate::keyspace::slot::{SLOTS, slot_of};
 use crate::keyspace::{Database, Keyspace, SCAN_CURSOR_BITS};
 use crate::random::Rng;
@@ -21,7 +21,7 @@ pub const SHARDS_MAX: usize = 1 << SHARD_BITS;
 
 const CROSS_SLOT: Status = Status::Text("CROSSSLOT Keys in request don't hash to the same slot");
 
-/// SORT with a pattern, for example: Redis Cluster refuses it, too.
+/// `SORT` with a pattern that has no hash tag. Redis Cluster refuses it, too.
 const ANY_SLOT: Status = Status::Text("CROSSSLOT A pattern in request may name keys of any slot");
 
 /// The shard of `shards` that a key belongs to.
@@ -44,6 +44,15 @@ pub enum Route {
     Every,
 }
 
+/// Returns strings that have the slots of the keys of a request, or `None` if it can use keys of any slot.
+pub fn slot_keys<'a>(spec: &Spec, argv: Args<'a>) -> Option<KeyList<'a>> {
+    match spec.name {
+        _ if !spec.needs_all(argv) => Some(spec.keys_of(argv)),
+        "sort" | "sort_ro" => sort::slot_keys(argv, spec.write),
+        _ => None,
+    }
+}
+
 /// The shards that have to run a request.
 ///
 /// # Errors
@@ -55,10 +64,7 @@ pub fn route(spec: &Spec, argv: Args<'_>, shards: usize) -> Result<Route, Status
     if shards == 1 {
         return Ok(Route::One(0));
     }
-    if spec.needs_all(argv) {
-        return Err(ANY_SLOT);
-    }
-    let keys = spec.keys_of(argv);
+    let keys = slot_keys(spec, argv).ok_or(ANY_SLOT)?;
     let Some(first) = keys.first() else {
         return Ok(Route::Any);
     };

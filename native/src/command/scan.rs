@@ -24,11 +24,29 @@ impl<'a> ScanOptions<'a> {
     /// [`Status::NotInteger`] if the count is not an integer, [`Status::Syntax`] for a count below 1 and for
     /// other options.
     pub fn parse(args: &[&'a [u8]]) -> Result<Self, Status> {
+        match ScanOptions::parse_for_hash(args)? {
+            (_, true) => Err(Status::Text("ERR NOVALUES option can only be used in HSCAN")),
+            (options, false) => Ok(options),
+        }
+    }
+
+    /// Like [`ScanOptions::parse`], and returns whether the option `NOVALUES` is given.
+    ///
+    /// # Errors
+    /// As [`ScanOptions::parse`].
+    pub fn parse_for_hash(mut args: &[&'a [u8]]) -> Result<(Self, bool), Status> {
         let mut options = ScanOptions {
             pattern: None,
             count: COUNT_DEFAULT,
         };
-        for option in args.chunks(2) {
+        let mut has_no_values = false;
+        while let [name, rest @ ..] = args {
+            if args::is_option(name, "NOVALUES") {
+                (has_no_values, args) = (true, rest);
+                continue;
+            }
+            let option;
+            (option, args) = args.split_at_checked(2).ok_or(Status::Syntax)?;
             match option {
                 [name, pattern] if args::is_option(name, "MATCH") => options.pattern = Some(pattern),
                 [name, count] if args::is_option(name, "COUNT") => {
@@ -40,7 +58,7 @@ impl<'a> ScanOptions<'a> {
                 _ => return Err(Status::Syntax),
             }
         }
-        Ok(options)
+        Ok((options, has_no_values))
     }
 
     /// Whether `element` matches the pattern.

@@ -4,6 +4,7 @@
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
 use super::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
+use crate::keyspace::slot::hash_tag;
 use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -102,6 +103,20 @@ fn keys(argv: Args<'_>, store_allowed: bool) -> FoundKeys {
         Ok(options) => FoundKeys::At(std::iter::once(1).chain(options.store).collect()),
         Err(_) => FoundKeys::At(std::iter::once(1).collect()),
     }
+}
+
+/// Returns strings that have the slots of all keys that a request can use. Returns `None` if a pattern has no hash
+/// tag before its `*`, because the elements then decide the slots.
+pub fn slot_keys(argv: Args<'_>, store_allowed: bool) -> Option<KeyList<'_>> {
+    let options = Options::parse(argv, store_allowed).ok()?;
+    let mut keys = accesses(argv, store_allowed).0;
+    for pattern in options.by.iter().chain(&options.gets) {
+        if let Some(star) = memchr::memchr(b'*', pattern) {
+            let prefix = &pattern[..star];
+            keys.push((hash_tag(prefix).len() < prefix.len()).then_some(prefix)?);
+        }
+    }
+    Some(keys)
 }
 
 /// Returns the keys that a request names, and the option with which it reads other keys.

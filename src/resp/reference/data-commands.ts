@@ -206,7 +206,7 @@ HPTTL key <FIELDS numfields field...>
   - Returns the milliseconds until fields expire.
 HRANDFIELD key [count [WITHVALUES]]
   - Picks fields at random. A negative count allows repetitions.
-HSCAN key cursor [MATCH pattern] [COUNT count]
+HSCAN key cursor [MATCH pattern] [COUNT count] [NOVALUES]
   - Returns some fields with their values, and the cursor for the next call.
 HSET key <field value>...
   - Writes fields, and returns how many are new.

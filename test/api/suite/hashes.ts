@@ -201,6 +201,17 @@ export function describeHashes(open: Open): void {
       expect(await on.db.hscan('nothing', '0')).toEqual({ cursor: '0', entries: [] });
     });
 
+    test('hscan with noValues returns only the fields', async () => {
+      await on.db.hset('h', { a: 1, b: 2 });
+      const { cursor, fields } = await on.db.hscan('h', 0, { noValues: true, match: 'b' });
+      expect([cursor, fields]).toEqual(['0', ['b']]);
+      expect((await on.db.hscan('h', 0, { noValues: false })).entries).toHaveLength(2);
+      expect(await on.db.call('HSCAN', 'h', 0, 'MATCH', 'NOVALUES')).toEqual(['0', []]);
+      expect((await failure(() => on.db.call('SCAN', 0, 'NOVALUES'))).message).toContain(
+        'only be used in HSCAN',
+      );
+    });
+
     test('a scan misses no field that is put back, with an expiry or without', async () => {
       const fields = Array.from({ length: 1000 }, (_, i) => `f${i}`);
       await on.db.hset('h', Object.fromEntries(fields.map((field) => [field, 1])));

@@ -26,8 +26,8 @@ fn a_pattern_may_name_keys_of_any_shard() {
     assert_eq!(run(&shards, "RPUSH {t}l 2 1"), Ok(Reply::Int(2)));
     let any = "CROSSSLOT A pattern in request may name keys of any slot";
     for line in [
-        "SORT {t}l BY {t}w_*",
-        "SORT_RO {t}l GET {t}x_*",
+        "SORT {t}l BY w_*{t}",
+        "SORT_RO {t}l GET {t*}x",
         "SORT {t}l GET x_* STORE {t}d",
     ] {
         assert_eq!(run(&shards, line).unwrap_err().text(), any, "{line}");
