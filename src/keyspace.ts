@@ -25,7 +25,7 @@ import {
 
 /** Options of a {@link Keyspace}. Unknown options throw. */
 export interface KeyspaceOptions extends MemoryOptions, NotificationOptions {
-  /** Size limits for compact encodings. Default: those of Redis. */
+  /** Limits for compact encodings and for scripts. Default: those of Redis. */
   limits?: Partial<CollectionLimits> | undefined;
 }
 

@@ -114,7 +114,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   openTimeoutMs?: number;
   /**
-   * Size limits for compact encodings. The same on every peer, and fixed at the first start of the cluster.
+   * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
    * Default: those of Redis.
    */
   limits?: Partial<CollectionLimits>;

@@ -73,7 +73,7 @@ function withLimits(command: Command): Command {
     .addOption(
       new Option(
         '--limits <list>',
-        'sizes up to which collections are compact, as hash-max-listpack-entries=512,set-max-intset-entries=512,...',
+        'limits of compact collections and of scripts, as hash-max-listpack-entries=512,lua-time-limit=500,...',
       )
         .env('HOLDFAST_LIMITS')
         .argParser(limitList),

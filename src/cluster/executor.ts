@@ -12,6 +12,7 @@ import {
   type Request,
   type RequestBatch,
 } from '../commands/executor.js';
+import { runsScript, withCaller } from '../commands/script-caller.js';
 import type { Bulk } from '../commands/variants.js';
 import { copyError, HoldfastError } from '../errors.js';
 import {
@@ -79,6 +80,16 @@ async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }
   return reply;
 }
 
+/**
+ * Returns the arguments of a request for the log. A script that may write can ask for facts of this process, such as
+ * the numbers of subscribers. They become part of the request, so that the script has the same replies on all peers.
+ */
+function logArgv({ local }: ExecutorDeps, request: Request): readonly Argument[] {
+  const argv = addressedArgv(request);
+  const observed = request.command.write && runsScript(request) ? local.observeForScript(argv) : undefined;
+  return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
+}
+
 function clientsOf(
   { clients }: ExecutorDeps,
   route: Route,
@@ -121,7 +132,7 @@ export class ReplicatedExecutor implements Executor {
       const operation: Operation<ReplyValue> = {
         requests: [request],
         route: routeOf(argv, command, this.#deps.clients.length),
-        send: (client) => client.request(argv, this.#decode, attempt),
+        send: (client) => client.request(logArgv(this.#deps, request), this.#decode, attempt),
         read: (handle, [own = request]) => handle.call(own.argv),
       };
       const reply = run(this.#deps, operation, 'quickest');
@@ -136,7 +147,11 @@ export class ReplicatedExecutor implements Executor {
     const operation: Operation<ReplyValue> = {
       requests,
       route: routeOfAll(requests, this.#deps.clients.length),
-      send: (client) => client.transaction(requests.map(addressedArgv), this.#decode),
+      send: (client) =>
+        client.transaction(
+          requests.map((request) => logArgv(this.#deps, request)),
+          this.#decode,
+        ),
       read: (handle, own) => handle.transaction(own.map(addressedArgv)),
     };
     const replies = await run(this.#deps, operation, 'quickest');
@@ -188,7 +203,7 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const operation: Operation<Encoded> = {
       requests: [request],
       route: routeOf(argv, command, this.#deps.clients.length),
-      send: (client) => client.request(addressedArgv(request), encodeReplyAs(encoding), attempt),
+      send: (client) => client.request(logArgv(this.#deps, request), encodeReplyAs(encoding), attempt),
       read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
     };
     return run(this.#deps, operation, strategy);
@@ -202,7 +217,11 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     const operation: Operation<Encoded> = {
       requests,
       route: routeOfAll(requests, this.#deps.clients.length),
-      send: (client) => client.transaction(requests.map(addressedArgv), encodeReplyAs(encoding)),
+      send: (client) =>
+        client.transaction(
+          requests.map((request) => logArgv(this.#deps, request)),
+          encodeReplyAs(encoding),
+        ),
       read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),
     };
     return run(this.#deps, operation, strategy);

@@ -4,6 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { Request } from '../commands/executor.js';
+import { runsScript, withoutCaller } from '../commands/script-caller.js';
 import type { ShardClient } from './client.js';
 import type { Route } from './router.js';
 
@@ -18,10 +19,10 @@ export function spreadScripts(
   requests: readonly Request[],
   route: Route,
 ): void {
-  for (const { command, argv } of requests) {
+  for (const request of requests) {
     // It may be `SCRIPT FLUSH`.
-    if (command.name === 'script') for (const client of clients) sentTo.delete(client);
-    const [name, source] = command.name === 'holdfast.as' ? argv.slice(2) : [command.name, argv[1]];
+    if (request.command.name === 'script') for (const client of clients) sentTo.delete(client);
+    const [name, source] = runsScript(request) ? withoutCaller(request) : [];
     if (name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;
     const sha = createHash('sha1').update(source).digest('hex');
     for (const [shard, client] of clients.entries()) {

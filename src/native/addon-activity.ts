@@ -92,6 +92,10 @@ export interface NativeActivity {
   logSlowCommand(id: number, argv: readonly Buffer[], ms: number, client: string): void;
   commandStatistics(id: number): CommandStatistics[];
   activity(id: number): ActivityReport;
+  /** Starts to collect the commands of scripts for `MONITOR`. Returns an id for {@link takeTrace}. */
+  openTrace(id: number): number;
+  /** Ends a trace. Returns for each script its commands as RESP arrays, in which the database precedes the name. */
+  takeTrace(id: number, trace: number): Buffer[];
   /** Returns at most `count` entries, with the newest first. */
   slowLog(id: number, count: number): SlowCommand[];
   /** Replaces the thresholds if `wanted` is given. Returns those in effect. */

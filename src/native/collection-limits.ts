@@ -1,8 +1,8 @@
 /**
  * Size limits for compact encodings. They affect memory, speed, the order of set members, and the result of
- * `OBJECT ENCODING`.
+ * `OBJECT ENCODING`. The limit of scripts is among them, because it must also be the same on all peers.
  */
-/** Limits of compact encodings, named like the options of Redis. All sizes are inclusive. */
+/** Limits of compact encodings and of scripts, named like the options of Redis. All sizes are inclusive. */
 export interface CollectionLimits {
   /** Fields of a hash stored as a listpack, 0 to 32,767. Default: 512. */
   readonly hashMaxListpackEntries: number;
@@ -26,6 +26,11 @@ export interface CollectionLimits {
   readonly streamNodeMaxBytes: number;
   /** Entries of a stream node, up to 32,767. 0 means no limit. Default: 100. */
   readonly streamNodeMaxEntries: number;
+  /**
+   * The work after which a script fails with `SCRIPT_LIMIT`, in nominal milliseconds of 100,000 steps each. Its earlier
+   * writes remain. Values below 100 count as 100; 0 and values above the default count as the default. Default: 5,000.
+   */
+  readonly luaTimeLimit: number;
 }
 
 type Name = keyof CollectionLimits;
@@ -51,6 +56,7 @@ const RANGES: Readonly<Record<Name, Range>> = {
   hllSparseMaxBytes: { byDefault: 3_000, min: 0, max: 16_000 },
   streamNodeMaxBytes: { byDefault: 4_096, min: 0, max: 2 ** 20 },
   streamNodeMaxEntries: entries(100),
+  luaTimeLimit: { byDefault: 5_000, min: 0, max: 2 ** 31 - 1 },
 };
 
 const NAMES = Object.keys(RANGES) as readonly Name[];

@@ -28,6 +28,11 @@ export interface PipelineFunctions {
   encodePipeline(input: Buffer, state: Int32Array, pending: number): Encoded;
   /** Returns the present size of the values that a request reads completely. */
   expectedBytes(argv: readonly Argument[]): number;
+  /**
+   * Returns the facts of this process that the script of a request may ask for, such as the numbers of subscribers.
+   * Returns `undefined` if there are none.
+   */
+  observeForScript(argv: readonly Argument[]): Buffer | undefined;
   /** Adds `count` requests to the statistics. `errors`: empty, or the start of each reply. */
   recordPipeline(
     input: Buffer,

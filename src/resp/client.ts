@@ -98,6 +98,8 @@ export class Client {
   subscriptions: Subscriptions | undefined;
   /** `undefined` without `CLIENT TRACKING ON`. */
   tracking: Tracking | undefined;
+  /** While a request is dispatched: the trace that collects the commands of its scripts for `MONITOR`, or 0. */
+  trace = 0;
   /** The server sets it before the first request. */
   connection!: ClientConnection;
 

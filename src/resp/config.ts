@@ -50,18 +50,17 @@ export interface StoreConfig {
   readonly fsync: 'always' | 'everysec';
 }
 
-/** Older names of the listpack limits. Redis still supports them. */
+/** Settings that have a second name in Redis, mostly an older one. */
 const OLD_NAMES: ReadonlyMap<string, string> = new Map([
   ['hash-max-ziplist-entries', 'hash-max-listpack-entries'],
   ['hash-max-ziplist-value', 'hash-max-listpack-value'],
   ['zset-max-ziplist-entries', 'zset-max-listpack-entries'],
   ['zset-max-ziplist-value', 'zset-max-listpack-value'],
   ['list-max-ziplist-size', 'list-max-listpack-size'],
+  ['busy-reply-threshold', 'lua-time-limit'],
 ]);
 /** Features of Redis that are always off. Their settings are 0, for these reasons. */
 const ALWAYS_OFF: ReadonlyMap<string, string> = new Map([
-  ['busy-reply-threshold', 'a limit of steps ends long scripts'],
-  ['lua-time-limit', 'a limit of steps ends long scripts'],
   ['list-compress-depth', 'lists are not compressed'],
   ['min-replicas-to-write', 'each write needs a majority of the peers'],
 ]);

@@ -10,6 +10,7 @@ import {
   type ReadStrategy,
   type Request,
 } from '../commands/executor.js';
+import { RUNS_SCRIPT, withCaller } from '../commands/script-caller.js';
 import { factOf } from '../commands/table.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import { limits } from '../limits.js';
@@ -296,7 +297,7 @@ export class Dispatcher {
       this.#setQueue(undefined);
       return encode.error('EXECABORT Transaction discarded because of previous errors.');
     }
-    const requests = queue.requests.map((request) => this.#server.users.restrict(request, this.#client));
+    const requests = queue.requests.map((request) => this.#withCaller(request));
     const writes = queue.writes || this.#watched.any;
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
     const { protocol } = this.#client;
@@ -333,16 +334,21 @@ export class Dispatcher {
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const request = this.#server.users.restrict(
-      { argv, command, database, origin: this.#client.tracking?.origin },
-      this.#client,
-    );
+    const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
     if (!command.write && !this.#reserveReply(request)) return undefined;
     if (this.#client.isClusterClient && isPerNode(command))
       return this.#run(command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
       );
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
+  }
+
+  /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
+  #withCaller(request: Request): Request {
+    if (!RUNS_SCRIPT.test(request.command.name)) return request;
+    const { tracking, trace } = this.#client;
+    const client = `${tracking?.scriptInbox ?? 0} ${trace}`;
+    return withCaller(this.#server.users.restrict(request, this.#client), { client });
   }
 
   /** Returns whether a read may start. Pending reads run even if the client reads no replies. */

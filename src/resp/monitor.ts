@@ -2,6 +2,7 @@
 import { threadId } from 'node:worker_threads';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
+import { decodeReplies } from '../native/reply.js';
 import { queueMicrotask } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import * as encode from './encode.js';
@@ -76,6 +77,12 @@ export function feedMonitors(server: ServerContext, origin: string, argv: readon
   const time = (native.wallMs() / 1000).toFixed(6);
   monitors.lines += encode.status(`${time} [${origin}]${quoted(argv)}`);
   if (monitors.lines.length > limits.respOutputBytesMax) flush(server, monitors);
+}
+
+/** Sends the commands of a script to all monitors. `script` is an item of the result of `takeTrace`. */
+export function feedScript(server: ServerContext, script: Buffer): void {
+  for (const [database, ...argv] of decodeReplies(script, true) as Buffer[][])
+    feedMonitors(server, `${database} lua`, argv);
 }
 
 function deliver({ clients }: Monitors, lines: string): void {

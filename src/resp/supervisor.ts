@@ -1,17 +1,17 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
+import { RUNS_SCRIPT } from '../commands/script-caller.js';
 import { factOf } from '../commands/table.js';
 import { type Encoded, native } from '../native/addon.js';
 import { withoutTouch } from '../native/no-touch.js';
 import { splitArray } from '../native/reply.js';
 import { logScriptDenial } from './acl/log.js';
-import { RUNS_SCRIPT } from './acl/permissions.js';
 import { withoutPasswords } from './acl/redact.js';
 import type { Client, ServerContext } from './client.js';
 import { descriptionOf, fitsArity, nameOf } from './command.js';
 import { databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
-import { feedMonitors } from './monitor.js';
+import { feedMonitors, feedScript } from './monitor.js';
 import { ClientPause } from './pause.js';
 import type { Description } from './reference/catalog.js';
 import { activityId, sum } from './statistics.js';
@@ -94,7 +94,9 @@ export class Supervisor {
     const client = this.#client;
     const { queued } = client;
     const startedAtMs = this.#server.nowMs();
+    const trace = this.#openTrace(command);
     const reply = refuse ? refuse(name, argv) : this.#tryDispatch(name, argv);
+    const scripts = trace === 0 ? [] : this.#scriptsOf(trace, reply);
     if (reply === undefined) return undefined;
     if (refuse || command === undefined || !fitsArity(command.arity, argv.length)) {
       const error = reply instanceof Promise ? undefined : errorOf(reply);
@@ -105,13 +107,32 @@ export class Supervisor {
       this.#queued.push({ command, argv, database: typeof selected === 'number' ? selected : before });
       client.queuedBytes += sum(argv.map(({ length }) => length));
     } else {
-      this.#observe({ command, argv, database: client.database }, reply, startedAtMs);
+      this.#observe({ command, argv, database: client.database }, reply, startedAtMs, scripts);
     }
     if (queued >= 0 && (client.queued < 0 || name === 'EXEC')) {
       this.#queued.length = 0;
       client.queuedBytes = 0;
     }
     return reply;
+  }
+
+  /** Returns the trace for the scripts of a request, or 0 if there is no monitor. */
+  #openTrace(command: Description | undefined): number {
+    const name = command?.name ?? '';
+    const isWanted = (name === 'exec' || RUNS_SCRIPT.test(name)) && this.#server.counters.get('monitors') > 0;
+    this.#client.trace = isWanted ? native.openTrace(activityId(this.#server)) : 0;
+    return this.#client.trace;
+  }
+
+  /** Returns an array that receives the commands of each script as soon as the request has ended. */
+  #scriptsOf(trace: number, reply: Dispatched): Buffer[] {
+    const scripts: Buffer[] = [];
+    const take = () => {
+      for (const script of native.takeTrace(activityId(this.#server), trace)) scripts.push(script);
+    };
+    if (reply instanceof Promise) void reply.then(take);
+    else take();
+    return scripts;
   }
 
   #tryDispatch(name: string, argv: readonly Buffer[]): Dispatched {
@@ -123,7 +144,7 @@ export class Supervisor {
     }
   }
 
-  #observe(call: Call, reply: Encoded | Promise<Encoded>, startedAtMs: number): void {
+  #observe(call: Call, reply: Encoded | Promise<Encoded>, startedAtMs: number, scripts: Buffer[]): void {
     const isBlocked = this.#client.unblock !== undefined;
     // The time for which a client chooses to wait does not make its command slow.
     const endedAtMs = isBlocked && call.command.name !== 'debug|sleep' ? this.#server.nowMs() : undefined;
@@ -131,13 +152,13 @@ export class Supervisor {
     const finish = (value: Encoded): void => {
       if (isBlocked) this.#server.counters.add('blockedClients', -1);
       this.#record(call, (endedAtMs ?? this.#server.nowMs()) - startedAtMs, value);
-      if (queued !== undefined) this.#recordTransaction(queued, value);
-      if (!isBlocked) this.#show(call);
+      if (queued !== undefined) this.#recordTransaction(queued, value, scripts);
+      if (!isBlocked) this.#show(call, scripts);
     };
     if (isBlocked) this.#server.counters.add('blockedClients', 1);
     if (reply instanceof Promise) void reply.then(finish);
     else finish(reply);
-    if (isBlocked) this.#show(call);
+    if (isBlocked) this.#show(call, scripts);
   }
 
   #record(call: Call, ms: number, reply: Encoded): void {
@@ -155,22 +176,25 @@ export class Supervisor {
   }
 
   /** A transaction runs in one step, so `EXEC` has its whole time. */
-  #recordTransaction(queued: readonly Call[], reply: Encoded): void {
+  #recordTransaction(queued: readonly Call[], reply: Encoded, scripts: Buffer[]): void {
     if (!/^\*\d/.test(startOf(reply))) return;
     const replies = reply.includes('\n-') ? itemsOf(reply) : [];
     queued.forEach((call, at) => {
       this.#record(call, 0, replies[at] ?? '');
-      this.#show(call);
+      this.#show(call, scripts);
     });
   }
 
-  #show(call: Call): void {
+  /** If the call runs a script, the first of `scripts` is removed, and its commands follow the call. */
+  #show(call: Call, scripts: Buffer[]): void {
     if (this.#server.counters.get('monitors') === 0 || call.command.flags.includes('admin')) return;
     feedMonitors(
       this.#server,
       `${call.database} ${this.#client.address}`,
       withoutPasswords(call.command, call.argv),
     );
+    const script = RUNS_SCRIPT.test(call.command.name) ? scripts.shift() : undefined;
+    if (script !== undefined) feedScript(this.#server, script);
   }
 }
 

@@ -2,6 +2,7 @@
  * Invalidates the cache of a client after `CLIENT TRACKING ON`. Keys are tracked before they are read, so that no
  * concurrent change is missed. An invalidation follows the replies of all earlier reads.
  */
+import { RUNS_SCRIPT } from '../commands/script-caller.js';
 import { factOf } from '../commands/table.js';
 import { type Encoded, native } from '../native/addon.js';
 import { Topic } from '../native/addon-subscriber.js';
@@ -50,8 +51,9 @@ export async function redirect(
   return (await sendOnThreads(server, id, invalidations)).includes(true);
 }
 
-/** Scripts can read their keys, although they are writes. */
-const isRead = (name: string): boolean => factOf(name)?.write === false || /^(EVAL|FCALL)/.test(name);
+/** A script can read any key, so native code tracks its reads while it runs: see {@link Tracking.scriptInbox}. */
+const isRead = (name: string): boolean =>
+  factOf(name)?.write === false && !RUNS_SCRIPT.test(name.toLowerCase());
 const isCaching = ([name, subcommand]: readonly Buffer[]): boolean =>
   nameOf(name) === 'CLIENT' && nameOf(subcommand) === 'CACHING';
 
@@ -65,6 +67,8 @@ export class Tracking {
   #inbox: Inbox;
   /** The requests after `MULTI`. */
   #queued: (readonly Buffer[])[] = [];
+  /** Whether the keys of the request that is being dispatched are tracked. */
+  #isWanted = false;
   /** Collects the invalidations that are sent together with a reply. */
   #appended: string[] | undefined;
 
@@ -78,6 +82,11 @@ export class Tracking {
   /** With `NOLOOP`, the id that marks the requests of this client in the log. */
   get origin(): number | undefined {
     return this.options.flags.has('noloop') ? this.#inbox.subscriber.id : undefined;
+  }
+
+  /** The id of the inbox for the keys that the scripts of the present request read, if they are tracked. */
+  get scriptInbox(): number | undefined {
+    return this.#isWanted ? this.#inbox.subscriber.id : undefined;
   }
 
   /** Adds the prefixes, and replaces the other options. Returns false if the prefixes need too much memory. */
@@ -146,7 +155,8 @@ export class Tracking {
   #track(requests: readonly (readonly Buffer[])[]): void {
     const { flags } = this.options;
     const isWanted = flags.has('optin') ? this.caching || requests.some(isCaching) : !this.caching;
-    if (!isWanted || flags.has('bcast')) return;
+    this.#isWanted = isWanted && !flags.has('bcast');
+    if (!this.#isWanted) return;
     const reads = requests.filter(([name]) => isRead(nameOf(name)));
     const track = () => reads.every((argv) => this.#inbox.subscriber.track(argv));
     // The last flush may have disconnected the client.

@@ -40,6 +40,7 @@ describe('limits', () => {
       hllSparseMaxBytes: 3000,
       streamNodeMaxBytes: 4096,
       streamNodeMaxEntries: 100,
+      luaTimeLimit: 5000,
     });
   });
 

@@ -69,12 +69,15 @@ test('writes of other peers and expiry invalidate a client-side cache', async ()
   expect(await client.bytes(2 * invalidation.length)).toBe(invalidation.repeat(2));
 });
 
-test('a script publishes on all peers, and its data does not depend on subscribers', async () => {
+test('a script publishes on all peers, and all store the number of its receivers', async () => {
   using feed = await cluster.store('a').subscribe('script');
   const script = "redis.call('set', KEYS[1], redis.call('publish', 'script', 'hello'))";
+  await expect
+    .poll(() => cluster.store('b').call('PUBSUB', 'NUMSUB', 'script'), PATIENT)
+    .toEqual(['script', 1]);
   await cluster.store('b').call('EVAL', script, 1, 'count');
   expect((await feed.next()).value?.message).toBe('hello');
-  for (const store of cluster.stores) expect(await store.get('count')).toBe('0');
+  for (const store of cluster.stores) expect(await store.get('count')).toBe('1');
 });
 
 test('messages and changes continue when the leader stops', async () => {

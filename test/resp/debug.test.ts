@@ -85,6 +85,5 @@ test('features that only Redis has are refused with a reason', async () => {
   const redis = createRedis(store);
   expect(await ask(redis, 'DEBUG STRINGMATCH-LEN')).toMatch(/^ERR .*internals of Redis/);
   expect(await ask(redis, 'SCRIPT DEBUG YES')).toMatch(/^ERR .*debugger/);
-  expect(await ask(redis, 'CONFIG SET lua-time-limit 10')).toMatch(/^ERR .*limit of steps/);
   expect(await ask(redis, 'CONFIG SET list-compress-depth 0')).toBe('OK');
 });

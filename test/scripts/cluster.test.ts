@@ -29,10 +29,21 @@ describe('three peers with two shards', () => {
   test.each([
     ["redis.call('set', '{b}other', 1)", 'CROSSSLOT'],
     ["redis.call('flushall')", 'CROSSSLOT'],
-    ["redis.call('object', 'idletime', KEYS[1])", 'differs between peers'],
+    ["redis.call('sort', KEYS[1], 'by', '{b}weight:*')", 'CROSSSLOT'],
     ['#!lua flags=no-cluster\nreturn 1', 'no-cluster'],
   ])('%j is refused', async (script, message) => {
     await expect(cluster.store('a').eval(script, { keys: ['{a}'] })).rejects.toThrow(message);
+  });
+
+  test('SORT accepts patterns with a hash tag of its shard', async () => {
+    const store = cluster.store('a');
+    await store.rpush('{a}ids', ['1', '2']);
+    await store.mset({ '{a}weight:1': 9, '{a}weight:2': 3 });
+    const options = { by: '{a}weight:*', get: '{a}weight:*' };
+    expect(await store.sort_ro('{a}ids', options)).toEqual(['3', '9']);
+    expect(await store.sort('{a}ids', { ...options, store: '{a}sorted' })).toBe(2);
+    const script = "return redis.call('sort', KEYS[1], 'by', '{a}weight:*')";
+    expect(await store.eval(script, { keys: ['{a}ids'] })).toEqual(['2', '1']);
   });
 
   test('all peers write the same, although only one has a subscriber', async () => {

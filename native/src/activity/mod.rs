@@ -3,9 +3,11 @@
 
 mod histogram;
 mod slow;
+mod traces;
 
 pub use histogram::Histogram;
 pub use slow::{SlowCommand, SlowCommands, Spike, Thresholds};
+pub use traces::Traces;
 
 use crate::clock;
 use hashbrown::HashTable;
@@ -90,6 +92,16 @@ impl Counts {
         }
     }
 
+    /// Counts a call that has run. Its error is not counted: a script either handles it or returns it.
+    pub fn add_call(&mut self, name: &str, nanos: u64, has_failed: bool) {
+        self.total.commands += 1;
+        let command = self.command(name);
+        command.calls += 1;
+        command.nanos += nanos;
+        command.failed += u64::from(has_failed);
+        command.histogram.add(nanos);
+    }
+
     /// Counts a request that was refused with `error`. `name` is empty for an unknown command.
     pub fn reject(&mut self, name: &str, error: &[u8]) {
         self.add_error(error);
@@ -136,6 +148,8 @@ pub struct Recorded {
     pub counts: Counts,
     /// The commands that took long.
     pub slow: SlowCommands,
+    /// The commands of the scripts that `MONITOR` is going to show.
+    pub traces: Traces,
 }
 
 /// See the module.
@@ -151,7 +165,7 @@ impl Activity {
     /// Counts a call. `name` must be that of a known command, and `error` is the text of an error reply.
     /// Returns whether the caller must pass the request to [`Activity::log_slow`].
     pub fn record(&self, name: &str, nanos: u64, error: Option<&[u8]>) -> bool {
-        let Recorded { counts, slow } = &mut *self.lock();
+        let Recorded { counts, slow, .. } = &mut *self.lock();
         match error {
             Some(error) if error.starts_with(b"OOM ") => {
                 counts.reject(name, error);
@@ -160,12 +174,7 @@ impl Activity {
             Some(error) => counts.add_error(error),
             None => {}
         }
-        counts.total.commands += 1;
-        let command = counts.command(name);
-        command.calls += 1;
-        command.nanos += nanos;
-        command.failed += u64::from(error.is_some());
-        command.histogram.add(nanos);
+        counts.add_call(name, nanos, error.is_some());
         slow.observe(nanos)
     }
 

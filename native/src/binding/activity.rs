@@ -5,7 +5,7 @@ use crate::activity::{CommandCounts, Counts, Thresholds, Traffic};
 use crate::keyspace::NO_TOUCH;
 use crate::keyspace::registry::{self, Registered};
 use crate::{glob, lazy_free};
-use napi::bindgen_prelude::BufferSlice;
+use napi::bindgen_prelude::{Buffer, BufferSlice};
 use napi_derive::napi;
 use std::sync::Arc;
 
@@ -143,6 +143,23 @@ pub fn log_slow_command(id: u32, argv: Vec<BufferSlice<'_>>, ms: f64, client: St
         let argv: Vec<&[u8]> = argv.iter().map(|argument| &**argument).collect();
         found.activity.log_slow(&argv, nanos(ms), client.as_bytes());
     }
+}
+
+/// Opens a trace for the scripts of a request. Returns its id, or 0 if the store is closed.
+#[napi(catch_unwind)]
+pub fn open_trace(id: u32) -> f64 {
+    find(id).map_or(0.0, |found| found.activity.lock().traces.open() as f64)
+}
+
+/// Closes a trace, and returns the commands of each script.
+#[napi(catch_unwind)]
+pub fn take_trace(id: u32, trace: f64) -> Vec<Buffer> {
+    let scripts = find(id).map(|found| found.activity.lock().traces.take(trace as u64));
+    scripts
+        .unwrap_or_default()
+        .into_iter()
+        .map(Buffer::from)
+        .collect()
 }
 
 /// Returns the statistics of each command that was called.

@@ -30,6 +30,8 @@ pub struct CollectionLimits {
     pub stream_node_max_bytes: u32,
     /// Entries of a node of a stream.
     pub stream_node_max_entries: u32,
+    /// Nominal milliseconds of a script.
+    pub lua_time_limit: u32,
 }
 
 impl From<CollectionLimits> for Limits {
@@ -46,6 +48,7 @@ impl From<CollectionLimits> for Limits {
             hll_sparse_bytes: given.hll_sparse_max_bytes as usize,
             stream_node_bytes: given.stream_node_max_bytes as usize,
             stream_node_entries: given.stream_node_max_entries as usize,
+            script_ms: given.lua_time_limit as usize,
         }
     }
 }

@@ -11,7 +11,9 @@ use super::js::{self, check_system};
 use super::resp_reply::{bytes, protocol_of};
 use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
-use crate::command::{Args, Keys, Spec, execute_resolved, resolve, split_database, table};
+use crate::command::{
+    Args, Keys, Locks, Spec, execute_resolved, observe, resolve, split_database, table, wrap_for_client,
+};
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{DATABASE_PREFIX, DATABASES, Database, NO_MEMORY};
 use crate::reply::Reply;
@@ -175,7 +177,10 @@ fn execute(
 ) {
     let start = out.len();
     let result = caught(|| {
-        let reply = execute_resolved(request.spec, &shard.keyspace, database, &request.argv)?;
+        let reply = match wrap_for_client(request.spec, &request.argv, b"") {
+            Some((wrapper, argv)) => execute_resolved(wrapper, &shard.keyspace, database, &argv),
+            None => execute_resolved(request.spec, &shard.keyspace, database, &request.argv),
+        }?;
         if !request.spec.write {
             check_system(reply.engine_bytes()).map_err(|_| NO_MEMORY)?;
         }
@@ -260,6 +265,25 @@ fn expected_bytes(call: &Call<'_, 1>) -> Outcome {
     js::number(call.env, size as f64)
 }
 
+/// Returns the facts of this process for the script of the request in the first argument.
+fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
+    let mut requests = Requests::default();
+    requests.read(call.env, call.args[0], "argv")?;
+    let args = requests.all_args();
+    let (database, argv) = split_database(&args);
+    let shards = call.handle.shards()?;
+    // An invalid request needs no facts. It receives its error from the log, like any other.
+    let observed = match resolve(argv, LOCAL).and_then(|spec| route(spec, argv, shards.len())) {
+        Ok(Route::One(shard)) => observe(&shards[shard].keyspace, database, argv),
+        Ok(_) => observe(&shards[0].keyspace, database, argv),
+        Err(_) => Vec::new(),
+    };
+    match observed.is_empty() {
+        true => js::undefined(call.env),
+        false => js::bulk(call.env, &observed, false, true),
+    }
+}
+
 /// Encodes requests with keys for the log of one shard, each after its length. The third argument is the number
 /// of the client's requests in the log. If there are none, the pipeline must begin with a write.
 fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
@@ -281,10 +305,16 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
         reader.consume(&request);
         out.extend(0u32.to_le_bytes());
         let start = out.len();
-        match reader.database {
-            0 => out.extend_from_slice(request.bytes),
-            _ => encode_request(
-                &[&[DATABASE_PREFIX, database], &request.argv[..]].concat(),
+        let observed = match request.spec.locks == Locks::OnDemand && request.spec.write {
+            true => observe(&shard.keyspace, reader.database, &request.argv),
+            false => Vec::new(),
+        };
+        let wrapped = wrap_for_client(request.spec, &request.argv, &observed).map(|(_, argv)| argv);
+        match (reader.database, wrapped.as_deref()) {
+            (0, None) => out.extend_from_slice(request.bytes),
+            (0, Some(argv)) => encode_request(argv, &mut out),
+            (_, argv) => encode_request(
+                &[&[DATABASE_PREFIX, database], argv.unwrap_or(&request.argv)].concat(),
                 &mut out,
             ),
         }
@@ -321,6 +351,7 @@ fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
 /// Adds the functions to the object of the handle.
 pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result<(), Failure> {
     add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
+    add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)

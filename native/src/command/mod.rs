@@ -51,7 +51,7 @@ pub use execute::{
     writes,
 };
 pub use rdb::reload;
-pub use script::kill_script;
+pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,
 };

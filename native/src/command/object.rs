@@ -17,8 +17,8 @@ pub const COMMANDS: &[Spec] = &[
 
 const OBJECT: &[Spec] = &[
     read("encoding", 3, SECOND, object),
-    read("freq", 3, SECOND, object),
-    read("idletime", 3, SECOND, object),
+    read("freq", 3, SECOND, access),
+    read("idletime", 3, SECOND, access),
     read("refcount", 3, SECOND, object),
     read("help", 2, Keys::None, |_, _| help(OBJECT_HELP)),
 ];
@@ -42,9 +42,23 @@ fn object(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let Some(encoding) = db.encoding(argv[2]) else {
         return Ok(Reply::Null);
     };
-    match (&argv[1].to_ascii_uppercase()[..], db.usage(argv[2])) {
-        (b"ENCODING", _) => Ok(Reply::bulk(encoding.as_bytes())),
-        (b"REFCOUNT", _) => Ok(Reply::Int(1)),
+    Ok(match is_option(argv[1], "ENCODING") {
+        true => Reply::bulk(encoding.as_bytes()),
+        false => Reply::Int(1),
+    })
+}
+
+fn access(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    usage_reply(argv[1], db.usage(argv[2]))
+}
+
+/// Returns the reply of the subcommand `IDLETIME` or `FREQ`. `usage` is `None` if the key does not exist.
+///
+/// # Errors
+/// If the eviction policy tracks the other kind of usage.
+pub fn usage_reply(subcommand: &[u8], usage: Option<Usage>) -> CommandResult {
+    match (&subcommand.to_ascii_uppercase()[..], usage) {
+        (_, None) => Ok(Reply::Null),
         (b"IDLETIME", Some(Usage::IdleSeconds(seconds))) => Ok(Reply::Int(i64::from(seconds))),
         (b"IDLETIME", _) => Err(Status::Text(
             "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between \
@@ -58,7 +72,7 @@ fn object(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     }
 }
 
-/// The result is exact, so `SAMPLES` has no effect.
+/// The result is exact, or in a script of the log a fixed estimate, so `SAMPLES` has no effect.
 fn usage(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     match argv[2..] {
         [_] => {}
@@ -69,7 +83,11 @@ fn usage(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
         _ => return Err(Status::Syntax),
     }
-    Ok(db.key_memory(argv[2]).map_or(Reply::Null, Reply::count))
+    let bytes = match db.is_in_replicated_script() {
+        true => db.estimated_key_memory(argv[2]),
+        false => db.key_memory(argv[2]),
+    };
+    Ok(bytes.map_or(Reply::Null, Reply::count))
 }
 
 #[cfg(test)]

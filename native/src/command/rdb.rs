@@ -17,6 +17,9 @@ pub const COMMANDS: &[Spec] = &[
 
 fn dump(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
     Ok(match db.view(args[1]) {
+        Some(content) if db.is_in_replicated_script() => {
+            Reply::Bulk(payload::dump_elements(content, db.wall_offset()))
+        }
         Some(content) => Reply::Bulk(payload::dump(content, db.wall_offset())),
         None => Reply::Null,
     })

@@ -1,7 +1,8 @@
 //! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
 //!
 //! Each peer delivers a message to its own subscribers when it applies the `PUBLISH`. The broker knows only the
-//! number of subscribers on other peers. These numbers are not in the log, so no data may depend on them.
+//! number of subscribers on other peers. These numbers differ between peers, so a script of the log uses those
+//! that its request contains.
 
 mod inbox;
 
@@ -139,6 +140,22 @@ impl Table {
         }
     }
 
+    fn add(&mut self, inbox: &Arc<Inbox>, topic: Topic, name: &[u8]) -> bool {
+        let own = self.by_inbox.entry(inbox.id()).or_default();
+        let bytes = own.bytes + name.len() + SUBSCRIPTION_BYTES;
+        if bytes > SUBSCRIPTIONS_BYTES_MAX {
+            return false;
+        }
+        let name = Name::from(name);
+        if own.names.insert((topic, name.clone())) {
+            own.bytes = bytes;
+            self.update(topic, name, |all| {
+                drop(all.local.insert(inbox.id(), inbox.clone()))
+            });
+        }
+        true
+    }
+
     fn remove(&mut self, id: WaiterId, topic: Topic, name: Name) {
         if let Some(own) = self.by_inbox.get_mut(&id)
             && own.names.remove(&(topic, name.clone()))
@@ -182,21 +199,23 @@ impl Broker {
 
     /// Adds a subscription unless it exists. Returns false if the inbox has too many.
     pub fn subscribe(&self, inbox: &Arc<Inbox>, topic: Topic, name: &[u8]) -> bool {
+        self.edit(|table| table.add(inbox, topic, name))
+    }
+
+    /// Subscribes the client-side cache with the inbox `id` to keys that a script reads, unless it has left. If the
+    /// inbox has too many subscriptions, the key is invalidated at once, so that the client does not keep it.
+    pub fn track(&self, id: WaiterId, keys: &[&[u8]]) {
         self.edit(|table| {
-            let own = table.by_inbox.entry(inbox.id()).or_default();
-            let bytes = own.bytes + name.len() + SUBSCRIPTION_BYTES;
-            if bytes > SUBSCRIPTIONS_BYTES_MAX {
-                return false;
+            // Every cache subscribes to flushes.
+            let caches = table.of(Topic::Flush).values();
+            let inbox = caches.filter_map(|all| all.local.get(&id)).next().cloned();
+            let Some(inbox) = inbox.filter(|_| table.by_inbox.contains_key(&id)) else {
+                return;
+            };
+            for key in keys.iter().filter(|key| !table.add(&inbox, Topic::Key, key)) {
+                inbox.push(&encode(&[key]));
             }
-            let name = Name::from(name);
-            if own.names.insert((topic, name.clone())) {
-                own.bytes = bytes;
-                table.update(topic, name, |all| {
-                    drop(all.local.insert(inbox.id(), inbox.clone()))
-                });
-            }
-            true
-        })
+        });
     }
 
     /// Removes a subscription if it exists.
@@ -273,6 +292,31 @@ impl Broker {
     /// Returns the number of names with a subscriber on any peer.
     pub fn name_count(&self, topic: Topic) -> usize {
         self.table.lock().of(topic).len()
+    }
+
+    /// Returns names with their subscribers on all peers, and the number of all names. If the names need more than
+    /// `bytes_max`, with `overhead` for each, only those among `wanted` are returned.
+    pub fn counts_within(
+        &self,
+        topic: Topic,
+        bytes_max: usize,
+        overhead: usize,
+        wanted: &[&[u8]],
+    ) -> (HashMap<Name, usize>, usize) {
+        let table = self.table.lock();
+        let all = table.of(topic);
+        let fits = all.len() * overhead <= bytes_max
+            && all.keys().map(|name| name.len() + overhead).sum::<usize>() <= bytes_max;
+        let counted = |(name, subscribers): (&Name, &Subscribers)| (name.clone(), subscribers.count());
+        let counts = match fits {
+            true => all.iter().map(counted).collect(),
+            false => wanted
+                .iter()
+                .filter_map(|&name| all.get_key_value(name))
+                .map(counted)
+                .collect(),
+        };
+        (counts, all.len())
     }
 
     /// Returns the number of keys in all client-side caches together.

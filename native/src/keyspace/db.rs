@@ -512,7 +512,10 @@ impl<'k> Db<'k> {
     pub fn encoding(&self, key: &[u8]) -> Option<&'static str> {
         let entry = self.peek(key)?;
         Some(match entry.view() {
-            EntryView::Str(bytes) => string_encoding(bytes, entry.is_raw()),
+            // Snapshots do not record that a string was changed in place.
+            EntryView::Str(bytes) => {
+                string_encoding(bytes, entry.is_raw() && !self.is_in_replicated_script())
+            }
             EntryView::Value(Value::Hash(hash)) => hash.encoding(),
             EntryView::Value(Value::List(list)) => list.encoding_within(self.limits()),
             EntryView::Value(Value::Set(set)) => set.encoding(),

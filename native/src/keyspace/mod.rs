@@ -532,19 +532,17 @@ impl Keyspace {
 
     /// Returns statistics. Segments are counted one after the other.
     pub fn statistics(&self) -> Statistics {
-        let mut sum = Statistics {
+        let mut sum = self.empty_statistics();
+        (0..SEGMENTS).for_each(|segment| sum.add(&self.lock(segment)));
+        sum
+    }
+
+    fn empty_statistics(&self) -> Statistics {
+        Statistics {
             table_bytes: self.fixed_bytes(),
             evicted: self.evicted.load(Ordering::Relaxed),
             ..Default::default()
-        };
-        for segment in 0..SEGMENTS {
-            let guard = self.lock(segment);
-            sum.table_bytes += guard.own_bytes();
-            guard
-                .iter()
-                .for_each(|(database, segment)| sum.add(database, segment));
         }
-        sum
     }
 
     /// Panics if an invariant is violated.

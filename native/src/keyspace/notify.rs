@@ -7,6 +7,7 @@ use super::broker::{Broker, Topic};
 use super::effects::propagate_removal;
 use super::history::{Cause, History};
 use super::{Database, Db, Expiry, Keyspace};
+use crate::activity::Activity;
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
 use std::sync::Arc;
@@ -101,6 +102,8 @@ pub struct Listeners {
     pub broker: Arc<Broker>,
     /// The stream for Redis replicas. All shards of a store have the same backlog.
     pub backlog: Arc<Backlog>,
+    /// The statistics of Redis clients, for the commands of their scripts. All shards of a store have the same.
+    pub activity: Arc<Activity>,
     /// The recently changed keys.
     pub history: History,
     classes: AtomicU16,
@@ -224,10 +227,11 @@ impl Keyspace {
         &self.listeners
     }
 
-    /// Uses the broker and the backlog of another shard.
+    /// Uses the broker, the backlog and the statistics of another shard.
     pub fn share_broker(&mut self, sibling: &Keyspace) {
         self.listeners.broker = sibling.listeners.broker.clone();
         self.listeners.backlog = sibling.listeners.backlog.clone();
+        self.listeners.activity = sibling.listeners.activity.clone();
     }
 }
 

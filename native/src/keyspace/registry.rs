@@ -15,8 +15,8 @@ pub struct Registered {
     pub keyspace: Keyspace,
     /// Decides whether `local` and `leased` handles may read.
     pub replica: ReplicaState,
-    /// The statistics of Redis clients. A store uses those of its first shard.
-    pub activity: Activity,
+    /// The statistics of Redis clients. All shards of a store have the same ones.
+    pub activity: Arc<Activity>,
 }
 
 /// The state of an id.
@@ -36,9 +36,9 @@ pub fn register(keyspace: Keyspace) -> (u32, Arc<Registered>) {
     heap::restore_reserve();
     let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
     let registered = Arc::new(Registered {
+        activity: keyspace.listeners().activity.clone(),
         keyspace,
         replica: ReplicaState::default(),
-        activity: Activity::default(),
     });
     REGISTRY.write().insert(id, State::Open(registered.clone()));
     cron::watch(&registered);

@@ -20,6 +20,8 @@ const _: () = assert!(
 
 /// Maximum number of attempts of RANDOMKEY to find a key that has not expired.
 const RANDOM_DRAWS_MAX: usize = 64;
+/// Number of neighbouring keys among which RANDOMKEY chooses in a script of the log.
+const RANDOM_NEIGHBOURS: usize = 16;
 
 impl Db<'_> {
     /// Returns the number of visible keys.
@@ -83,8 +85,28 @@ impl Db<'_> {
         }
     }
 
-    /// Returns a random visible key. All keys have the same probability.
+    /// Returns a random visible key that is the same on all peers. Peers differ in the positions of keys in their
+    /// pages, and in their expired keys. So the choice uses the order of a scan. The first key after a
+    /// random cursor is often one that follows a large gap. So one of several neighbours is chosen.
+    fn replicated_random_key(&mut self) -> Option<Vec<u8>> {
+        let mut keys = Vec::new();
+        let cursor = self.rng().next_u64() >> SCAN_STEP_BITS;
+        self.scan(cursor, RANDOM_NEIGHBOURS, |key, _| keys.push(key.to_vec()));
+        if keys.len() < RANDOM_NEIGHBOURS {
+            self.scan(0, RANDOM_NEIGHBOURS - keys.len(), |key, _| {
+                keys.push(key.to_vec())
+            });
+            keys.sort_unstable();
+            keys.dedup();
+        }
+        (!keys.is_empty()).then(|| keys.swap_remove(self.rng().below(keys.len())))
+    }
+
+    /// Returns a random visible key. All keys have the same probability; in a script of the log, about the same.
     pub fn random_key(&mut self) -> Option<Vec<u8>> {
+        if self.is_in_replicated_script() {
+            return self.replicated_random_key();
+        }
         let now_ms = self.now_ms();
         let sizes: Vec<usize> = (0..SEGMENTS)
             .map(|number| self.in_segment(number, Segment::len))

@@ -1,6 +1,7 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, EntryView, Keyspace, LockedSegments};
+use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics};
+use crate::activity::Activity;
 use crate::script::{Catalog, Engine};
 use crate::value::Value;
 use parking_lot::Mutex;
@@ -20,6 +21,10 @@ pub struct Scripts {
     pub shard: OnceLock<(usize, usize)>,
     /// Whether the memory limit was reached when the leader wrote the current log entry.
     is_full: AtomicBool,
+    /// Whether this process has sent the requests that the log applies at present.
+    is_own: AtomicBool,
+    /// See [`Db::data_id`].
+    data_id: OnceLock<u64>,
     /// The phase of the running script, for `SCRIPT KILL`.
     pub phase: AtomicU8,
     catalog: Mutex<Arc<Catalog>>,
@@ -29,6 +34,11 @@ impl Scripts {
     /// Records whether the memory limit was reached when the leader wrote the next log entry.
     pub fn set_full(&self, is_full: bool) {
         self.is_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// Records whether this process has sent the next requests of the log.
+    pub fn set_own(&self, is_own: bool) {
+        self.is_own.store(is_own, Ordering::Relaxed);
     }
 
     /// The present scripts and libraries. Later changes do not affect the result.
@@ -55,6 +65,11 @@ impl Keyspace {
         let mut db = Db::new(self, locked, &[], now_ms, seed);
         (db.gate, db.version, db.is_full) = (Some(self.lock_gate()), version, is_full);
         db
+    }
+
+    /// The memory of all shards that counts towards the limit, or `None` if there is no limit.
+    pub fn limited_bytes(&self) -> Option<usize> {
+        self.budget().map(|budget| budget.used())
     }
 
     /// The scripts of the keyspace.
@@ -95,5 +110,43 @@ impl<'k> Db<'k> {
     /// Whether the command is part of a log entry, so that it must have the same result on all peers.
     pub fn is_replicated(&self) -> bool {
         self.seed.is_some() && self.follows_log()
+    }
+
+    /// Whether the reply goes to a script of the log, which can store it. It must then not depend on the process,
+    /// nor on whether a value was built by commands or loaded from a snapshot.
+    pub fn is_in_replicated_script(&self) -> bool {
+        self.is_for_script() && self.is_replicated()
+    }
+
+    /// Whether the caller of the request is in this process. Other peers only apply its log entry.
+    pub fn is_called_here(&self) -> bool {
+        !self.is_replicated() || self.scripts().is_own.load(Ordering::Relaxed)
+    }
+
+    /// The statistics of the Redis clients of the store.
+    pub fn activity(&self) -> &'k Activity {
+        &self.keyspace.listeners().activity
+    }
+
+    /// A number that is the same on all peers, and changes only if the store starts again without its data.
+    pub fn data_id(&self) -> u64 {
+        let keyspace = self.keyspace;
+        match self.follows_log() {
+            true => keyspace.hash_of(b"run_id"),
+            false => *self
+                .scripts()
+                .data_id
+                .get_or_init(|| keyspace.hash_of(&keyspace.draw_seed().to_le_bytes())),
+        }
+    }
+
+    /// Like [`Keyspace::statistics`], for a script, which may hold segments already. Locks all of them.
+    pub fn statistics(&mut self) -> (&'k Keyspace, Statistics) {
+        self.lock_more(Scope::All);
+        let mut sum = self.keyspace.empty_statistics();
+        if let LockedSegments::All(guards) = &self.locked {
+            guards.iter().for_each(|stripe| sum.add(stripe));
+        }
+        (self.keyspace, sum)
     }
 }

@@ -53,6 +53,7 @@ impl Settings {
             ("hll-sparse-max-bytes", Bytes(&mut limits.hll_sparse_bytes, max.hll_sparse_bytes)),
             ("stream-node-max-bytes", Bytes(&mut limits.stream_node_bytes, max.stream_node_bytes)),
             ("stream-node-max-entries", Count(&mut limits.stream_node_entries, 0..=max.stream_node_entries)),
+            ("lua-time-limit", Count(&mut limits.script_ms, 0..=max.script_ms)),
         ]
     }
 

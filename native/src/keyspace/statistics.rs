@@ -1,6 +1,6 @@
 //! The counters of all segments together.
 
-use super::{DATABASES, Database, Segment};
+use super::{DATABASES, Database, Segment, Stripe};
 use crate::value::TYPES;
 
 /// Number of keys and memory of a keyspace.
@@ -23,7 +23,14 @@ pub struct Statistics {
 }
 
 impl Statistics {
-    pub(super) fn add(&mut self, database: Database, segment: &Segment) {
+    pub(super) fn add(&mut self, stripe: &Stripe) {
+        self.table_bytes += stripe.own_bytes();
+        for (database, segment) in stripe.iter() {
+            self.add_segment(database, segment);
+        }
+    }
+
+    fn add_segment(&mut self, database: Database, segment: &Segment) {
         let (by_type, table) = segment.memory();
         let (keys, expires) = &mut self.databases[usize::from(database)];
         *keys += segment.len();

@@ -1,7 +1,7 @@
 //! Access time, access frequency and memory of a key.
 
 use super::access::{self, Tracking};
-use super::{Db, Entry, Segment, expiry_index};
+use super::{Db, Entry, EntryView, Keyspace, Segment, expiry_index};
 use std::cell::Cell;
 
 /// Access time or frequency of a key, depending on the eviction policy.
@@ -11,6 +11,21 @@ pub enum Usage {
     IdleSeconds(u32),
     /// A logarithmic counter of accesses, which decreases over time.
     Frequency(u32),
+}
+
+impl Usage {
+    /// The frequency of a key that was just created.
+    pub const NEW_FREQUENCY: Usage = Usage::Frequency(access::COUNTER_NEW);
+}
+
+impl Keyspace {
+    /// Returns the usage of a key that was just created. Its variant shows what the eviction policy tracks.
+    pub fn usage_of_new_key(&self) -> Usage {
+        match self.tracking() {
+            Tracking::Recency => Usage::IdleSeconds(0),
+            Tracking::Frequency => Usage::NEW_FREQUENCY,
+        }
+    }
 }
 
 /// Returns the access bits for an entry, or `None` if the keyspace does not track this kind of usage.
@@ -78,5 +93,16 @@ impl Db<'_> {
             0
         };
         Some(entry.memory() + PLACE_BYTES + due)
+    }
+
+    /// Estimates [`Db::key_memory`] from the content alone, so that all peers get the same result. The real size
+    /// includes spare capacity, which a peer that has loaded a snapshot lacks.
+    pub fn estimated_key_memory(&self, key: &[u8]) -> Option<usize> {
+        const ENTRY_BYTES: usize = 24;
+        let value = match self.peek(key)?.view() {
+            EntryView::Str(bytes) => bytes.len(),
+            EntryView::Value(value) => value.estimated_memory(),
+        };
+        Some(ENTRY_BYTES + key.len() + value)
     }
 }

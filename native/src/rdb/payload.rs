@@ -25,11 +25,30 @@ pub enum PayloadError {
 /// Encodes a value as Redis 7.0 does, or as Redis 7.4 if the value has expiring fields. `offset` is the
 /// wall-clock offset of the keyspace.
 pub fn dump(content: EntryView<'_>, offset: WallOffset) -> Vec<u8> {
-    let version = match content {
+    dump_as(content, offset, version_for(content))
+}
+
+fn version_for(content: EntryView<'_>) -> u32 {
+    match content {
         EntryView::Value(Value::Hash(hash)) if hash.expiring() > 0 => format::OLDEST_FIELD_EXPIRY_VERSION,
         _ => DEFAULT_VERSION,
+    }
+}
+
+/// Like [`dump`], with the same bytes on all peers: see [`Encoder::elements`].
+pub fn dump_elements(content: EntryView<'_>, offset: WallOffset) -> Vec<u8> {
+    let EntryView::Value(value) = content else {
+        return dump(content, offset);
     };
-    dump_as(content, offset, version)
+    let version = version_for(content);
+    let mut encoder = Encoder::new(EncodeOptions {
+        version,
+        exact: false,
+        compress: true,
+    });
+    encoder.wall_offset = offset;
+    encoder.elements(value);
+    seal(encoder.out, version as u16)
 }
 
 /// Like [`dump`], in this version. A version without expiring hash fields omits their expiries.

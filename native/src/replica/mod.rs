@@ -285,6 +285,7 @@ impl Replica {
             }
             return;
         }
+        self.registered.keyspace.scripts().set_own(own.is_some());
         for (seq, request) in (run.first_seq..).zip(&run.requests) {
             *ordinal += 1;
             if seq < expected {

@@ -5,7 +5,7 @@
 //! second run receives their recorded replies.
 
 use super::lua::{self, Error, Lua, REGISTRY, State, Value};
-use super::meter::{Limits, Stop};
+use super::meter::{Limits, Stop, steps_within};
 use super::source::{Function, Library, Script, line_of};
 use super::{convert, library};
 use crate::random::Rng;
@@ -27,6 +27,8 @@ pub trait Host {
     fn permits(&self, argv: &[&[u8]]) -> Option<bool>;
     /// Whether the script has to stop because of `SCRIPT KILL`.
     fn is_killed(&self) -> bool;
+    /// The steps after which the script is stopped: a result of [`super::steps_within`].
+    fn steps_max(&self) -> usize;
 }
 
 /// The call of a script, or of a function in a library.
@@ -185,6 +187,7 @@ impl Engine {
         host: Option<&mut dyn Host>,
         work: impl Fn(Lua<'_>) -> Result<T, Status>,
     ) -> Result<T, Status> {
+        let steps = host.as_ref().map_or(steps_within(0), |host| host.steps_max());
         let mut run = RefCell::new(Run {
             host: host.map(|host| host as &mut dyn Host),
             recorded: Vec::new(),
@@ -199,7 +202,7 @@ impl Engine {
                 live_bytes: 0,
             },
         };
-        let result = shared.state.run(Some(&run), &work);
+        let result = shared.state.limit_steps(steps / 10).run(Some(&run), &work);
         self.put_back(shared);
         if !matches!(result, Err(Stop::Steps | Stop::Memory)) {
             return result.map_err(Stop::status)?;
@@ -208,8 +211,9 @@ impl Engine {
         second.replayed = Some(std::mem::take(&mut second.recorded).into_iter());
         second.variables = Variables::default();
         sandbox(Limits::SCRIPT)?
+            .limit_steps(steps)
             .run(Some(&run), &work)
-            .map_err(Stop::status)?
+            .map_err(|stop| stop.status_within(steps))?
     }
 
     fn put_back(&self, mut shared: Shared) {

@@ -17,6 +17,20 @@ pub const FIRST_COLLECTION_BYTES: usize = 96 << 20;
 /// The error if the system refuses memory to a script. Other peers may have enough.
 pub const NO_SYSTEM_MEMORY: Status = Status::Text("OOM the system has no memory for the script");
 
+/// `lua-time-limit` counts this number of steps as a millisecond, because the clocks of peers differ.
+const STEPS_PER_MS: usize = 100_000;
+/// A lower `lua-time-limit` counts as this one. The shared state saves steps, for example those of the compilation.
+/// Only with this margin is a script that finishes there certain to finish in the new state of another peer.
+const TIME_LIMIT_MS_MIN: usize = 100;
+
+/// Returns the steps of a script for a value of `lua-time-limit`. 0 and large values mean the default.
+pub fn steps_within(time_limit_ms: usize) -> usize {
+    match time_limit_ms {
+        0 => Limits::SCRIPT.steps,
+        ms => (ms.max(TIME_LIMIT_MS_MIN) * STEPS_PER_MS).min(Limits::SCRIPT.steps),
+    }
+}
+
 /// The limits of a Lua state.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
@@ -54,9 +68,14 @@ pub enum Stop {
 impl Stop {
     /// The error for the caller of the script.
     pub fn status(self) -> Status {
-        let Limits { steps, bytes, .. } = Limits::SCRIPT;
+        self.status_within(Limits::SCRIPT.steps)
+    }
+
+    /// Like [`Stop::status`], for a script with a limit of `steps`.
+    pub fn status_within(self, steps: usize) -> Status {
+        let Limits { bytes, .. } = Limits::SCRIPT;
         let limit = match self {
-            Stop::Steps => format!("{steps} steps"),
+            Stop::Steps => format!("{steps} steps (lua-time-limit)"),
             Stop::Memory => format!("{} MiB of memory", bytes >> 20),
             Stop::SystemMemory => return NO_SYSTEM_MEMORY,
             Stop::Killed => return Status::Text("ERR Script killed by user with SCRIPT KILL..."),
@@ -72,6 +91,8 @@ impl Stop {
 pub struct Meter {
     limits: Limits,
     steps: Cell<usize>,
+    /// The limit of the running script. It is at most that of `limits`.
+    steps_max: Cell<usize>,
     bytes: Cell<usize>,
     stop: Cell<Option<Stop>>,
 }
@@ -81,14 +102,21 @@ impl Meter {
         Meter {
             limits,
             steps: Cell::new(0),
+            steps_max: Cell::new(limits.steps),
             bytes: Cell::new(0),
             stop: Cell::new(None),
         }
     }
 
+    /// Lowers the limit of steps until the next [`Meter::reset`].
+    pub fn limit_steps(&self, steps: usize) {
+        self.steps_max.set(steps.min(self.limits.steps));
+    }
+
     /// Prepares the next script. Returns why the last one was stopped, if it was.
     pub fn reset(&self) -> Option<Stop> {
         self.steps.set(0);
+        self.steps_max.set(self.limits.steps);
         self.stop.take()
     }
 
@@ -106,7 +134,7 @@ impl Meter {
     #[inline]
     pub fn charge(&self, steps: usize) -> bool {
         self.steps.set(self.steps.get().saturating_add(steps));
-        if self.steps.get() > self.limits.steps {
+        if self.steps.get() > self.steps_max.get() {
             self.stop(Stop::Steps);
         }
         self.stop.get().is_none()

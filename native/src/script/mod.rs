@@ -5,7 +5,7 @@
 //!
 //! Reading order:
 //!
-//! - `source`, `catalog`: the scripts and libraries of a shard.
+//! - `source`, `catalog`: the scripts and libraries of a shard; `mentions`: what they may ask about the process.
 //! - `engine`: runs a script; `meter`: its limits.
 //! - `lua`: the C API, with all unsafe code; `convert`: replies and Lua values.
 //! - `library`: the functions that scripts can call.
@@ -15,11 +15,16 @@ mod convert;
 mod engine;
 mod library;
 mod lua;
+mod mentions;
 mod meter;
 mod power;
 mod source;
 
 pub use catalog::{Catalog, Libraries};
 pub use engine::{Call, Engine, Host};
-pub use meter::NO_SYSTEM_MEMORY;
+pub use mentions::Mentions;
+pub use meter::{NO_SYSTEM_MEMORY, steps_within};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};
+
+/// The version of Redis that scripts see.
+pub const REDIS_VERSION: &str = "7.2.0";

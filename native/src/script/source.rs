@@ -1,5 +1,6 @@
 //! Scripts and function libraries, and their first line, such as `#!lua flags=no-writes`.
 
+use super::Mentions;
 use crate::status::Status;
 
 /// Maximum size of a script or a library.
@@ -62,6 +63,8 @@ pub struct Script {
     pub source: Box<[u8]>,
     /// `None` for scripts without `#!`, and for libraries.
     pub flags: Option<Flags>,
+    /// The facts about the process that the code may ask for.
+    pub mentions: Mentions,
 }
 
 impl Script {
@@ -101,6 +104,7 @@ impl Script {
             sha: sha_of(source),
             source: source.into(),
             flags,
+            mentions: Mentions::of_source(source),
         })
     }
 

@@ -1,4 +1,4 @@
-//! Limits for the encodings of collections.
+//! Limits for the encodings of collections, and for scripts.
 //!
 //! They influence the order of set members and the nodes of lists, which are replicated. Therefore all peers
 //! of a cluster must have the same limits. Each collection refers to limits by a number of two bytes.
@@ -37,6 +37,8 @@ pub struct Limits {
     pub stream_node_bytes: usize,
     /// Maximum entries of a stream node; 0 means no limit (`stream-node-max-entries`).
     pub stream_node_entries: usize,
+    /// The work after which a script is stopped, in nominal milliseconds (`lua-time-limit`).
+    pub script_ms: usize,
 }
 
 impl Limits {
@@ -53,6 +55,7 @@ impl Limits {
         hll_sparse_bytes: 3000,
         stream_node_bytes: 4096,
         stream_node_entries: 100,
+        script_ms: 5000,
     };
 
     /// The greatest values.
@@ -68,6 +71,7 @@ impl Limits {
         hll_sparse_bytes: 16_000,
         stream_node_bytes: STREAM_NODE_BYTES_MAX,
         stream_node_entries: 32_767,
+        script_ms: i32::MAX as usize,
     };
 
     /// Whether a stream node can take another entry. `bytes` is the size with the new entry, `entries` the

@@ -223,7 +223,7 @@ const KEYS: Commands = &[
     ("move", "<key> {0|1|15}"),
     ("swapdb", "{0|1} {1|15}"),
     ("eval", "<script> 1 <key> <text>"),
-    ("holdfast.as", "{+*|+time|-*} eval <script> 1 <key> <text>"),
+    ("holdfast.as", "{+*|+time|-*} - - eval <script> 1 <key> <text>"),
     ("evalsha", "<sha> 1 <key> <text>"),
     ("fcall", "run 1 <key> <text>"),
     (

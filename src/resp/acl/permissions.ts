@@ -1,7 +1,7 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
 import { mayBlock } from '../../commands/blocking-request.js';
-import { requestOf } from '../../commands/client-api.js';
 import type { Request } from '../../commands/executor.js';
+import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { factOf } from '../../commands/table.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
@@ -9,10 +9,9 @@ import { descriptionOf, excerpt, nameOf } from '../command.js';
 import { COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.js';
 
-/** Matches the names of the commands that run a script. */
-export const RUNS_SCRIPT = /^(eval|evalsha|fcall)(_ro)?$/;
-
-const SCRIPT_COMMANDS = COMMAND_LIST.filter(({ name }) => factOf(name) !== undefined || name === 'select');
+const SCRIPT_COMMANDS = COMMAND_LIST.filter(
+  ({ name }) => factOf(name) !== undefined || ['select', 'info'].includes(name),
+);
 const ALWAYS_ALLOWED = ['HOLDFAST.UNBLOCK', 'HOLDFAST.FORWARD'];
 const CACHE = new WeakMap<User, Permissions>();
 
@@ -126,10 +125,8 @@ export class Permissions {
 
   /** Adds the permissions to a request that runs a script, so that all peers deny the same commands. */
   restrict(request: Request): Request {
-    const { argv, command } = request;
-    if (this.isUnrestricted || !RUNS_SCRIPT.test(command.name)) return request;
+    if (this.isUnrestricted || !RUNS_SCRIPT.test(request.command.name)) return request;
     this.#forScripts ??= encodeSelectors(this.#selectors, SCRIPT_COMMANDS);
-    const wrapper = command.write ? 'HOLDFAST.AS' : 'HOLDFAST.AS_RO';
-    return { ...request, ...requestOf([wrapper, this.#forScripts, command.name, ...argv.slice(1)]) };
+    return withCaller(request, { permissions: this.#forScripts });
   }
 }

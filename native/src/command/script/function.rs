@@ -1,5 +1,6 @@
 //! `FCALL` and `FUNCTION`.
 
+use super::caller::Caller;
 use super::host::{self, Access};
 use super::{is_flush_mode, split_arguments};
 use crate::command::args::{self, is_option};
@@ -34,7 +35,7 @@ const HELP: &[&str] = &[
     "    Print this text.",
 ];
 
-pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
+pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
     let found = db.scripts().catalog().libraries.function(argv[1]);
     let (library, flags) = found.ok_or(Status::Text("ERR Function not found"))?;
     args::int(argv[2]).map_err(|_| Status::Text("ERR Bad number of keys provided"))?;
@@ -45,7 +46,7 @@ pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Optio
         keys,
         args,
     };
-    host::run(db, &call, Some(flags), access, permissions)
+    host::run(db, &call, Some(flags), access, caller)
 }
 
 /// The subcommands of `FUNCTION`.

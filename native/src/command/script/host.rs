@@ -1,14 +1,20 @@
 //! Decides which commands a script may call, and runs them.
 
-use super::cost;
+use super::caller::Caller;
+use super::observed::Observed;
+use super::{cost, info, refusal};
+use crate::clock::boottime_ns;
 use crate::command::args::{QUOTED_BYTES_MAX, is_option, quoted_start};
 use crate::command::permissions::{Denial, denial_of};
 use crate::command::route::{Route, route};
+use crate::command::scan::ScanOptions;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
-use crate::keyspace::{Db, Scope};
+use crate::keyspace::broker::Topic;
+use crate::keyspace::{Database, Db, Scope};
 use crate::reply::Reply;
-use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY};
+use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY, steps_within};
 use crate::status::Status;
+use std::cell::OnceCell;
 use std::sync::atomic::AtomicU8;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -18,9 +24,6 @@ pub enum Access {
     Read,
     Write,
 }
-
-/// Commands with replies that depend on the peer, or on how a value was loaded.
-const PEER_DEPENDENT: &[&str] = &["dump", "memory", "object", "pubsub", "randomkey"];
 
 // The phases of the script of a keyspace.
 const IDLE: u8 = 0;
@@ -35,13 +38,13 @@ const OTHER_SHARD: Status = Status::Text(
     "CROSSSLOT Script attempted to access a key of another shard: pass a key in KEYS, and use a common {hash tag}",
 );
 
-/// Runs a script. `flags` is `None` for a script without `#!`, and `permissions` for an unrestricted caller.
+/// Runs a script. `flags` is `None` for a script without `#!`.
 pub fn run(
     db: &mut Db<'_>,
     call: &Call<'_>,
     flags: Option<Flags>,
     access: Access,
-    permissions: Option<&[u8]>,
+    caller: Caller<'_>,
 ) -> CommandResult {
     let scripts = db.scripts();
     let has = |flag| flags.is_some_and(|flags| flags.has(flag));
@@ -69,9 +72,13 @@ pub fn run(
         call,
         seed,
         &mut Commands {
+            first_database: db.database(),
             db,
             shard,
-            permissions,
+            call,
+            caller,
+            observed: OnceCell::new(),
+            is_accepted: false,
             may_write,
             is_full,
         },
@@ -118,7 +125,14 @@ struct Commands<'d, 'k> {
     db: &'d mut Db<'k>,
     /// The number of this shard and the number of shards, if there are several.
     shard: Option<(usize, usize)>,
-    permissions: Option<&'d [u8]>,
+    call: &'d Call<'d>,
+    caller: Caller<'d>,
+    /// The database of the caller. The script can select another one.
+    first_database: Database,
+    /// Decoded when a command first needs it.
+    observed: OnceCell<Observed<'d>>,
+    /// Whether the present command has passed all checks. Only such commands appear in `MONITOR` and statistics.
+    is_accepted: bool,
     may_write: bool,
     /// Whether commands that need memory are refused. After its first write, a script may finish.
     is_full: bool,
@@ -127,33 +141,49 @@ struct Commands<'d, 'k> {
 impl Host for Commands<'_, '_> {
     fn call(&mut self, argv: Args<'_>) -> (Reply, usize) {
         let mut steps = 0;
-        (self.execute(argv, &mut steps).unwrap_or_else(Reply::Error), steps)
+        let client = self
+            .caller
+            .client
+            .map(|client| (client, self.db.database(), boottime_ns()));
+        self.is_accepted = false;
+        let result = self.execute(argv, &mut steps);
+        if let Some((client, database, started_ns)) = client.filter(|_| self.is_accepted) {
+            client.report(self.db, database, argv, started_ns, &result);
+        }
+        (result.unwrap_or_else(Reply::Error), steps)
     }
 
     fn permits(&self, argv: Args<'_>) -> Option<bool> {
-        let is_known = is_option(argv[0], "SELECT") || resolve(argv, self.db.version).is_ok();
+        let is_known = is_option(argv[0], "SELECT")
+            || is_option(argv[0], "INFO")
+            || resolve(argv, self.db.version).is_ok();
         is_known.then(|| self.check_permissions(argv).is_ok())
     }
 
     fn is_killed(&self) -> bool {
         self.db.scripts().phase.load(Relaxed) == KILLED
     }
+
+    fn steps_max(&self) -> usize {
+        steps_within(self.db.limits().script_ms)
+    }
 }
 
-impl Commands<'_, '_> {
+impl<'d> Commands<'d, '_> {
     fn execute(&mut self, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         self.check_permissions(argv)?;
         if let [name, database] = argv
             && is_option(name, "SELECT")
         {
+            self.is_accepted = true;
             self.db.select(parse_database(database)?);
             return Ok(Reply::OK);
         }
-        let spec = resolve(argv, self.db.version).map_err(|status| match status {
-            Status::Arity(_) => Status::Text("ERR Wrong number of args calling Redis command from script"),
-            Status::UnknownCommand(_) => Status::Text("ERR Unknown Redis command called from script"),
-            other => other,
-        })?;
+        if is_option(argv[0], "INFO") {
+            self.is_accepted = true;
+            return Ok(self.info(argv, steps));
+        }
+        let spec = resolve(argv, self.db.version).map_err(|status| refusal::unresolved(argv, status))?;
         self.check(spec, argv)?;
         if spec.write {
             self.begin_write(spec, argv)?;
@@ -163,22 +193,65 @@ impl Commands<'_, '_> {
         }
         let keys = spec.keys_of(argv);
         self.db.lock_more(Scope::Keys(&keys));
+        self.is_accepted = true;
+        if let Some(client) = self.caller.client.filter(|_| !spec.write) {
+            client.track(self.db, &keys);
+        }
+        if let Some(result) = self.observed_reply(spec, argv, steps) {
+            return result;
+        }
         match spec.name {
-            "hscan" | "sscan" | "zscan" if self.must_agree() => self.scan_at_once(spec, argv, steps),
-            // The number of subscribers is no replicated state.
+            "hscan" | "sscan" | "zscan" if self.may_write => self.scan_at_once(spec, argv, steps),
             "publish" | "spublish" if self.must_agree() => {
-                cost::run(self.db, spec, argv, &keys, steps).and(Ok(Reply::Int(0)))
+                cost::run(self.db, spec, argv, &keys, steps)?;
+                let topic = if spec.name == "publish" {
+                    Topic::Channel
+                } else {
+                    Topic::ShardChannel
+                };
+                Ok(self.observed().receivers(topic, argv[1], steps))
             }
             _ => cost::run(self.db, spec, argv, &keys, steps),
         }
     }
 
-    /// Whether all peers have to receive the same replies.
+    fn observed(&self) -> &Observed<'d> {
+        let encoded = self.must_agree().then_some(self.caller.observed);
+        self.observed
+            .get_or_init(|| Observed::new(self.db, self.call, encoded))
+    }
+
+    /// Returns the reply to a command about subscribers or access times. `None`: the command itself has to run.
+    fn observed_reply(&self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> Option<CommandResult> {
+        match (spec.name, argv) {
+            _ if !self.may_write => None,
+            ("pubsub", _) => self.observed().pubsub(argv, steps),
+            ("object", [_, name, key]) if is_option(name, "IDLETIME") || is_option(name, "FREQ") => {
+                match self
+                    .observed()
+                    .check_usage(key, self.db.database() == self.first_database, steps)
+                {
+                    Ok(()) => self.must_agree().then(|| self.observed().usage(self.db, argv)),
+                    Err(status) => Some(Err(status)),
+                }
+            }
+            _ => None,
+        }
+    }
+
+    fn info(&mut self, argv: Args<'_>, steps: &mut usize) -> Reply {
+        let observed = self.must_agree().then(|| self.observed().sections());
+        info::info(self.db, argv, steps, observed)
+    }
+
+    /// Whether all peers have to receive the same replies. This may decide the value of a reply, but never whether a
+    /// command is accepted or how much it returns: tests without a log must show what a cluster does.
     fn must_agree(&self) -> bool {
         self.may_write && self.db.is_replicated()
     }
 
-    /// Returns a whole collection as one sorted page. Its order and its cursors depend on a secret of the process.
+    /// Returns a whole collection as one page, because cursors depend on a secret of the process. So does the order,
+    /// which is why the page is sorted for the log.
     fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         scan::cursor(argv[2])?;
         let mut whole = argv.to_vec();
@@ -187,8 +260,10 @@ impl Commands<'_, '_> {
         let Reply::Array(mut page) = cost::run(self.db, spec, &whole, &argv[1..2], steps)? else {
             unreachable!("a scan returns an array")
         };
-        if let Some(Reply::Array(items)) = page.last_mut() {
-            let mut elements: Vec<_> = items.chunks(if spec.name == "sscan" { 1 } else { 2 }).collect();
+        if let Some(Reply::Array(items)) = page.last_mut().filter(|_| self.must_agree()) {
+            let is_single =
+                spec.name == "sscan" || ScanOptions::parse_for_hash(&argv[3..]).is_ok_and(|(_, only)| only);
+            let mut elements: Vec<_> = items.chunks(if is_single { 1 } else { 2 }).collect();
             elements.sort_unstable_by_key(|&element| match &element[0] {
                 Reply::Bulk(name) => Some(name),
                 _ => None,
@@ -200,6 +275,7 @@ impl Commands<'_, '_> {
 
     fn check_permissions(&self, argv: Args<'_>) -> Result<(), Status> {
         let denial = self
+            .caller
             .permissions
             .and_then(|permissions| denial_of(permissions, argv, self.db.version));
         let quoted = |name| quoted_start(name, QUOTED_BYTES_MAX).replace(['\r', '\n'], " ");
@@ -219,11 +295,8 @@ impl Commands<'_, '_> {
         if spec.locks != Locks::Keys || spec.name.starts_with("holdfast.") {
             return Err(NOT_ALLOWED);
         }
-        if self.must_agree() && PEER_DEPENDENT.contains(&spec.name) {
-            return Err(Status::Owned(format!(
-                "ERR the reply of '{}' differs between peers, so only read-only scripts may call it",
-                spec.name
-            )));
+        if spec.name == "memory" {
+            refusal::check_memory(argv[1])?;
         }
         let Some((own, shards)) = self.shard.filter(|_| spec.name != "publish") else {
             return Ok(());

@@ -1,10 +1,17 @@
 //! `EVAL` and `SCRIPT`. `function` has `FCALL` and `FUNCTION`, and `host` runs the commands of a script.
+//! `caller` and `observed` bring what only the process of the caller knows to all peers.
 
+mod caller;
 mod cost;
 mod function;
 mod host;
+mod info;
+mod observed;
+mod refusal;
 
+pub use caller::wrap_for_client;
 pub use host::kill_script;
+pub use observed::observe;
 
 use super::args::{self, is_option};
 use super::subcommand::{self, dispatch, help};
@@ -13,26 +20,37 @@ use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::script::{Call, Script, sha_of};
 use crate::status::Status;
+use caller::{Caller, WRAPPER_LENGTH};
 use function::FUNCTION;
 use host::Access::{self, Read, Write};
 use std::sync::Arc;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    runs_script("eval", Write, |db, argv| eval(db, argv, Write, None)),
-    runs_script("eval_ro", Read, |db, argv| eval(db, argv, Read, None)),
-    runs_script("evalsha", Write, |db, argv| evalsha(db, argv, Write, None)),
-    runs_script("evalsha_ro", Read, |db, argv| evalsha(db, argv, Read, None)),
-    runs_script("fcall", Write, |db, argv| function::fcall(db, argv, Write, None)),
-    runs_script("fcall_ro", Read, |db, argv| function::fcall(db, argv, Read, None)),
+    runs_script("eval", Write, |db, argv| eval(db, argv, Write, Caller::default())),
+    runs_script("eval_ro", Read, |db, argv| {
+        eval(db, argv, Read, Caller::default())
+    }),
+    runs_script("evalsha", Write, |db, argv| {
+        evalsha(db, argv, Write, Caller::default())
+    }),
+    runs_script("evalsha_ro", Read, |db, argv| {
+        evalsha(db, argv, Read, Caller::default())
+    }),
+    runs_script("fcall", Write, |db, argv| {
+        function::fcall(db, argv, Write, Caller::default())
+    }),
+    runs_script("fcall_ro", Read, |db, argv| {
+        function::fcall(db, argv, Read, Caller::default())
+    }),
     Spec {
-        arity: -5,
-        keys: Keys::Counted { at: 4 },
+        arity: -7,
+        keys: Keys::Counted { at: 6 },
         ..runs_script("holdfast.as", Write, |db, argv| run_as(db, argv, Write))
     },
     Spec {
-        arity: -5,
-        keys: Keys::Counted { at: 4 },
+        arity: -7,
+        keys: Keys::Counted { at: 6 },
         ..runs_script("holdfast.as_ro", Read, |db, argv| run_as(db, argv, Read))
     },
     manages_scripts("script", |db, argv| dispatch(db, argv, SCRIPT))
@@ -91,28 +109,27 @@ fn load(db: &Db<'_>, source: &[u8], access: Access) -> Result<Arc<Script>, Statu
     Ok(script)
 }
 
-/// `HOLDFAST.AS permissions eval ...`: a script that may only call the commands that `permissions` allow.
-/// Users belong to a process, so the request has to contain everything that other peers need.
+/// `HOLDFAST.AS`, which [`caller`] describes.
 fn run_as(db: &mut Db<'_>, argv: Args<'_>, access: Access) -> CommandResult {
-    let (permissions, argv) = (Some(argv[1]), &argv[2..]);
+    let (caller, argv) = (Caller::begin(db, argv), &argv[WRAPPER_LENGTH..]);
     match argv[0] {
-        b"eval" | b"eval_ro" => eval(db, argv, access, permissions),
-        b"evalsha" | b"evalsha_ro" => evalsha(db, argv, access, permissions),
-        b"fcall" | b"fcall_ro" => function::fcall(db, argv, access, permissions),
+        b"eval" | b"eval_ro" => eval(db, argv, access, caller),
+        b"evalsha" | b"evalsha_ro" => evalsha(db, argv, access, caller),
+        b"fcall" | b"fcall_ro" => function::fcall(db, argv, access, caller),
         _ => Err(Status::Syntax),
     }
 }
 
-fn eval(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
+fn eval(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
     let arguments = split_arguments(argv)?;
     let script = load(db, argv[1], access)?;
-    run(db, &script, arguments, access, permissions)
+    run(db, &script, arguments, access, caller)
 }
 
-fn evalsha(db: &mut Db<'_>, argv: Args<'_>, access: Access, permissions: Option<&[u8]>) -> CommandResult {
+fn evalsha(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>) -> CommandResult {
     let arguments = split_arguments(argv)?;
     let script = db.scripts().catalog().script(argv[1]).ok_or(NO_SCRIPT)?;
-    run(db, &script, arguments, access, permissions)
+    run(db, &script, arguments, access, caller)
 }
 
 fn run(
@@ -120,7 +137,7 @@ fn run(
     script: &Script,
     (keys, args): (Args<'_>, Args<'_>),
     access: Access,
-    permissions: Option<&[u8]>,
+    caller: Caller<'_>,
 ) -> CommandResult {
     host::run(
         db,
@@ -132,7 +149,7 @@ fn run(
         },
         script.flags,
         access,
-        permissions,
+        caller,
     )
 }
 

@@ -17,6 +17,7 @@ const TIGHT: Limits = Limits {
     hll_sparse_bytes: 100,
     stream_node_bytes: 0,
     stream_node_entries: 2,
+    ..Limits::DEFAULT
 };
 
 fn tight() -> TestDb {

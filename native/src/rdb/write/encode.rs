@@ -346,6 +346,32 @@ impl Encoder {
         }
     }
 
+    /// Appends a type byte and a collection, element by element. The bytes of a compact encoding depend on its
+    /// history: an intset stays wide after its large members are removed, but a peer that loads it from a snapshot
+    /// builds a narrow one. The nodes of a stream have no other format, and snapshots keep their bytes.
+    pub fn elements(&mut self, value: &Value) {
+        let rdb_type = match value {
+            Value::Hash(hash) if hash.expiring() > 0 => self.expiring_hash_type(false),
+            Value::Hash(_) => format::HASH,
+            Value::List(_) => format::LIST,
+            Value::Set(_) => format::SET,
+            Value::ZSet(_) => format::ZSET_2,
+            Value::Stream(_) => self.stream_type(),
+        };
+        self.out.push(rdb_type);
+        match value {
+            Value::Hash(hash) => self.hash(hash, rdb_type),
+            Value::List(list) => self.list(list, rdb_type, &mut || {}),
+            Value::Set(set) => self.set(set, rdb_type),
+            // -0 equals 0, as in the digest.
+            Value::ZSet(zset) => self.scores(
+                zset.len(),
+                zset.iter_rev().map(|(member, score)| (member, score + 0.0)),
+            ),
+            Value::Stream(stream) => self.stream(stream, rdb_type, &mut || {}),
+        }
+    }
+
     /// Whether the version of the file supports the value.
     pub fn can_hold(&self, value: &Value) -> bool {
         let expires = matches!(value, Value::Hash(hash) if hash.expiring() > 0);

@@ -46,7 +46,7 @@ pub fn add_constants(lua: Lua<'_>, table: i32) {
         lua.push_number(f64::from(*value));
         lua.set_field(table, name);
     }
-    lua.push_string("7.2.0");
+    lua.push_string(crate::script::REDIS_VERSION);
     lua.set_field(table, "REDIS_VERSION");
 }
 

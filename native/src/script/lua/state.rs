@@ -74,6 +74,12 @@ impl State {
         self.context.meter.bytes()
     }
 
+    /// Lowers the limit of steps for the next [`State::run`].
+    pub fn limit_steps(&mut self, steps: usize) -> &mut State {
+        self.context.meter.limit_steps(steps);
+        self
+    }
+
     /// Calls `work` with an empty stack and a new budget of steps. Native functions have access to `run`.
     pub fn run<T>(
         &mut self,

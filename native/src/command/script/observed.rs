@@ -1,0 +1,285 @@
+//! Replies that depend on the process: subscribers, access times, and the memory in `INFO`.
+//!
+//! Each peer has other values for them. But a script of the log must receive the same replies on all peers, and
+//! again when the log is replayed. A constant would agree, but mislead: a script that sees no subscribers stops
+//! publishing. So the process of the caller observes the real values with [`observe`], and sends them with the
+//! request. The script receives what the same command would have returned to its caller just before.
+//!
+//! A request has limited room, so some facts are missing. A script that may write gets the same error for
+//! them without a log, because tests usually run without one.
+
+use super::caller::WRAPPER_LENGTH;
+use super::info;
+use crate::command::args::is_option;
+use crate::command::{Args, CommandResult, object};
+use crate::glob;
+use crate::keyspace::broker::{Broker, Topic};
+use crate::keyspace::{Database, Db, Keyspace, Usage};
+use crate::reply::Reply;
+use crate::resp::{Progress, encode_request, parse_request};
+use crate::script::{Call, Mentions};
+use crate::status::Status;
+use std::collections::BTreeMap;
+
+/// The room for the names of one topic. A script that only publishes runs often and mostly ignores the reply, so
+/// it gets less room than one that asks with `PUBSUB`.
+const PUBSUB_BYTES_MAX: usize = 256 << 10;
+const PUBLISH_BYTES_MAX: usize = 4 << 10;
+const OTHER_BYTES_MAX: usize = 256;
+/// The approximate size of an encoded fact without its name.
+const FACT_BYTES: usize = 24;
+/// Searching this number of names or arguments takes one step.
+const SEARCHED_PER_STEP: usize = 4;
+
+// The kinds of facts. Kinds below these are the numbers of topics: the fact is a name with its subscribers.
+/// A topic has too many names. The name is its number, and the value the number of its names. Only the names among
+/// the arguments of the script have facts.
+const PARTIAL: u8 = b'P';
+/// The idle time or frequency of a key.
+const USAGE: u8 = b'U';
+/// Whether [`USAGE`] is a frequency. The name is empty.
+const IS_FREQUENCY: u8 = b'F';
+/// The text of a section of `INFO`.
+const SECTION: u8 = b'S';
+
+const TOO_MANY_CHANNELS: Status = Status::Text(
+    "ERR too many channels have subscribers for PUBSUB in a script that may write; \
+     pass the channels of NUMSUB in KEYS or ARGV, or use EVAL_RO or the flag no-writes",
+);
+const UNDECLARED_USAGE: Status = Status::Text(
+    "ERR each peer has its own access times, so a script that may write only knows those of the keys in KEYS and \
+     ARGV, in the database of its caller; pass the key, or use EVAL_RO or the flag no-writes",
+);
+
+/// Facts as their kind, name and value in turn.
+#[derive(Default)]
+struct Facts(Vec<Vec<u8>>);
+
+impl Facts {
+    fn add(&mut self, kind: u8, name: &[u8], value: impl ToString) {
+        self.0
+            .extend([vec![kind], name.to_vec(), value.to_string().into_bytes()]);
+    }
+
+    fn add_subscribers(&mut self, broker: &Broker, mentions: Mentions, arguments: Args<'_>) {
+        let bytes_max = match mentions {
+            _ if mentions.has(Mentions::PUBSUB) => PUBSUB_BYTES_MAX,
+            _ if mentions.has(Mentions::PUBLISH) => PUBLISH_BYTES_MAX,
+            _ => OTHER_BYTES_MAX,
+        };
+        for topic in [Topic::Channel, Topic::Pattern, Topic::ShardChannel] {
+            let (counts, total) = broker.counts_within(topic, bytes_max, FACT_BYTES, arguments);
+            if counts.len() < total {
+                self.add(PARTIAL, &[topic as u8], total);
+            }
+            for (name, count) in counts {
+                self.add(topic as u8, &name, count);
+            }
+        }
+    }
+
+    fn add_usage(&mut self, keyspace: &Keyspace, database: Database, keys: Args<'_>) {
+        let is_frequency = matches!(keyspace.usage_of_new_key(), Usage::Frequency(_));
+        self.add(IS_FREQUENCY, b"", u8::from(is_frequency));
+        for key in keys {
+            let mut db = keyspace.db_for(key);
+            db.select(database);
+            if let Some(Usage::IdleSeconds(value) | Usage::Frequency(value)) = db.usage(key) {
+                self.add(USAGE, key, value);
+            }
+        }
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut out = Vec::new();
+        if !self.0.is_empty() {
+            encode_request(&Vec::from_iter(self.0.iter().map(Vec::as_slice)), &mut out);
+        }
+        out
+    }
+}
+
+/// Returns the facts of this process that the script of a request may ask for. For most requests they are empty.
+/// `argv` is `EVAL`, `EVALSHA` or `FCALL` with a valid arity, alone or inside of `HOLDFAST.AS`.
+pub fn observe(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
+    let is_wrapped = is_option(argv[0], "HOLDFAST.AS");
+    let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
+        return Vec::new();
+    };
+    let catalog = keyspace.scripts().catalog();
+    let of_code = match name {
+        _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
+        _ if is_option(name, "EVALSHA") => catalog.script(script).map(|script| script.mentions),
+        _ => catalog
+            .libraries
+            .function(script)
+            .map(|(library, _)| library.script.mentions),
+    };
+    // An earlier request of the same pipeline may load the script before this one runs.
+    let mentions = of_code.unwrap_or(Mentions::ALL).with(arguments.iter().copied());
+    let mut facts = Facts::default();
+    facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
+    if mentions.has(Mentions::USAGE) {
+        facts.add_usage(keyspace, database, arguments);
+    }
+    if mentions.has(Mentions::INFO) {
+        for (title, text) in info::process_sections(keyspace, &keyspace.statistics()) {
+            facts.add(SECTION, title.as_bytes(), text);
+        }
+    }
+    facts.encode()
+}
+
+/// The facts of a running script, from which its commands receive their replies.
+pub struct Observed<'a> {
+    /// Values by kind and name.
+    facts: BTreeMap<u8, BTreeMap<Vec<u8>, Vec<u8>>>,
+    /// `KEYS` and `ARGV`.
+    arguments: Vec<&'a [u8]>,
+    mentions: Mentions,
+}
+
+impl<'a> Observed<'a> {
+    /// Decodes the result of [`observe`]. Without `encoded`, there is no log, and the subscribers are counted now.
+    pub fn new(db: &Db<'_>, call: &Call<'a>, encoded: Option<&[u8]>) -> Observed<'a> {
+        let arguments = [call.keys, call.args].concat();
+        let mentions = call.script.mentions.with(arguments.iter().copied());
+        let mut parts = Facts::default();
+        match encoded.map(parse_request) {
+            None => parts.add_subscribers(db.broker(), mentions, &arguments),
+            Some(Ok(Progress::Done(argv, _))) => parts.0.extend(argv.iter().map(|part| part.to_vec())),
+            Some(_) => {}
+        }
+        let mut facts = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for fact in parts.0.chunks_exact_mut(3) {
+            let [kind, name, value] = [0, 1, 2].map(|at| std::mem::take(&mut fact[at]));
+            let kind = kind.first().copied().unwrap_or_default();
+            facts.entry(kind).or_default().insert(name, value);
+        }
+        Observed {
+            facts,
+            arguments,
+            mentions,
+        }
+    }
+
+    fn number(&self, kind: u8, name: &[u8]) -> Option<u32> {
+        number_of(self.facts.get(&kind)?.get(name)?)
+    }
+
+    /// Returns the names of a topic that match, with their subscribers.
+    fn matching(
+        &self,
+        topic: Topic,
+        steps: &mut usize,
+        is_match: impl Fn(&[u8]) -> bool,
+    ) -> Vec<(&[u8], usize)> {
+        let names = self.facts.get(&(topic as u8)).into_iter().flatten();
+        let names = names.inspect(|(name, _)| *steps += 1 + name.len());
+        let matches = names.filter(|(name, _)| is_match(name));
+        matches
+            .map(|(name, count)| (&name[..], number_of(count).unwrap_or(0) as usize))
+            .collect()
+    }
+
+    /// Returns the number of names of a topic if some of them are missing.
+    fn partial(&self, topic: Topic) -> Option<u32> {
+        self.number(PARTIAL, &[topic as u8])
+    }
+
+    fn is_argument(&self, name: &[u8], steps: &mut usize) -> bool {
+        *steps += self.arguments.len() / SEARCHED_PER_STEP;
+        self.arguments.contains(&name)
+    }
+
+    /// Returns the subscribers of a channel, or `None` if they are not known.
+    fn subscribers(&self, topic: Topic, channel: &[u8], steps: &mut usize) -> Option<usize> {
+        let is_known = self.partial(topic).is_none() || self.is_argument(channel, steps);
+        is_known.then(|| self.number(topic as u8, channel).unwrap_or(0) as usize)
+    }
+
+    /// Returns the reply of `PUBLISH` or `SPUBLISH`. It is only 0 if the channel is known to have no receiver.
+    pub fn receivers(&self, topic: Topic, channel: &[u8], steps: &mut usize) -> Reply {
+        let direct = self.subscribers(topic, channel, steps);
+        let (mut count, mut is_exact) = (direct.unwrap_or(0), direct.is_some());
+        if topic == Topic::Channel {
+            let patterns = self.matching(Topic::Pattern, steps, |pattern| glob::matches(pattern, channel));
+            count += patterns.iter().map(|(_, count)| count).sum::<usize>();
+            is_exact &= self.partial(Topic::Pattern).is_none();
+        }
+        Reply::count(count.max(usize::from(!is_exact)))
+    }
+
+    /// Returns the reply of `PUBSUB`, or `None` for `HELP` and for invalid requests, which need no facts.
+    pub fn pubsub(&self, argv: Args<'_>, steps: &mut usize) -> Option<CommandResult> {
+        let subcommand = argv[1].to_ascii_lowercase();
+        let (topic, subcommand) = match subcommand.strip_prefix(b"shard") {
+            Some(rest) => (Topic::ShardChannel, rest),
+            None => (Topic::Channel, &subcommand[..]),
+        };
+        Some(match (subcommand, &argv[2..]) {
+            (b"numsub", channels) => {
+                let mut counts = Vec::new();
+                for channel in channels {
+                    let Some(count) = self.subscribers(topic, channel, steps) else {
+                        return Some(Err(TOO_MANY_CHANNELS));
+                    };
+                    counts.extend([Reply::bulk(channel), Reply::count(count)]);
+                }
+                Ok(Reply::Array(counts))
+            }
+            (b"channels", [] | [_]) if self.partial(topic).is_some() => Err(TOO_MANY_CHANNELS),
+            (b"channels", patterns @ ([] | [_])) => {
+                let is_match = |name: &[u8]| patterns.iter().all(|pattern| glob::matches(pattern, name));
+                let names = self.matching(topic, steps, is_match);
+                Ok(Reply::Array(
+                    names.iter().map(|(name, _)| Reply::bulk(name)).collect(),
+                ))
+            }
+            (b"numpat", []) if topic == Topic::Channel => {
+                let listed = self.facts.get(&(Topic::Pattern as u8)).map_or(0, BTreeMap::len);
+                Ok(Reply::count(
+                    self.partial(Topic::Pattern).map_or(listed, |all| all as usize),
+                ))
+            }
+            _ => return None,
+        })
+    }
+
+    /// Checks that [`observe`] covers the key of `OBJECT IDLETIME` or `OBJECT FREQ`.
+    ///
+    /// # Errors
+    /// If the key is no argument of the script, or the script has selected another database.
+    pub fn check_usage(&self, key: &[u8], is_same_database: bool, steps: &mut usize) -> Result<(), Status> {
+        let is_covered =
+            is_same_database && self.mentions.has(Mentions::USAGE) && self.is_argument(key, steps);
+        is_covered.then_some(()).ok_or(UNDECLARED_USAGE)
+    }
+
+    /// Returns the reply of `OBJECT IDLETIME` or `OBJECT FREQ`. A key that the caller has not seen is new.
+    ///
+    /// # Errors
+    /// As the command, and if the request has no access times.
+    pub fn usage(&self, db: &Db<'_>, argv: Args<'_>) -> CommandResult {
+        let is_frequency = self.number(IS_FREQUENCY, b"").ok_or(UNDECLARED_USAGE)? != 0;
+        let usage = match (self.number(USAGE, argv[2]), is_frequency) {
+            (None, true) => Usage::NEW_FREQUENCY,
+            (Some(counter), true) => Usage::Frequency(counter),
+            (seconds, false) => Usage::IdleSeconds(seconds.unwrap_or(0)),
+        };
+        object::usage_reply(argv[1], db.exists(argv[2]).then_some(usage))
+    }
+
+    /// Returns the result of [`info::process_sections`]. It is empty if the script does not mention `INFO`.
+    pub fn sections(&self) -> info::Sections {
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let sections = self.facts.get(&SECTION).into_iter().flatten();
+        sections
+            .map(|(title, lines)| (text(title), text(lines)))
+            .collect()
+    }
+}
+
+fn number_of(text: &[u8]) -> Option<u32> {
+    str::from_utf8(text).ok()?.parse().ok()
+}
