@@ -36,7 +36,7 @@ export const limits = {
    * heartbeats.
    */
   linkEarlyFramesMax: 256,
-  /** Time for a handshake, from the first byte or the start of the connection. */
+  /** Time for each step of a handshake, and so the longest round trip with which peers can connect. */
   linkHandshakeMs: 2_000,
   /** Connections with an incomplete handshake. Above this, the oldest one is dropped. */
   linkHandshakesMax: 64,

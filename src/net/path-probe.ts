@@ -5,7 +5,7 @@
 import { lookup } from 'node:dns';
 import { connect, type Socket } from 'node:net';
 import { codeOf } from '../kinds.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, performance, setInterval, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
 
 /** Time between two connection attempts. */
@@ -26,7 +26,7 @@ export class PathProbe {
 
   /**
    * Makes an attempt after each `PROBE_EVERY_MS`, while `isNeeded` returns true. `onReached` is called when one of
-   * them connects. Its argument is true if an earlier one got no reply.
+   * them connects. Its argument is true if an earlier one still has no reply.
    */
   start({ host, port }: Address, isNeeded: () => boolean, onReached: (wasCut: boolean) => void): void {
     this.stop();
@@ -54,14 +54,28 @@ export class PathProbe {
   }
 
   #attempt(address: Address, onReached: (wasCut: boolean) => void): void {
-    const wasCut = this.#sockets.length > 0;
-    const socket = connect(address, () => {
-      this.stop();
-      onReached(wasCut);
-    });
+    const beganMs = performance.now();
+    const socket = connect(address, () => this.#connected(socket, performance.now() - beganMs, onReached));
     socket.on('error', (error) => {
       if (codeOf(error) === 'ECONNREFUSED') this.stop();
     });
     if (this.#sockets.push(socket) > SOCKETS_MAX) this.#sockets.shift()?.destroy();
+  }
+
+  /**
+   * An attempt has connected after `tookMs`. On a slow network it may only have overtaken an earlier one. Taking
+   * that for a cut would close working connections and cause an election. So the oldest attempt gets the same time
+   * again, which on a fast network is almost none.
+   */
+  #connected(socket: Socket, tookMs: number, onReached: (wasCut: boolean) => void): void {
+    const [oldest = socket] = this.#sockets;
+    const finish = (): void => {
+      const wasCut = oldest.pending;
+      this.stop();
+      onReached(wasCut);
+    };
+    clearInterval(this.#timer);
+    if (oldest.pending) this.#timer = setTimeout(finish, tookMs);
+    else finish();
   }
 }

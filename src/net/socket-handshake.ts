@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { clearTimeout, setTimeout } from '../timers.js';
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../timers.js';
 import { Connection } from './connection.js';
 import { type Frame, FrameKind } from './frame.js';
 import {
@@ -16,6 +16,7 @@ import {
 export interface SocketHandshakeOptions extends HandshakeOptions {
   /** Describes the other side in errors until its identity is proved. */
   readonly label: string;
+  /** The time for each step: the TCP connection, TLS, and each frame of the other side. */
   readonly timeoutMs: number;
   /** Cancels the handshake. */
   readonly signal?: AbortSignal | undefined;
@@ -44,9 +45,9 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   const onTimeout = (): void =>
     connection.destroy(new HoldfastError('IO', `${label}: ${NO_HANDSHAKE} ${timeoutMs} ms`));
   const onAbort = (): void => connection.destroy(new HoldfastError('ABORTED', `${label}: given up`));
-  const timer = setTimeout(onTimeout, timeoutMs);
+  const timer = startStepTimer(socket, timeoutMs, onTimeout);
   const cleanUp = (): void => {
-    clearTimeout(timer);
+    timer.stop();
     signal?.removeEventListener('abort', onAbort);
   };
 
@@ -59,6 +60,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
     onFailed(described, handshake.claimed);
   };
   const receive = (frame: Frame): void => {
+    timer.restart();
     const { reply, verified } = handshake.receive(frame);
     const refusal =
       verified === undefined
@@ -96,6 +98,33 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
   signal?.addEventListener('abort', onAbort);
   if (signal?.aborted) onAbort();
   return connection;
+}
+
+/**
+ * Calls `onTimeout` if one step of a handshake takes longer than `timeoutMs`. A handshake has up to five round
+ * trips. With one limit for all of them, peers could not connect on a network that is fast enough for Raft.
+ * A starved thread runs its timers before it reads its sockets, so a reply that already waits still counts.
+ */
+function startStepTimer(socket: Socket, timeoutMs: number, onTimeout: () => void) {
+  let timer: NodeJS.Timeout | undefined;
+  let expiry: NodeJS.Immediate | undefined;
+  const clear = (): void => {
+    clearTimeout(timer);
+    clearImmediate(expiry);
+  };
+  const restart = (): void => {
+    clear();
+    timer = setTimeout(() => {
+      expiry = setImmediate(onTimeout);
+    }, timeoutMs);
+  };
+  const stop = (): void => {
+    clear();
+    socket.off('connect', restart).off('secureConnect', restart);
+  };
+  socket.on('connect', restart).on('secureConnect', restart);
+  restart();
+  return { restart, stop };
 }
 
 /** Adds advice for the user of a tool, if the other side has accepted the connection but does not reply like a peer. */

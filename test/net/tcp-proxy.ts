@@ -14,6 +14,8 @@ afterEach(async () => {
 export class TcpProxy {
   /** The number of chunks that each new connection may send to the target. More are held back. */
   chunksMax = Number.POSITIVE_INFINITY;
+  /** How long each chunk takes on its way to the target. */
+  delayMs = 0;
   readonly #target: string;
   readonly #server: Server;
   readonly #clients = new Set<Socket>();
@@ -88,8 +90,9 @@ export class TcpProxy {
     });
     let chunks = 0;
     const forward = (action: () => void): void => {
-      if (chunks < this.chunksMax) action();
-      else this.#held.push(action);
+      if (chunks >= this.chunksMax) this.#held.push(action);
+      else if (this.delayMs > 0) setTimeout(action, this.delayMs);
+      else action();
     };
     client.on('data', (chunk) => {
       if (chunks === 0) this.#greetings.set(client, chunk);

@@ -10,6 +10,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/histogram.ts': 'durations for metrics, which no result depends on',
   'src/net/link.ts': 'times round trips of the link',
   'src/net/connection.ts': 'closes silent connections',
+  'src/net/path-probe.ts': 'times connection attempts',
   'src/cluster/clock.ts': 'defines the clocks of the shards',
   'src/cluster/sockets.ts': 'gives the link its dice',
   'src/cluster/load.ts': 'tells how long a load took',
