@@ -17,14 +17,16 @@ const options = new Command('chaos')
   .option('--seconds <n>', 'duration', whole, RUN_SECONDS)
   .option('--seed <n>', 'first seed (default: random)', whole)
   .option('--harmless', 'only short pauses, slow disks and wrong clocks: each election is needless', false)
+  .option('--starved', 'four shards, and no fault but a lack of processor time', false)
   .parse()
-  .opts<{ seconds: number; seed?: number; harmless: boolean }>();
-const { seconds, harmless, seed: first = randomInt(1_000_000) } = options;
+  .opts<{ seconds: number; seed?: number; harmless: boolean; starved: boolean }>();
+const { seconds, harmless, starved, seed: first = randomInt(1_000_000) } = options;
 
 for (let left = seconds, seed = first; left > 0; left -= RUN_SECONDS, seed++) {
   const run = {
     seed,
     harmless,
+    starved,
     seconds: Math.min(left, RUN_SECONDS),
     log: (line: string) => console.log(`  ${line}`),
   };
@@ -34,7 +36,7 @@ for (let left = seconds, seed = first; left > 0; left -= RUN_SECONDS, seed++) {
   if (violations.length === 0) continue;
   for (const violation of violations.slice(0, 20)) console.error(violation);
   console.error(
-    `${violations.length} violations; npm run chaos -- --seed ${seed} --seconds ${run.seconds}${harmless ? ' --harmless' : ''}`,
+    `${violations.length} violations; npm run chaos -- --seed ${seed} --seconds ${run.seconds}${harmless ? ' --harmless' : ''}${starved ? ' --starved' : ''}`,
   );
   process.exitCode = 1;
   break;

@@ -5,6 +5,7 @@ import { SeededRandom } from '../support/random.js';
 import { pickFault, type Target } from './faults.js';
 import { type Failed, History, type Seen } from './history.js';
 import { Machines } from './machines.js';
+import { starve } from './starvation.js';
 
 /** Options of a run. The same seed leads to the same faults at about the same times. */
 export interface ChaosOptions {
@@ -12,6 +13,8 @@ export interface ChaosOptions {
   readonly seconds: number;
   /** Causes only faults that justify no election. */
   readonly harmless?: boolean;
+  /** The only fault is a lack of processor time, in a cluster with four shards. */
+  readonly starved?: boolean;
   /** Receives a line for each fault. */
   readonly log?: (line: string) => void;
 }
@@ -162,11 +165,12 @@ export async function runChaos({
   seed,
   seconds,
   harmless = false,
+  starved = false,
   log = () => {},
 }: ChaosOptions): Promise<ChaosResult> {
   const random = new SeededRandom(seed);
   // With several shards, transfers for balance would count as elections.
-  const shards = harmless ? 1 : random.pick([1, 1, 3]);
+  const shards = harmless ? 1 : starved ? 4 : random.pick([1, 1, 3]);
   const durable = !random.once(3);
   const kind = { shards, durable, harmless, rolling: !harmless && !durable && random.once(2) };
   await using machines = Machines.areSupported() ? await Machines.open(NAMES) : undefined;
@@ -176,7 +180,8 @@ export async function runChaos({
   await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
   await Promise.all(cluster.names.map((name) => chaos.begin(name)));
   const firstTerms = await termsOf(cluster.peer('a'));
-  await chaos.disturb(seconds);
+  const pids = NAMES.map((name) => cluster.peer(name).pid);
+  await (starved ? starve(pids, seconds) : chaos.disturb(seconds));
   const healMs = await chaos.heal();
   const expiry = await chaos.expiry();
   const lists = await chaos.end();
