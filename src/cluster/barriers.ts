@@ -29,9 +29,9 @@ export class Barriers {
     this.#deadlines.push(deadlineMs);
   }
 
-  /** Whether a request is in progress. */
-  get isRequested(): boolean {
-    return this.#requested !== undefined;
+  /** The id of the request in progress, if any. */
+  get requested(): number | undefined {
+    return this.#requested;
   }
 
   /** Whether barriers wait, and neither a request nor its reply exists. */
@@ -59,10 +59,7 @@ export class Barriers {
     if (index >= 0) this.#index = index;
   }
 
-  /**
-   * Called when the request may be lost, or when the leader has changed. The next {@link nextRequest} repeats
-   * it.
-   */
+  /** Called when the leader has changed. The next {@link nextRequest} asks again, with another id. */
   reset(): void {
     this.#requested = undefined;
   }

@@ -4,16 +4,19 @@ import type { Raft } from '../raft/raft.js';
 import type { MemberId } from '../raft/types.js';
 import type { ShardTransport } from './transport.js';
 
-/** C3: a follower is current if its log lacks at most this number of bytes. */
+/** C3: a follower is current if it lacks at most this number of committed bytes. */
 const BEHIND_BYTES_MAX = 1024 * 1024;
 
 type View = Pick<Raft, 'followers' | 'bytesAfter' | 'members' | 'status'>;
 
-/** Whether a follower has almost the whole log. */
+/**
+ * Whether a follower has almost all committed entries. The others do not count: under load on a slow network,
+ * more than the limit is always on its way, so no follower would ever be current.
+ */
 export function isCurrent(raft: View, id: MemberId): boolean {
   const follower = raft.followers().find((other) => other.id === id);
   if (follower?.state !== 'replicate' || follower.lostState) return false;
-  return raft.bytesAfter(follower.match) <= BEHIND_BYTES_MAX;
+  return raft.bytesAfter(follower.match) - raft.bytesAfter(raft.status().commit) <= BEHIND_BYTES_MAX;
 }
 
 /** C9: the log waits for members and for processes that are to become members, not for replicas. */

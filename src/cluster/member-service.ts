@@ -18,8 +18,8 @@ import type { Network } from './transport.js';
 
 /** A report that is older than this does not count. Leaders report twice a second. */
 const REPORT_MS_MAX = 2_000;
-/** How long the leader may take to reply. The caller repeats its request. */
-const REPLY_MS_MAX = 1_000;
+/** The range of the time that the leader may take to reply. After it, the caller repeats its request. */
+const REPLY_MS = { min: 1_000, max: 8_000 } as const;
 
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
@@ -40,6 +40,9 @@ export class MemberService {
   readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
   readonly #pending = new Map<number, (reply: unknown) => void>();
   #lastId = 0;
+  #replyMs: Milliseconds = REPLY_MS.min;
+  /** When the last request was sent. */
+  #askedAtMs: Milliseconds = 0;
 
   constructor(deps: MemberServiceDeps) {
     this.#deps = deps;
@@ -60,8 +63,9 @@ export class MemberService {
     const id = ++this.#lastId;
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
+    this.#askedAtMs = this.#deps.now();
     const reply = await new Promise<unknown>((resolve) => {
-      const timer = setTimeout(() => resolve(noLeader), REPLY_MS_MAX);
+      const timer = setTimeout(() => resolve(noLeader), this.#replyMs);
       this.#pending.set(id, (received) => {
         clearTimeout(timer);
         resolve(received);
@@ -87,7 +91,11 @@ export class MemberService {
   /** Handles the reply to {@link request}. */
   replied(body: Buffer): void {
     const { id, reply } = decodeJson(body) as { id: number; reply: unknown };
-    this.#pending.get(id)?.(reply);
+    const resolve = this.#pending.get(id);
+    // A reply without a waiting request was too late, and the next one would be as well (rule E13).
+    const tookMs = resolve === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
+    this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
+    resolve?.(reply);
   }
 
   /** Handles the report of a leader. */

@@ -33,7 +33,7 @@ export class Observer {
     this.#tickedAtMs = nowMs;
   }
 
-  /** The leader of this term was heard, or this peer is the leader and holds its lease. */
+  /** The leader of this term was heard, or this peer is the leader and in contact with a quorum. */
   heard(term: Term, nowMs: number): void {
     // A snapshot can contain all entries.
     if (this.#servedTerm === 0) this.#servedTerm = term;

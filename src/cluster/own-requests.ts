@@ -89,7 +89,7 @@ export class OwnRequests {
     // Each inquiry is a log entry. A leader needs none, because its own requests cannot be lost.
     if (role !== 'leader' && session.awaited && this.#inquiries.due(now))
       this.#sendControl(session.inquiry());
-    if (this.#barriers.isRequested && now - this.#requestedAtMs > READ_STALL_MS) this.#barriers.reset();
+    if (role !== 'leader') this.#repeatBarrier(now);
     if (session.unsent) this.#sendRequests(now);
     else if (session.needsTouch(now, TOUCH_EVERY_MS)) this.#sendControl(session.touch(now));
     this.#requestBarrier();
@@ -159,6 +159,17 @@ export class OwnRequests {
     if (id === undefined) return;
     this.#requestedAtMs = this.#deps.clock.now();
     this.#deps.raft.readIndex(this.#requestedAtMs, id);
+  }
+
+  /**
+   * The request or its reply may be lost. The copy has the same id, so the reply to the first request still
+   * counts if it is only late. With a new id, no read would end on a network that needs more than `READ_STALL_MS`.
+   */
+  #repeatBarrier(now: Milliseconds): void {
+    const id = this.#barriers.requested;
+    if (id === undefined || now - this.#requestedAtMs <= READ_STALL_MS) return;
+    this.#requestedAtMs = now;
+    this.#deps.raft.readIndex(now, id);
   }
 
   /** Ends the barriers for which enough entries are applied. */

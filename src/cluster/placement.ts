@@ -53,7 +53,7 @@ export class Placement {
 
   /** The shards to transfer now, given the status of all shards. */
   moves(self: MemberId, shards: readonly HostStatus[], nowMs: Milliseconds): readonly Move[] {
-    const led = shards.filter(({ role, leased }) => role === 'leader' && leased);
+    const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
     const isVoter = (peer: MemberId) => led.every(({ voters }) => voters.includes(peer));
     const [best] = [...this.#reach]
       .filter(([peer]) => isVoter(peer))

@@ -91,6 +91,7 @@ export class ShardHost {
    * The commit index of the first heartbeat with `leased: true`. It covers every earlier acknowledged write.
    */
   #catchUpIndex: number | undefined;
+  readonly #startedAtMs: Milliseconds;
   /** The newest entry proposed by this peer in this term. */
   #proposedIndex = 0;
   /** The newest entry at which peers compare digests. */
@@ -110,6 +111,7 @@ export class ShardHost {
     this.raft = deps.raft;
     this.#deps = deps;
     this.#clock = deps.clock;
+    this.#startedAtMs = deps.clock.now();
     this.#groupClock = deps.groupClock;
     this.#own = new OwnRequests(deps, this.#proposals);
     this.#evictions = new Evictions(deps.machine);
@@ -166,8 +168,6 @@ export class ShardHost {
     this.#observeLeader(message, now);
     this.raft.step(now, message);
     this.#processReady();
-    // If a snapshot contains everything, no entry will be applied that triggers this check.
-    this.#observeReady();
   }
 
   /** The connections to a peer are established. */
@@ -352,6 +352,7 @@ export class ShardHost {
         this.#handleReady(ready);
       }
       this.#publishFreshness();
+      this.#observeReady();
       this.#setAlarm();
     } finally {
       this.#processing = false;
@@ -502,7 +503,7 @@ export class ShardHost {
 
   /** An idle leader appends an entry when the clocks must change, because keys expire by them (rule D3). */
   #tickClock(now: Milliseconds): void {
-    if (this.#leaseUntilMs > now) this.#observer.heard(this.raft.status().term, now);
+    if (this.raft.isInContact) this.#observer.heard(this.raft.status().term, now);
     if (now < this.#clockAtMs || !this.leads) return;
     this.#clockAtMs = now + CLOCK_CHECK_MS.min;
     // Pending entries update the clock as well.
@@ -522,21 +523,23 @@ export class ShardHost {
     if (time !== undefined) this.#groupClock.observe(time);
   }
 
+  /**
+   * Section 2.10: this peer is ready when it has every write that was acknowledged before its start. A heartbeat
+   * of a leader with a lease proves that soonest. On a slow network there is no lease, and `freshAt` proves it.
+   */
   #observeReady(): void {
     if (this.#caughtUp) return;
     const caughtUp = this.#catchUpIndex !== undefined && this.applied >= this.#catchUpIndex;
-    if (!caughtUp && this.#leaseUntilMs === 0) return;
+    if (!caughtUp && this.raft.freshAt < this.#startedAtMs) return;
     this.#caughtUp = true;
     this.#deps.alarm.changed();
     this.#deps.machine.publishReady(true);
     this.#deps.post({ type: 'ready', shard: this.shard });
   }
 
-  /** A leader's memory is current during its lease. That of a follower depends on heartbeats. */
+  /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */
   #publishFreshness(): void {
-    const leading = this.raft.status().role === 'leader';
-    const freshMs = leading ? Math.min(this.raft.freshAt, this.#leaseUntilMs) : this.raft.freshAt;
     const { freshness } = this.#deps;
-    freshness[this.shard] = Math.max(freshness[this.shard] ?? 0, freshMs);
+    freshness[this.shard] = Math.max(freshness[this.shard] ?? 0, this.raft.freshAt);
   }
 }

@@ -71,7 +71,7 @@ export class ShardWorker {
     this.#onFault = onFault;
     this.#platform = platform;
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
-    this.#clockGapMs = this.#clockGap();
+    this.#clockGapMs = this.#clockGap().most;
   }
 
   /** The cluster exists: opens the shards. Called once. An error faults the store. */
@@ -265,15 +265,17 @@ export class ShardWorker {
 
   /** Whether the system was suspended since the last tick (rule E10). */
   #wasSuspended(): boolean {
-    const gapMs = this.#clockGap();
-    const suspended = gapMs - this.#clockGapMs > SUSPENDED_MS;
-    this.#clockGapMs = gapMs;
+    const { least, most } = this.#clockGap();
+    const suspended = least - this.#clockGapMs > SUSPENDED_MS;
+    this.#clockGapMs = most;
     return suspended;
   }
 
-  #clockGap(): number {
+  /** Returns a range, because a starved thread can stop between two readings. That is no suspension. */
+  #clockGap(): { readonly least: number; readonly most: number } {
     const { clock } = this.#platform;
-    return clock.now() - clock.awake();
+    const [before, now, after] = [clock.awake(), clock.now(), clock.awake()];
+    return { least: now - after, most: now - before };
   }
 
   /** Distributes the leaders of a new cluster over its members. */

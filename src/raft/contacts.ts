@@ -22,9 +22,9 @@ export class Contacts {
 
   /** A message that needs a reply was sent to `id`. The reply may wait for two syncs (E2). */
   asked(id: MemberId): void {
-    const { now, timers, output, connected } = this.#core;
+    const { now, delay, output, connected } = this.#core;
     if (this.#unanswered.has(id) || !connected.has(id)) return;
-    this.#unanswered.set(id, { sentAt: now, dueAt: now + timers.electionTimeoutMs + 2 * output.syncMs(now) });
+    this.#unanswered.set(id, { sentAt: now, dueAt: now + delay.electionTimeoutMs + 2 * output.syncMs(now) });
   }
 
   /** A message of `id` arrived, or its connection closed. */

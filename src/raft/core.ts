@@ -1,5 +1,6 @@
 import { type Configuration, electorateOf, witnessOf } from './configuration.js';
 import { Contacts } from './contacts.js';
+import { Delay } from './delay.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
 import { Log } from './log.js';
@@ -51,6 +52,7 @@ export class Core {
   /** Processes with an open connection. They are voters and replicas. */
   readonly connected: Set<MemberId>;
   readonly contacts: Contacts = new Contacts(this);
+  readonly delay: Delay = new Delay(this);
   /** The snapshot that the host is loading. */
   installing: SnapshotMark | undefined;
   readonly reads: ReadState[] = [];

@@ -1,7 +1,7 @@
 import { witnessOf } from './configuration.js';
 import type { Core } from './core.js';
 import type { Promises } from './lease.js';
-import { CAMPAIGN_DELAY_MS } from './limits.js';
+import { CAMPAIGN_DELAY_MS, LATE_MS } from './limits.js';
 import type { Recovery } from './recovery.js';
 import type {
   MemberId,
@@ -18,8 +18,6 @@ export type VoteResult = 'pending' | 'won' | 'lost';
 
 /** The state of a vote, in an order in which the lowest one of a quorum decides. */
 const [REFUSED, PENDING, GRANTED] = [0, 1, 2];
-/** A timer that is later than this was delayed by a pause of the process. */
-const LATE_MS = 10;
 
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
 export class Election {
@@ -29,6 +27,12 @@ export class Election {
   #phase: 'none' | 'preVote' | 'vote' = 'none';
   /** E1: the number of the pre-vote round. Late replies to an earlier round are ignored. */
   #round = 0;
+  /** When the current round of votes or pre-votes began. */
+  #beganAt: Milliseconds = 0;
+  /** E13: when the last round began that ended without a result. Undefined once a later one has a result. */
+  #expiredAt: Milliseconds | undefined;
+  /** E1: the leader that has timed out before this election, until it is heard again. Otherwise 0. */
+  #silentLeader: MemberId = 0;
   readonly #votes = new Map<number, boolean>();
   /** E2: the write that contains this peer's vote for itself. The vote counts when the write is durable. */
   #ownVoteSeq = 0;
@@ -79,7 +83,23 @@ export class Election {
     this.#heardAt = this.#core.now;
     this.#isExtended = false;
     this.#attempts = 0;
+    this.#silentLeader = 0;
+    this.#expiredAt = undefined;
     this.#deadline = this.#timeout();
+  }
+
+  /**
+   * E1: the election timeout has passed without a message of `leader`. After a cut, its connections stay open for
+   * seconds. Suppose that two followers refuse each other's vote. If the vote of `leader` counted as pending, their
+   * rounds would only end with another election timeout. So it counts as refusing until it is heard.
+   */
+  leaderTimedOut(leader: MemberId): void {
+    this.#silentLeader = leader;
+  }
+
+  /** Called for each message of any peer. */
+  heard(from: MemberId): void {
+    if (from === this.#silentLeader) this.#silentLeader = 0;
   }
 
   /** Forgets the round and the last contact, after a change of the term or the leader. */
@@ -98,10 +118,10 @@ export class Election {
    * leader gets the time for another heartbeat, but only once.
    */
   extendAfterPause(): void {
-    const { now, timers, connected, leader } = this.#core;
+    const { now, timers, delay, connected, leader } = this.#core;
     if (this.#isExtended || now - this.#deadline <= LATE_MS || !connected.has(leader)) return;
     this.#isExtended = true;
-    this.#deadline = now + timers.heartbeatMs;
+    this.#deadline = now + Math.max(timers.heartbeatMs, delay.ms);
   }
 
   /** E1: all connections to the leader are closed, so the campaign does not wait for the election timeout. */
@@ -118,7 +138,7 @@ export class Election {
   }
 
   #timeout(): Milliseconds {
-    const { electionTimeoutMs } = this.#core.timers;
+    const { electionTimeoutMs } = this.#core.delay;
     return this.#core.now + this.#core.between(electionTimeoutMs, 2 * electionTimeoutMs);
   }
 
@@ -127,11 +147,17 @@ export class Election {
     return this.#timeout() + 2 * this.#core.output.syncMs(this.#core.now);
   }
 
-  /** Short at first, so a split vote costs little time. Doubles, so a peer that cannot win sends little. */
-  #retryDelay(): Milliseconds {
-    const { electionTimeoutMs } = this.#core.timers;
-    const most = Math.min(CAMPAIGN_DELAY_MS.max * 2 ** this.#attempts, 2 * electionTimeoutMs);
-    return this.#core.between(Math.min(CAMPAIGN_DELAY_MS.min * 2 ** this.#attempts, electionTimeoutMs), most);
+  /**
+   * Short at first, so a split vote costs little time. Doubles, so a peer that cannot win sends little.
+   *
+   * @param roundMs - How long the lost round took. Two candidates split the vote again unless their next
+   * campaigns are further apart than the way of a message. So the range covers two such rounds.
+   */
+  #retryDelay(roundMs: Milliseconds = 0): Milliseconds {
+    const { timers, delay } = this.#core;
+    const least = Math.min(CAMPAIGN_DELAY_MS.min * 2 ** this.#attempts, timers.electionTimeoutMs);
+    const most = Math.min(CAMPAIGN_DELAY_MS.max * 2 ** this.#attempts, 2 * timers.electionTimeoutMs);
+    return this.#core.between(least, Math.max(most, 2 * Math.min(roundMs, delay.ms)));
   }
 
   /** Starts a round of pre-votes. */
@@ -180,6 +206,8 @@ export class Election {
   }
 
   #begin(phase: 'preVote' | 'vote'): void {
+    if (this.#phase !== 'none') this.#expiredAt = this.#beganAt;
+    this.#beganAt = this.#core.now;
     this.#phase = phase;
     this.#votes.clear();
     this.#deadline = this.#timeout();
@@ -194,11 +222,11 @@ export class Election {
     return this.#granted(id, this.#promises.remaining);
   }
 
-  /** E1: a pre-vote changes no state of the voter. */
-  onPreVote(message: PreVote, leased: boolean): void {
+  /** E1: a pre-vote changes no state of the voter. `isInContact`: this peer leads, and a quorum replies to it. */
+  onPreVote(message: PreVote, isInContact: boolean): void {
     const core = this.#core;
     const candidate = { index: message.lastIndex, term: message.lastTerm };
-    const free = !leased && !this.#hasLeader() && !this.#electing;
+    const free = !isInContact && !this.#hasLeader() && !this.#electing;
     // W2: a witness has to win only if it has entries that this peer lacks.
     const needless =
       message.from === witnessOf(core.configuration) && core.rules.upToDate(core.log.last, candidate);
@@ -221,14 +249,26 @@ export class Election {
 
   /** E1: whether the leader was heard recently and a connection to it is open. */
   #hasLeader(): boolean {
-    const { leader, id, connected, now, rules, timers } = this.#core;
+    const { leader, id, connected, now, rules, delay } = this.#core;
     if (leader === 0 || leader === id || !connected.has(leader)) return false;
-    return now - this.#heardAt < rules.silence(timers);
+    return now - this.#heardAt < rules.silence(delay.electionTimeoutMs);
   }
 
   onPreVoteReply(message: PreVoteReply): VoteResult {
-    if (this.#phase !== 'preVote' || message.round !== this.#round) return 'pending';
-    return this.#recordVote(message.from, message.granted);
+    if (this.#phase !== 'preVote' || message.round !== this.#round) return this.#lateReply();
+    const result = this.#recordVote(message.from, message.granted);
+    // Only the deciding reply counts, so that one slow peer does not lengthen the timeouts of the others.
+    if (result !== 'pending') this.#core.delay.observe(this.#core.now - this.#beganAt);
+    return result;
+  }
+
+  /**
+   * E13: a reply has arrived after the end of its round, so it does not count. If that round was given up, the
+   * next one would fail in the same way with the same timeout.
+   */
+  #lateReply(): VoteResult {
+    if (this.#expiredAt !== undefined) this.#core.delay.observe(this.#core.now - this.#expiredAt);
+    return 'pending';
   }
 
   /** E2: one vote in each term, for a candidate with an up-to-date log. No promise forbids a vote. */
@@ -255,7 +295,7 @@ export class Election {
   }
 
   onVoteReply(message: VoteReply): VoteResult {
-    if (this.#phase !== 'vote') return 'pending';
+    if (this.#phase !== 'vote') return this.#lateReply();
     if (!message.granted) return this.#recordVote(message.from, false);
     return this.#granted(message.from, message.promiseRemaining);
   }
@@ -281,7 +321,8 @@ export class Election {
     const stateOf = (voter: MemberId): number => {
       const vote = this.#votes.get(voter);
       if (vote !== undefined) return vote ? GRANTED : REFUSED;
-      return connected.has(voter) || voter === this.#core.id ? PENDING : REFUSED;
+      const mayReply = connected.has(voter) && voter !== this.#silentLeader;
+      return mayReply || voter === this.#core.id ? PENDING : REFUSED;
     };
     const state = rules.quorum(configuration, stateOf);
     if (state === GRANTED) return 'won';
@@ -290,15 +331,17 @@ export class Election {
 
   /** The round is lost: schedules the next campaign. */
   lost(): void {
-    this.#phase = 'none';
-    this.#deadline = this.#core.now + this.#retryDelay();
+    const { now } = this.#core;
+    this.finish();
+    this.#deadline = now + this.#retryDelay(now - this.#beganAt);
     this.#attempts++;
   }
 
-  /** Ends a round that was won, and returns its phase. Later replies are ignored. */
+  /** Ends a round that has a result, and returns its phase. Later replies are ignored. */
   finish(): 'preVote' | 'vote' | 'none' {
     const phase = this.#phase;
     this.#phase = 'none';
+    this.#expiredAt = undefined;
     return phase;
   }
 }

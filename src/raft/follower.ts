@@ -21,7 +21,9 @@ export class Follower {
    * Section 2.6.4: the commit index that the leader had at time `at` of this peer's clock. Unset once it is
    * applied.
    */
-  #leasedCommit: { readonly commit: LogIndex; readonly at: Milliseconds } | undefined;
+  #confirmedCommit: { readonly commit: LogIndex; readonly at: Milliseconds } | undefined;
+  /** The newest `echoAt` of this term's leader, and when it arrived. */
+  #echo: { readonly at: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
   /** This peer has applied every write acknowledged before this time. */
   #freshAt: Milliseconds = Number.NEGATIVE_INFINITY;
 
@@ -33,16 +35,17 @@ export class Follower {
     return this.#freshAt;
   }
 
-  /** Called on a leader with a lease: it has applied every acknowledged write. */
-  setFreshAt(now: Milliseconds): void {
-    this.#freshAt = Math.max(this.#freshAt, now);
+  /** Called on a leader: it has applied every write that was acknowledged before `at`. */
+  setFreshAt(at: Milliseconds): void {
+    this.#freshAt = Math.max(this.#freshAt, at);
   }
 
   /** In a new term, nothing is known about the leader's log. */
   reset(): void {
     this.#matched = 0;
     this.#leaderSentAt = 0;
-    this.#leasedCommit = undefined;
+    this.#echo = undefined;
+    this.#confirmedCommit = undefined;
   }
 
   onAppend(message: Append): void {
@@ -96,8 +99,9 @@ export class Follower {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { output, id, term, now } = this.#core;
     this.#raiseCommit(message.commit);
-    if (message.leased && message.echoAt > 0 && message.echoAt <= now) {
-      this.#leasedCommit ??= { commit: message.commit, at: message.echoAt };
+    if (message.echoAt > 0 && message.echoAt <= now) {
+      this.#measureDelay(message);
+      this.#confirmedCommit ??= { commit: message.commit, at: message.echoAt };
       this.updateFreshAt();
     }
     output.send({
@@ -111,11 +115,24 @@ export class Follower {
     });
   }
 
-  /** Updates `freshAt` if the commit index of `#leasedCommit` has been applied. */
+  /**
+   * E13: on a fast network, each heartbeat has a new `echoAt`, which is one heartbeat old. With a lease, its age
+   * shows the round trip. Without one, the leader needs a round trip to confirm each new value, so the time
+   * between two values shows it. That time also contains each stall of either process.
+   */
+  #measureDelay({ echoAt, leased }: Heartbeat): void {
+    const { now, timers, delay } = this.#core;
+    if (echoAt <= (this.#echo?.at ?? 0)) return;
+    const since = Math.min(this.#echo?.arrivedAt ?? now, leased ? echoAt : now);
+    delay.observe(now - since - timers.heartbeatMs);
+    this.#echo = { at: echoAt, arrivedAt: now };
+  }
+
+  /** Updates `freshAt` if the commit index of `#confirmedCommit` has been applied. */
   updateFreshAt(): void {
-    if (this.#leasedCommit === undefined || this.#core.applied < this.#leasedCommit.commit) return;
-    this.#freshAt = Math.max(this.#freshAt, this.#leasedCommit.at);
-    this.#leasedCommit = undefined;
+    if (this.#confirmedCommit === undefined || this.#core.applied < this.#confirmedCommit.commit) return;
+    this.#freshAt = Math.max(this.#freshAt, this.#confirmedCommit.at);
+    this.#confirmedCommit = undefined;
   }
 
   onSnapshotChunk(sentAt: Milliseconds): void {

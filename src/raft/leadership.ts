@@ -1,7 +1,7 @@
 import { type Configuration, checkChange, copiesOf, encodeConfiguration } from './configuration.js';
 import type { Core } from './core.js';
 import { Lease } from './lease.js';
-import { MIN_BYTES_PER_MS } from './limits.js';
+import { LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
 import type { Reads } from './reads.js';
 import { Replication } from './replication.js';
 import type { Entry, LogIndex, MemberId, Milliseconds, ProposalRefusal } from './types.js';
@@ -24,8 +24,8 @@ export class Leadership {
   #commitMovedAt: Milliseconds;
   #heartbeatAt: Milliseconds = 0;
   #tickedAt: Milliseconds;
-  /** The transfer in progress: the target, and when its current step began. */
-  #transfer: { readonly to: MemberId; since: Milliseconds } | undefined;
+  /** The transfer in progress: the target, when its current step began, and how long a step may take. */
+  #transfer: { readonly to: MemberId; since: Milliseconds; readonly stepMs: Milliseconds } | undefined;
 
   /**
    * E7: appends the no-op entry of the term and replicates at once. Nothing commits before the commit
@@ -89,12 +89,16 @@ export class Leadership {
     return index;
   }
 
-  /** C11: returns to the previous voters if a change has cost this leader the support of a quorum. */
+  /**
+   * C11: returns to the previous voters if a change has cost this leader the support of a quorum. The end of the
+   * lease does not show that: on a slow network there is never a lease, and each change would be aborted. Half
+   * of `stepDownMs` leaves the other half for the previous voters to reply.
+   */
   #abortChange(): void {
-    const { log, commit, now } = this.#core;
+    const { log, commit, delay } = this.#core;
     const { index, configuration } = log.configurations.newest;
     const isOwnChange = configuration.outgoing.length > 0 && index > Math.max(commit, this.lease.noopIndex);
-    if (!isOwnChange || this.lease.relinquished || this.lease.supportedUntil > now) return;
+    if (!isOwnChange || this.lease.relinquished || this.lease.overdueMs <= delay.stepDownMs / 2) return;
     this.#appendConfiguration(log.configurations.at(index - 1));
     this.extendLease();
   }
@@ -133,11 +137,14 @@ export class Leadership {
   }
 
   get #transferEndsAt(): Milliseconds {
-    return (this.#transfer?.since ?? Number.POSITIVE_INFINITY) + 2 * this.#core.timers.electionTimeoutMs;
+    return this.#transfer === undefined
+      ? Number.POSITIVE_INFINITY
+      : this.#transfer.since + this.#transfer.stepMs;
   }
 
   tick(): TickResult {
-    const { now, log, commit } = this.#core;
+    const { now, log, commit, delay } = this.#core;
+    this.#notePause();
     this.#tickedAt = now;
     this.extendLease();
     this.#abortChange();
@@ -145,10 +152,24 @@ export class Leadership {
     this.replication.tick();
     if (this.#core.isWitness) this.#transferToCopy();
     else if (log.lastIndex === commit) this.#commitMovedAt = now;
-    if (this.#left || this.lease.overdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
+    const isOverdue = this.lease.overdueMs > delay.stepDownMs;
+    if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
     const result = this.#tickTransfer();
     if (now >= this.#heartbeatAt) this.#heartbeat();
     return result;
+  }
+
+  /**
+   * G4: a heartbeat that is overdue shows that this thread has not run. The followers may have been stopped as
+   * well, as in a container at its CPU limit. Or their replies may wait on the thread with the sockets. So the
+   * pause does not count towards a resignation. The next heartbeat shows whether there is another leader.
+   */
+  #notePause(): void {
+    const { now } = this.#core;
+    const pausedMs = now - Math.max(this.#heartbeatAt, this.#tickedAt);
+    if (pausedMs <= LATE_MS) return;
+    this.lease.paused(pausedMs);
+    if (this.#commitMovedAt < now) this.#commitMovedAt = Math.min(now, this.#commitMovedAt + pausedMs);
   }
 
   /**
@@ -167,8 +188,8 @@ export class Leadership {
 
   /** E10: how long entries may wait for a commit. Slow disks and large values need more time. */
   get #commitMs(): Milliseconds {
-    const { timers, output, now } = this.#core;
-    return 8 * timers.electionTimeoutMs + 4 * output.syncMs(now) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
+    const { delay, output, now } = this.#core;
+    return 8 * delay.electionTimeoutMs + 4 * output.syncMs(now) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
   }
 
   /** G2: a multiple of `heartbeatMs`, so that the heartbeats of all shards leave together. */
@@ -179,6 +200,7 @@ export class Leadership {
 
   #heartbeat(): void {
     const { output, id, term, announced, now, contacts } = this.#core;
+    this.#notePause();
     this.#reads.startRound(this.#canServeReads);
     this.#heartbeatAt = this.#nextHeartbeat();
     const leased = this.lease.until > now;
@@ -195,7 +217,7 @@ export class Leadership {
         sentAt: now,
         readRound: this.#reads.round,
         leased,
-        echoAt: progress.repliedAt,
+        echoAt: progress.echo(leased ? Number.POSITIVE_INFINITY : this.lease.confirmedAt),
         time,
       });
     }
@@ -220,11 +242,12 @@ export class Leadership {
    * unreachable.
    */
   transfer(to: MemberId): boolean {
-    const { configuration, connected, now, rules } = this.#core;
+    const { configuration, connected, now, rules, delay } = this.#core;
     if (this.#transfer !== undefined || this.lease.relinquished) return false;
     if (!rules.mayTransfer(this.lease.barrierUntil, now)) return false;
     if (!copiesOf(configuration).includes(to) || !connected.has(to)) return false;
-    this.#transfer = { to, since: now };
+    const stepMs = 2 * delay.timeoutFor(this.replication.progress(to)?.roundTripMs ?? 0);
+    this.#transfer = { to, since: now, stepMs };
     this.#tickTransfer();
     return true;
   }

@@ -39,12 +39,15 @@ export class Lease {
   #base: Milliseconds;
   /** Whether a majority has acknowledged any message. Before that, there is no lease. */
   #supported = false;
+  /** Like `#base`, but later by the pauses of this thread, during which it could not ask for support (G4). */
+  #waitingSince: Milliseconds;
 
   constructor(core: Core, noopIndex: LogIndex, barrierUntil: Milliseconds) {
     this.#core = core;
     this.noopIndex = noopIndex;
     this.barrierUntil = barrierUntil;
     this.#base = core.now;
+    this.#waitingSince = core.now;
   }
 
   /**
@@ -52,12 +55,21 @@ export class Lease {
    * current time, if it is a voter.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
-    const { configuration, rules, id, now } = this.#core;
+    const { configuration, rules, id, now, delay, timers } = this.#core;
     const sentAt = (voter: MemberId) => (voter === id ? now : ackedAt(voter));
     const base = quorumOf(configuration, sentAt, (times) => rules.leaseBase(times));
     if (base === Number.NEGATIVE_INFINITY) return;
     this.#supported = true;
-    this.#base = Math.max(this.#base, base);
+    if (base <= this.#base) return;
+    // E13: on a fast network, the previous support is one heartbeat old when the next one arrives.
+    delay.observe(now - this.#base - timers.heartbeatMs);
+    this.#base = base;
+    this.#waitingSince = Math.max(this.#waitingSince, base);
+  }
+
+  /** G4: this thread has not run for `ms`. That is no silence of the followers. The lease still ends in time. */
+  paused(ms: Milliseconds): void {
+    this.#waitingSince = Math.min(this.#core.now, this.#waitingSince + ms);
   }
 
   /** When the support of a majority ends. The lease may still not serve reads before this time. */
@@ -66,10 +78,27 @@ export class Lease {
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;
   }
 
-  /** E10: whether the lease ended more than `stepDownMs` ago. */
-  get overdue(): boolean {
-    const end = this.#base + this.#core.rules.leaseLength(this.#core.timers);
-    return this.#core.now - end > this.#core.timers.stepDownMs;
+  /**
+   * E1, E12: whether a quorum replies as fast as it usually does. If a round trip is longer than the lease, each
+   * lease has ended when its replies arrive. The leader still works and must not be replaced.
+   */
+  get isInContact(): boolean {
+    const { now, delay } = this.#core;
+    return now < Math.max(this.supportedUntil, this.#base) + 2 * delay.ms;
+  }
+
+  /** E10, C11: for how long this leader has run without new support since the end of its lease. */
+  get overdueMs(): Milliseconds {
+    const { now, rules, timers } = this.#core;
+    return now - this.#waitingSince - rules.leaseLength(timers);
+  }
+
+  /**
+   * Section 2.6.4: this leader has applied every write that was acknowledged before this time. A quorum was still
+   * in its term afterwards, so no later leader existed yet. Unlike the lease, this does not depend on clocks.
+   */
+  get confirmedAt(): Milliseconds {
+    return this.#supported && this.#core.applied >= this.noopIndex ? this.#base : Number.NEGATIVE_INFINITY;
   }
 
   get barrierOver(): boolean {

@@ -35,6 +35,15 @@ export const MIN_BYTES_PER_MS = 16 * 1024;
  */
 export const CAMPAIGN_DELAY_MS = { min: 5, max: 60 } as const;
 
+/**
+ * E13: the election timeout grows to at most `growthMax` times its configured value. The measured delay halves in
+ * `halfLifeMs`, which is long because a starved process runs well between its stalls.
+ */
+export const DELAY = { growthMax: 16, halfLifeMs: 10_000 } as const;
+
+/** G4: a timer that is later than this was delayed by a pause of the thread. */
+export const LATE_MS = 10;
+
 /** R10: how long a commit index waits for the next entry, if the previous commit was at most this long ago. */
 export const COMMIT_DELAY_MS = 2;
 

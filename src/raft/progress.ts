@@ -67,6 +67,11 @@ export class Progress {
   round = 0;
   /** The follower's clock in its newest heartbeat reply. */
   repliedAt: Milliseconds = 0;
+  /** How long the newest heartbeat reply took. */
+  roundTripMs: Milliseconds = 0;
+  /** The oldest heartbeat reply that {@link echo} could not return yet, and when it arrived by the leader's clock. */
+  #unconfirmed: { readonly repliedAt: Milliseconds; readonly arrivedAt: Milliseconds } | undefined;
+  #echoAt: Milliseconds = 0;
   /** The highest commit index sent to the follower. */
   sentCommit: LogIndex = 0;
   /** R10: the highest index for which a caller on the follower waits. */
@@ -112,6 +117,33 @@ export class Progress {
     this.match = index;
     this.matchedAt = now;
     this.next = Math.max(this.next, index + 1);
+  }
+
+  /** A heartbeat reply has arrived that contains the time `repliedAt` of the follower's clock. */
+  replied(repliedAt: Milliseconds, now: Milliseconds): void {
+    this.repliedAt = Math.max(this.repliedAt, repliedAt);
+    this.#unconfirmed ??= { repliedAt: this.repliedAt, arrivedAt: now };
+  }
+
+  /**
+   * Section 2.6.4: returns a time of the follower's clock before which the leader has applied every acknowledged
+   * write, or 0. That is the time in any reply that arrived before `confirmedAt`.
+   *
+   * @param confirmedAt - See `Lease.confirmedAt`. Infinity while the lease is valid.
+   */
+  echo(confirmedAt: Milliseconds): Milliseconds {
+    if (this.#unconfirmed !== undefined && this.#unconfirmed.arrivedAt < confirmedAt) {
+      this.#echoAt = confirmedAt === Number.POSITIVE_INFINITY ? this.repliedAt : this.#unconfirmed.repliedAt;
+      this.#unconfirmed = undefined;
+    }
+    return this.#echoAt;
+  }
+
+  /** The follower's host may reboot before it connects again, and then has another clock. */
+  forgetClock(): void {
+    this.repliedAt = 0;
+    this.#echoAt = 0;
+    this.#unconfirmed = undefined;
   }
 
   checkInvariants(): void {

@@ -84,6 +84,16 @@ export class Raft {
     return this.#core.contacts.isolated;
   }
 
+  /** Whether this peer leads and is in contact with a quorum, even if the replies are too late for a lease. */
+  get isInContact(): boolean {
+    return this.#leadership?.lease.isInContact ?? false;
+  }
+
+  /** E13: the election timeout that applies now. */
+  get electionTimeoutMs(): Milliseconds {
+    return this.#core.delay.electionTimeoutMs;
+  }
+
   /** Does nothing before `wakeAt`. G4: messages that wait in sockets are passed to `step` before. */
   tick(now: Milliseconds): void {
     this.#advance(now);
@@ -104,6 +114,7 @@ export class Raft {
     // C3: the configuration of this peer may be outdated, so messages of unknown peers count as well.
     if (message.to !== id || message.from === id) return;
     this.#core.contacts.reset(message.from);
+    this.#election.heard(message.from);
     if (message.term > this.#core.term && adoptsTerm(message)) this.#becomeFollower(message.term, 0);
     this.#dispatch(message);
   }
@@ -344,7 +355,7 @@ export class Raft {
   #dispatch(message: Message): void {
     switch (message.type) {
       case 'preVote':
-        this.#election.onPreVote(message, this.#hasSupport);
+        this.#election.onPreVote(message, this.isInContact);
         return;
       case 'preVoteReply':
         this.#onVoteResult(this.#election.onPreVoteReply(message));
@@ -373,11 +384,6 @@ export class Raft {
   /** Whether the lease allows reads without a round of heartbeats. */
   get #leased(): boolean {
     return this.#core.leaseReads && (this.#leadership?.lease.until ?? 0) > this.#core.now;
-  }
-
-  /** E1: a leader refuses pre-votes while a majority supports it. */
-  get #hasSupport(): boolean {
-    return this.#leadership !== undefined && this.#leadership.lease.supportedUntil > this.#core.now;
   }
 
   #fromLeader(message: Extract<Message, { type: 'heartbeat' | 'append' | 'snapshotChunk' }>): void {
@@ -433,6 +439,7 @@ export class Raft {
   /** After an election timeout without messages, the leader is unknown: no requests are sent to it. */
   #forgetLeader(): void {
     if (this.#core.leader === 0) return;
+    this.#election.leaderTimedOut(this.#core.leader);
     this.#core.leader = 0;
     this.#reads.fail();
   }
@@ -489,8 +496,9 @@ export class Raft {
   }
 
   #leaseChange(): Milliseconds | undefined {
-    const until = this.#leadership?.lease.until ?? 0;
-    if (until > 0) this.#follower.setFreshAt(this.#core.now);
+    const lease = this.#leadership?.lease;
+    const until = lease?.until ?? 0;
+    if (lease !== undefined) this.#follower.setFreshAt(until > 0 ? this.#core.now : lease.confirmedAt);
     if (until === this.#reportedLeaseUntil) return undefined;
     this.#reportedLeaseUntil = until;
     return until;

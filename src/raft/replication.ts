@@ -42,12 +42,10 @@ export class Replication {
     if (progress !== undefined) progress.awaited = Math.max(progress.awaited, index);
   }
 
-  /** E12: without a lease, a follower that does not reply gets no messages. They would keep it from campaigning. */
+  /** E12: without a quorum, a follower that does not reply gets no messages. They would keep it from campaigning. */
   maySendTo(id: MemberId): boolean {
-    const { connected, contacts, timers, now } = this.#core;
-    return (
-      connected.has(id) && (contacts.silentMs(id) < timers.leaseMs / 2 || this.#lease.supportedUntil > now)
-    );
+    const { connected, contacts, timers } = this.#core;
+    return connected.has(id) && (contacts.silentMs(id) < timers.leaseMs / 2 || this.#lease.isInContact);
   }
 
   /** The followers are all voters, connected or not, and the connected replicas (rule C9). */
@@ -195,9 +193,9 @@ export class Replication {
    * follower replies when the entry is durable. Entries are sent again only if the follower refuses.
    */
   tick(): void {
-    const { now, timers } = this.#core;
+    const { now, delay } = this.#core;
     for (const progress of this.all) {
-      if (progress.inflights.count === 0 || now - progress.waitingSince <= timers.electionTimeoutMs) continue;
+      if (progress.inflights.count === 0 || now - progress.waitingSince <= delay.electionTimeoutMs) continue;
       progress.waitingSince = now;
       if (this.maySendTo(progress.id)) this.#send(progress, 'probe');
     }
@@ -237,7 +235,8 @@ export class Replication {
   onHeartbeatReply(progress: Progress, message: HeartbeatReply): void {
     progress.ackedAt = Math.max(progress.ackedAt, message.sentAt);
     progress.round = Math.max(progress.round, message.readRound);
-    progress.repliedAt = Math.max(progress.repliedAt, message.repliedAt);
+    progress.roundTripMs = this.#core.now - progress.ackedAt;
+    progress.replied(message.repliedAt, this.#core.now);
   }
 
   /**
@@ -254,7 +253,7 @@ export class Replication {
     const progress = this.progress(id);
     if (progress?.state !== 'snapshot') return;
     progress.becomeProbe(mark.index + 1, this.#core.now);
-    progress.loadingUntil = this.#core.now + 20 * this.#core.timers.electionTimeoutMs;
+    progress.loadingUntil = this.#core.now + 20 * this.#core.delay.timeoutFor(progress.roundTripMs);
   }
 
   snapshotFailed(id: MemberId): void {
@@ -268,7 +267,7 @@ export class Replication {
     this.update();
     const progress = this.progress(id);
     if (progress === undefined) return;
-    progress.repliedAt = 0;
+    progress.forgetClock();
     progress.loadingUntil = Number.NEGATIVE_INFINITY;
     if (progress.state === 'replicate') progress.becomeProbe(progress.match + 1, this.#core.now);
   }

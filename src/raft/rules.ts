@@ -84,7 +84,7 @@ export class Rules {
   }
 
   /** E1: a voter agrees to an election after this time without a message of the leader. */
-  silence(timers: Timers): Milliseconds {
-    return 0.9 * timers.electionTimeoutMs;
+  silence(electionTimeoutMs: Milliseconds): Milliseconds {
+    return 0.9 * electionTimeoutMs;
   }
 }

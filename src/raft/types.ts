@@ -88,7 +88,10 @@ export interface Heartbeat extends Envelope {
   readonly readRound: number;
   /** Section 2.6.4: whether the leader held its lease at `sentAt`, so that `commit` was current. */
   readonly leased: boolean;
-  /** Section 2.6.4: the follower's clock in its newest heartbeat reply, or 0. */
+  /**
+   * Section 2.6.4: the follower's clock in one of its heartbeat replies, or 0. `commit` covers every write that
+   * was acknowledged before this time. With a lease it is the newest reply, otherwise an older one.
+   */
   readonly echoAt: Milliseconds;
   /** D3: the leader's clocks, which the core does not read. */
   readonly time: Uint8Array;
@@ -173,7 +176,8 @@ export type Role = 'follower' | 'candidate' | 'leader';
 
 /**
  * Timers in milliseconds, except for `drift`. `leaseMs` must be at least three heartbeats, and at most
- * `electionTimeoutMs`.
+ * `electionTimeoutMs`. `electionTimeoutMs` and `stepDownMs` are lower limits: they grow by themselves while
+ * messages arrive late.
  */
 export interface Timers {
   /** Time between two heartbeats of a leader. Default: 50. */

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { votersStatus } from '../../src/cluster/followers.js';
 import { MemberService, type MemberServiceDeps } from '../../src/cluster/member-service.js';
 import type { PeerInfo, ShardReport } from '../../src/cluster/protocol.js';
+import { frameHeaderBytes } from '../../src/net/frame.js';
 import { Cluster, configurationOf } from '../raft/cluster.js';
 
 const REPORT: ShardReport = {
@@ -63,6 +64,27 @@ describe('whether a peer may stop', () => {
     service.reported([{ ...REPORT, voters: [4, 5, 6], current: [4, 6] }]);
     expect(await service.request({ action: 'stop', name: 'c' })).toMatchObject({ done: false });
   });
+});
+
+it('a request waits longer after the reply of the leader was late', async () => {
+  let onReply = () => {};
+  const send = (_to: number, _connection: string, frame: Uint8Array) => {
+    const { id } = JSON.parse(Buffer.from(frame).toString('utf8', frameHeaderBytes));
+    setTimeout(() => {
+      service.replied(Buffer.from(JSON.stringify({ id, reply: { done: true } })));
+      onReply();
+    }, 1_100);
+    return true;
+  };
+  const service = serviceOf([], { network: { send, members: undefined }, leader: () => 2 });
+  const isDone = async () => {
+    const reply = service.request({ action: 'transfer', name: 'b' });
+    await new Promise<void>((resolve) => {
+      onReply = resolve;
+    });
+    return (await reply).done;
+  };
+  expect([await isDone(), await isDone()]).toEqual([false, true]);
 });
 
 it('a change is complete when this process and all shards have the voters of the leader', async () => {

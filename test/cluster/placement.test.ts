@@ -42,6 +42,11 @@ describe('placement', () => {
     expect(placement.moves(1, shardsOf(3, 1, 1, 2), MINUTE + 10_000)).toEqual([]);
   });
 
+  it('needs no lease, which a leader on a slow network never has', () => {
+    const shards = shardsOf(1, 1, 1, 2).map((shard) => ({ ...shard, leased: false }));
+    expect(settled().moves(1, shards, MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+  });
+
   it('distributes shards evenly, independent of the previous leaders', () => {
     const placement = settled();
     const leaders = [1, 1, 1, 1, 1, 1];

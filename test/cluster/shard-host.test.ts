@@ -189,6 +189,18 @@ describe('a host', () => {
     expect(firstId(1)).not.toBe(firstId(2));
   });
 
+  it('accepts the late reply to a read that it has repeated', () => {
+    const { host, posted, messages, envelope, now, clock } = follow();
+    host.barrier();
+    clock.pass(1_100);
+    host.message({ ...HEARTBEAT, sentAt: now(), leased: true });
+    host.tick();
+    const asked = messages().filter((message): message is ReadIndex => message.type === 'readIndex');
+    expect(asked).toHaveLength(2);
+    host.message({ type: 'readIndexReply', ...envelope, id: asked[0]?.id ?? 0, index: 0 });
+    expect(barriers(posted)).toHaveLength(1);
+  });
+
   it('lets a read go on that waited for what a snapshot brought', () => {
     const { host, raft, machine, posted, messages, envelope, now } = follow();
     host.barrier();

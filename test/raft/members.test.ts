@@ -153,8 +153,9 @@ describe('a change of the voters', () => {
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
     cluster.deliver(from(1));
-    cluster.pass(200);
+    cluster.pass(500, [1]);
     cluster.deliver(between(1, 4));
+    expect(cluster.raft(4).status().lastIndex).toBe(3);
     cluster.crash(1);
     cluster.disconnect(1);
     cluster.run(5_000);

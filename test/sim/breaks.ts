@@ -7,6 +7,10 @@ import { LogFile } from '../../src/log/log-file.js';
 import { LogState } from '../../src/log/log-state.js';
 import { native } from '../../src/native/addon.js';
 import { ConfigurationHistory } from '../../src/raft/configuration.js';
+import { Delay } from '../../src/raft/delay.js';
+import { Lease } from '../../src/raft/lease.js';
+import { TIMERS } from '../../src/raft/limits.js';
+import { Progress } from '../../src/raft/progress.js';
 import { quorumValue } from '../../src/raft/quorum.js';
 import { Raft } from '../../src/raft/raft.js';
 import { type LeaseState, Rules } from '../../src/raft/rules.js';
@@ -42,6 +46,20 @@ function replace<T extends object, K extends keyof T>(target: T, name: K, make: 
   return () => {
     target[name] = original;
   };
+}
+
+/** Changes the result of a getter of a class. Returns a function that restores it. */
+function replaceGetter<T extends object, K extends keyof T>(
+  target: T,
+  name: K,
+  change: (value: T[K], self: T) => T[K],
+) {
+  const original = Object.getOwnPropertyDescriptor(target, name) ?? {};
+  const get = function (this: T) {
+    return change(original.get?.call(this), this);
+  };
+  Object.defineProperty(target, name, { ...original, get });
+  return () => void Object.defineProperty(target, name, original);
 }
 
 /** Changes what the Raft core asks of its host. */
@@ -105,7 +123,7 @@ const defects = {
   },
   'lease-from-ack-arrival': {
     text: 'E8: the lease counts from the arrival of acks instead of the sending of frames',
-    seed: 724,
+    seed: 651,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -199,7 +217,7 @@ const defects = {
   },
   'commit-old-term': {
     text: 'R5: entries of an earlier term commit by count',
-    seed: 62,
+    seed: 6071,
     rules: rules({
       mayCommit: (_entry: Term, _term: Term, barrierUntil: Milliseconds, now: Milliseconds) =>
         now >= barrierUntil,
@@ -256,17 +274,17 @@ const defects = {
   },
   'truncate-without-compare': {
     text: 'R1: an append truncates what it overlaps, equal or not',
-    seed: 12,
+    seed: 15,
     rules: rules({ sameEntry: () => false }),
   },
   'vote-without-log-check': {
     text: 'E2: votes are given to candidates with a shorter log',
-    seed: 24,
+    seed: 25,
     rules: rules({ upToDate: () => true }),
   },
   'read-index-unconfirmed': {
     text: '2.10: any echo confirms a round of reads',
-    seed: 229,
+    seed: 1,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -275,7 +293,49 @@ const defects = {
           original.call(this, now, changed);
         };
       }),
-    flavour: 'usurpers',
+    flavour: 'busyUsurpers',
+  },
+  'echo-unconfirmed': {
+    text: '2.6.4: a leader without a lease tells its followers that their data is current',
+    seed: 1,
+    install: () =>
+      replace(Progress.prototype, 'echo', () => {
+        return function (this: Progress) {
+          return this.repliedAt;
+        };
+      }),
+    flavour: 'busyUsurpers',
+  },
+  'ready-needs-lease': {
+    text: '2.10: a peer becomes ready only while its leader has a lease',
+    seed: 1,
+    install: () => replaceGetter(Lease.prototype, 'confirmedAt', () => Number.NEGATIVE_INFINITY),
+    flavour: 'slowNetwork',
+  },
+  'abort-without-lease': {
+    text: 'C11: a change of the members is aborted as soon as the lease has ended',
+    seed: 1,
+    install: () =>
+      replaceGetter(Lease.prototype, 'overdueMs', (ms) => (ms > 0 ? Math.max(ms, TIMERS.stepDownMs) : ms)),
+    flavour: 'slowNetwork',
+  },
+  'timeouts-never-grow': {
+    text: 'E13: timeouts keep their configured values, however late the messages are',
+    seed: 2,
+    install: () => replace(Delay.prototype, 'observe', () => () => {}),
+    flavour: 'slowNetwork',
+  },
+  'timeouts-never-shrink': {
+    text: 'E13: timeouts stay long when the network is fast again',
+    seed: 1,
+    install: () => {
+      const longest = new WeakMap<Delay, Milliseconds>();
+      return replaceGetter(Delay.prototype, 'ms', (ms, delay) => {
+        longest.set(delay, Math.max(ms, longest.get(delay) ?? 0));
+        return longest.get(delay) ?? ms;
+      });
+    },
+    flavour: 'slowNetwork',
   },
   'ready-too-early': {
     text: '2.10: a restarted peer serves local reads before it has caught up',
@@ -315,19 +375,12 @@ const defects = {
     text: 'C2: a leader changes the members before the previous change is committed',
     seed: 1002,
     rules: rules({ mayChange: () => true }),
-    install: () => {
-      const original = Object.getOwnPropertyDescriptor(Raft.prototype, 'members') ?? {};
-      const get = function (this: Raft) {
-        return { ...original.get?.call(this), committed: true };
-      };
-      Object.defineProperty(Raft.prototype, 'members', { ...original, get });
-      return () => void Object.defineProperty(Raft.prototype, 'members', original);
-    },
+    install: () => replaceGetter(Raft.prototype, 'members', (members) => ({ ...members, committed: true })),
     flavour: 'replacements',
   },
   'snapshot-without-members': {
     text: 'C1: a process that loads a snapshot keeps the members that it knew before',
-    seed: 158,
+    seed: 290,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
         return function (this: Raft, now, mark) {
@@ -338,7 +391,7 @@ const defects = {
   },
   'witness-only-votes': {
     text: 'W2: a witness never wins an election, so a copy cannot get the entries that it lacks',
-    seed: 14,
+    seed: 16,
     install: afterReady((ready, raft) => {
       const messages = ready.messages.filter(({ type }) => type !== 'preVote');
       return raft.isWitness ? { ...ready, messages } : ready;
@@ -347,7 +400,7 @@ const defects = {
   },
   'witness-ignores-its-log': {
     text: 'W1: a witness votes for a copy that lacks entries of its log',
-    seed: 45,
+    seed: 53,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {
@@ -370,7 +423,7 @@ const defects = {
   },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
-    seed: 10,
+    seed: 14,
     install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
     flavour: 'deployments',
   },

@@ -36,6 +36,8 @@ function directionOf(from: MemberId, to: MemberId): number {
 
 /** Connections that open and close, and frames that are lost, repeated, delayed and reordered. */
 export class Network {
+  /** Is added to the random delay of each frame. */
+  latencyMs = 0;
   readonly #scheduler: Scheduler;
   readonly #random: Random;
   readonly #ends: Ends;
@@ -114,7 +116,7 @@ export class Network {
     const { now } = this.#scheduler;
     const lane = this.#lane(from, to, connection);
     lane.busyUntil = Math.max(now, lane.busyUntil) + bytes / this.#swarm.bytesPerMs;
-    let at = lane.busyUntil + this.#delay();
+    let at = lane.busyUntil + this.latencyMs + this.#delay();
     if (!this.#swarm.reorder) {
       at = Math.max(at, lane.arrivesAt);
       lane.arrivesAt = at;

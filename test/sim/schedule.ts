@@ -4,6 +4,7 @@ import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
+import { requireProgress } from './slow-network.js';
 import { World, type WorldOptions } from './world.js';
 
 /** What one schedule did, and what it found. */
@@ -24,6 +25,8 @@ export interface Report {
 /** Runs one cluster from its first start, through faults, to the state that it must reach after them. */
 export function runSchedule(seed: number, options: WorldOptions = {}): Promise<Report> {
   const world = new World(seed, options);
+  if (world.swarm.roundTripMs !== undefined)
+    return reportOf(seed, world, async () => checkLists(world, await requireProgress(world)));
   const faults = new Faults(world);
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);

@@ -3,6 +3,7 @@ import { TIMERS } from '../../src/raft/limits.js';
 import { BREAKS, type Break } from './breaks.js';
 import { runHarmless } from './harmless.js';
 import { type Report, runSchedule } from './schedule.js';
+import { ROUND_TRIPS_MS } from './slow-network.js';
 import { FAULTS, type FaultKind, type Flavour, type Swarm } from './swarm.js';
 import { World, type WorldOptions } from './world.js';
 
@@ -46,8 +47,8 @@ describe('simulated clusters', () => {
   });
 
   it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
-    const flavour = 'memberChanges';
-    expect(explain(await search(286_409_550, 1, { flavour }), flavour)).toBe('nothing');
+    const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
+    expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();
   });
 
   it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)(
@@ -65,6 +66,15 @@ describe('simulated clusters', () => {
   it('keep their leader through short pauses and cut-off followers', { timeout: 120_000 }, async () => {
     for (const seed of [1, 2, 3]) expect((await runHarmless(seed)).failure).toBeUndefined();
   });
+
+  it.each(ROUND_TRIPS_MS)(
+    'finish every operation with round trips of %i ms (E13; TE17)',
+    { timeout: 120_000 },
+    async (roundTripMs) => {
+      const { failure } = await runSchedule(roundTripMs, { flavour: 'slowNetwork', swarm: { roundTripMs } });
+      expect(failure).toBeUndefined();
+    },
+  );
 
   it('have a witness in some schedules without a flavour', () => {
     const worlds = Array.from({ length: 30 }, (_, seed) => new World(seed));

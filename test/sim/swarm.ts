@@ -1,6 +1,7 @@
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
 import type { Random } from './random.js';
+import { slowNetwork } from './slow-network.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
@@ -50,6 +51,8 @@ export interface Swarm {
   readonly buggify: number;
   /** If it is set, each process starts with one of two releases. See `releases.ts`. */
   readonly rollbackWindowMs?: number;
+  /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
+  readonly roundTripMs?: number;
 }
 
 export const FAULTS = [
@@ -201,10 +204,11 @@ const FLAVOURS = {
   }),
   /** While a leader believes in its lease, others elect another one; clocks are at their bound. */
   usurpers,
-  /** The same with replies that arrive late. */
+  /** The same with replies that arrive late, or wait while the leader is paused. */
   lateUsurpers: (random: Random): Partial<Swarm> => {
     const swarm = usurpers(random);
-    return { ...swarm, network: { ...swarm.network, delayMs: 60 } };
+    const weights = only({ usurp: 1, pause: 3, heal: 2 });
+    return { ...swarm, weights, network: { ...swarm.network, delayMs: 60 } };
   },
   /** Leadership is handed over all the time, and the old leader often hears nothing of what comes of it. */
   handOvers: (random: Random): Partial<Swarm> => ({
@@ -281,6 +285,12 @@ const MEMBER_FLAVOURS = {
   },
 } as const;
 
+/** Like `usurpers`, but the callers of a deposed leader and its followers keep reading while their writes wait. */
+const busyUsurpers = (random: Random): Partial<Swarm> => ({
+  ...usurpers(random),
+  ...{ peers: 5, shards: 1, clients: 1, keys: 1, pendingMax: 50, thinkMs: 20, faultsMs: 2_000, buggify: 0 },
+});
+
 /** Clusters with a witness. */
 const WITNESS_FLAVOURS = {
   /** Any schedule, with all kinds of faults. */
@@ -301,7 +311,7 @@ const WITNESS_FLAVOURS = {
     ...{ hasWitness: true, peers: 3, faultsMs: 4_000 },
   }),
 } as const;
-const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS, ...WITNESS_FLAVOURS };
+const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS, ...WITNESS_FLAVOURS, busyUsurpers, slowNetwork };
 export type Flavour = keyof typeof ALL_FLAVOURS;
 
 export function isFlavour(name: string): name is Flavour {
