@@ -15,8 +15,13 @@ export interface PeerStatus {
   readonly name: string;
   /** Where it can be reached, as `host:port`. Empty if it accepts no connections. */
   readonly address: string;
-  /** Whether it has a vote. Otherwise it is a replica. */
+  /**
+   * Whether this entry describes a member. Otherwise it describes a running process without a vote: a replica, a spare, or
+   * a process that will take over the member with its name.
+   */
   readonly isMember: boolean;
+  /** Whether its vote counts. False for a member after its process has left, until the next one has joined. */
+  readonly hasVote: boolean;
   /** Set for a witness, which has a log but no data. */
   readonly isWitness?: true;
   /** Whether this peer is connected to it. Always true for this peer itself. */
@@ -66,8 +71,21 @@ export interface StoreEvents {
    * `missing`: the members that are not connected.
    */
   quorum: [{ readonly lost: boolean; readonly missing: readonly PeerStatus[] }];
-  /** `open()` still waits for these peers. Emitted every 5 s until the store is open. */
-  waiting: [{ readonly missing: readonly PeerStatus[] }];
+  /**
+   * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
+   * Emitted every 5 s until the store is open.
+   */
+  waiting: [{ readonly missing: readonly PeerStatus[]; readonly reason: string }];
+  /**
+   * The members have changed, or which of them have a vote. A write needs a majority of `voters`. They are fewer than
+   * `members` from the `close()` of a peer without `dir` until its next process has joined.
+   */
+  voters: [{ readonly voters: readonly string[]; readonly members: readonly string[] }];
+  /**
+   * `close()` could not pass on the vote of this peer, so the cluster may lack a majority. Without a listener and without
+   * `logger`, the process gets a warning with the code `HOLDFAST_UNSAFE_CLOSE`.
+   */
+  unsafeClose: [{ readonly message: string }];
   /** A peer is connected or disconnected. */
   peer: [{ readonly name: string; readonly up: boolean }];
   /**
@@ -139,6 +157,8 @@ export const EVENTS = [
   'failover',
   'quorum',
   'waiting',
+  'voters',
+  'unsafeClose',
   'peer',
   'refused',
   'disk',

@@ -10,6 +10,7 @@ export {
 export type { BackupOptions } from './backups/schedule.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
+export type { Members, Recovery } from './cluster/members.js';
 export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
 export type { SnapshotCounts } from './cluster/snapshot-statistics.js';
 export type { UpstreamStatus } from './cluster/upstream-status.js';

@@ -66,7 +66,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   role?: PeerRole | undefined;
   /**
    * Directory for the log and for snapshots. It is created if missing. Each peer needs its own. Default:
-   * memory only. A restarted peer then copies the data from the others. If a majority ends at the same time, the
+   * memory only. A restarted peer then copies the data from the others. If a majority ends without `close`, the
    * cluster accepts no more writes. If all peers end, the data is lost.
    */
   dir?: string | undefined;
@@ -113,6 +113,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * Default: 60,000.
    */
   openTimeoutMs?: number;
+  /**
+   * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
+   * `unsafeClose`. Default: 10,000.
+   */
+  closeTimeoutMs?: number | undefined;
   /**
    * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
    * Default: those of Redis.
@@ -237,6 +242,7 @@ export interface CheckedOptions {
   readonly timeoutMs: number;
   readonly failFast: boolean;
   readonly openTimeoutMs: number;
+  readonly closeTimeoutMs: number;
   readonly timers: Timers;
   /** The timers that the application has set. */
   readonly givenTimers: Partial<Timers>;
@@ -271,6 +277,7 @@ const NAMES = [
   'timeoutMs',
   'failFast',
   'openTimeoutMs',
+  'closeTimeoutMs',
   'timers',
   'limits',
   'snapshotLogBytes',
@@ -329,6 +336,7 @@ export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): C
     failFast: checkFailFast(options),
     timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
     openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
+    closeTimeoutMs: whole(options.closeTimeoutMs ?? 10_000, 'closeTimeoutMs', 1, 2 ** 31 - 1),
     timers: checkTimers(options.timers ?? {}, defaultTimers),
     givenTimers: options.timers ?? {},
     limits: checkLimits(options.limits),

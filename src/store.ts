@@ -9,7 +9,7 @@ import type { Engine, StoreReads, StoreStatus } from './cluster/engine.js';
 import type { StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
 import { Members, untilDone } from './cluster/members.js';
 import { memoryEngine } from './cluster/memory-engine.js';
-import { canRepair } from './cluster/repair.js';
+import { type Attempt, nextAttempt } from './cluster/repair.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { AsyncCommands } from './commands/async.js';
 import { METER, Meter } from './commands/meter.js';
@@ -102,6 +102,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       async () => (await this.status()).peers,
       (request) =>
         this.#unlessClosed(() => untilDone(request, (asked) => engine.changeMembers(asked), timeoutMs)),
+      name,
     );
     this.upstream = new Upstream(name, engine, events);
     this.#engine = engine;
@@ -281,8 +282,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   }
 
   /**
-   * Returns whether every shard keeps a majority when this process stops. Deployments wait for it before they
-   * restart the next peer. False if another peer is down or has not caught up.
+   * Returns whether every shard would keep a majority if this process were killed now. False if another peer is down or
+   * has not caught up, and true for a store without peers. An application that ends with {@link close} does not need it.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
    */
@@ -317,6 +318,13 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * Closes the store: transfers leadership, waits up to 3 seconds for pending calls, disconnects Redis
    * clients, and releases all threads, sockets, timers and files. Further calls reject with `CLOSED`. Never rejects. Can be called
    * several times.
+   *
+   * A member passes its vote to a second process with its name. Without one, a member with `dir` keeps its vote for its next
+   * start. A member without `dir` returns its vote, so that the others need a smaller majority. If this is not complete
+   * after `closeTimeoutMs`, the store emits `unsafeClose` and closes anyway.
+   *
+   * @example
+   * process.once('SIGTERM', () => store.close());
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -439,10 +447,10 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 async function peerEngine(
   options: CheckedOptions,
   events: EventEmitter<StoreEvents>,
-  lost: HoldfastError | undefined,
+  attempt: Attempt,
 ): Promise<Engine> {
   const { PeerEngine } = await import('./cluster/peer-engine.js');
-  return new PeerEngine(options, events, lost);
+  return new PeerEngine(options, events, attempt);
 }
 
 /** Opens a store without a copy of the data, for the options `connect` and `redis`. */
@@ -474,7 +482,9 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  *
  * Without `peers` and `dir`, it is the memory of this process. With `dir`, its data survives a restart. With
  * `peers`, this process is a peer of a cluster. The first start of a cluster needs all peers, later starts
- * need a majority. The promise resolves when this peer has caught up.
+ * need a majority. The promise resolves when this peer has the data and its vote, so a deployment may then stop the
+ * next peer. If another process with its name still runs, it resolves with the data, and the vote follows when that
+ * process closes.
  *
  * If the directory of a peer is damaged or lacks acknowledged data, the peer copies the data from the others. See
  * the event `repair`.
@@ -483,7 +493,7 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * the connection is open. With `redis`, the same methods run on Redis, Valkey or a Redis Cluster.
  *
  * @throws TypeError or RangeError for an unknown option or an invalid value.
- * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`; `IO` if the address or directory cannot be used;
+ * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow; `IO` if the address or directory cannot be used;
  * `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if a file in it is damaged and there are no
  * other peers; `TLS` if a certificate or key cannot be used.
  */
@@ -494,19 +504,19 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
 
 /** @internal Like {@link open} for a store with data. `onCreated` receives it before it waits for other peers. */
 export async function openObserved(options: OpenOptions, onCreated: (store: Store) => void): Promise<Store> {
-  return openChecked(checkOpenOptions(options, TIMERS), onCreated);
+  const checked = checkOpenOptions(options, TIMERS);
+  return openChecked(checked, onCreated, { deadlineMs: native.boottimeMs() + checked.openTimeoutMs });
 }
 
-/** @param lost - Why the data in the directory cannot be used. It is copied from the other peers. */
 async function openChecked(
   checked: CheckedOptions,
   onCreated: (store: Store) => void,
-  lost?: HoldfastError,
+  attempt: Attempt,
 ): Promise<Store> {
   const acl = checked.resp && (await (await import('./resp/acl/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.self.name, checked);
-  const engine = checked.replicated ? await peerEngine(checked, events, lost) : memoryEngine(checked);
+  const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
   onCreated(store);
   try {
@@ -516,8 +526,9 @@ async function openChecked(
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();
-    if (lost === undefined && canRepair(checked, error)) return openChecked(checked, onCreated, error);
-    throw error;
+    const next = nextAttempt(checked, attempt, error);
+    if (next === undefined) throw error;
+    return openChecked(checked, onCreated, next);
   }
   return store;
 }

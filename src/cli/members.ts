@@ -1,6 +1,6 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
-import { untilDone } from '../cluster/members.js';
+import { recoverOn, untilDone } from '../cluster/members.js';
 import type { PeerInfo } from '../cluster/protocol.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
@@ -13,6 +13,9 @@ export interface MembersOptions extends CredentialFlags {
   peer: string[];
   timeoutMs: number;
 }
+
+/** How long the survivor may take to lead all shards. `--timeout-ms` of `recover` only limits connections. */
+const RECOVER_MS = 60_000;
 
 /** Connects to the first peer that replies. */
 async function connectAny(
@@ -30,9 +33,31 @@ async function connectAny(
   throw errors[0];
 }
 
-function roleOf({ isMember, isWitness }: PeerInfo): string {
-  if (isWitness) return isMember ? 'witness' : 'witness without a vote';
-  return isMember ? 'member' : 'replica';
+function roleOf({ name, isMember, hasVote, isWitness }: PeerInfo, peers: readonly PeerInfo[]): string {
+  const kind = isWitness ? 'witness' : 'member';
+  if (hasVote) return kind;
+  if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return `next ${kind}`;
+  return isMember || isWitness ? `${kind} without a vote` : 'replica';
+}
+
+/** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
+export async function recoverPeerCommand(options: MembersOptions): Promise<number> {
+  const client = await connectAny(options, await readCredentials(options));
+  try {
+    const { name } = (await client.status()) as { name: string };
+    const { stalenessMs } = await recoverOn(name, (request) =>
+      complete(client, request, { ...options, timeoutMs: RECOVER_MS }),
+    );
+    const since = Number.isFinite(stalenessMs)
+      ? ` They can only be from the last ${Math.ceil(stalenessMs / 1_000)} s.`
+      : '';
+    printLine(`${name} is the only voter of a new cluster, and accepts writes.`);
+    printLine(`Writes that ${name} did not receive are lost.${since}`);
+    printLine('Start the other members now. They copy the data and vote again.');
+    return 0;
+  } finally {
+    await client.close();
+  }
 }
 
 /** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */
@@ -73,7 +98,7 @@ export async function membersCommand(
     if (request !== undefined) await complete(client, request, options);
     if (request?.action === 'stop') return 0;
     const peers = await peersOf(client);
-    const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer), peer.up ? 'up' : 'down']);
+    const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer, peers), peer.up ? 'up' : 'down']);
     printLine(tableOf(rows, { head: ['name', 'address', 'role', 'state'] }));
     return 0;
   } finally {

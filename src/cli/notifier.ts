@@ -15,6 +15,7 @@ const NOTIFIED: readonly string[] = [
   'fault',
   'disk',
   'repair',
+  'unsafeClose',
   'backupFailed',
   'certificateFailed',
 ] satisfies (keyof StoreEvents)[];

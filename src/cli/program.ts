@@ -122,6 +122,11 @@ function withLog(command: Command): Command {
         .env('HOLDFAST_OPEN_TIMEOUT_MS')
         .argParser(wholeNumber(1, 2 ** 31 - 1)),
     )
+    .addOption(
+      new Option('--close-timeout-ms <n>', 'how long a shutdown may take to pass on the vote (default: 10 s)')
+        .env('HOLDFAST_CLOSE_TIMEOUT_MS')
+        .argParser(wholeNumber(1, 2 ** 31 - 1)),
+    )
     .addOption(new Option('--fail-fast', 'reject calls at once without a majority').env('HOLDFAST_FAIL_FAST'))
     .addOption(
       new Option('--replace-after-ms <n>', 'until a spare replaces a member that is away (default: never)')
@@ -305,8 +310,13 @@ function recover(finish: Finish): Command {
     .description(
       'make a new cluster of one surviving peer or a backup, after a majority of the members is lost',
     )
-    .argument('<dir>', 'the directory of the peer, which must not run')
-    .requiredOption('--name <name>', 'the name of the peer')
+    .argument('[dir]', 'the directory of the peer, which must not run')
+    .option('--name <name>', 'with <dir>: the name of the peer')
+    .addOption(
+      new Option('--peer <host:port>', 'instead of <dir>: a running peer, which continues without stopping')
+        .argParser(address)
+        .conflicts(['name', 'backup', 'peers', 'shards', 'limits']),
+    )
     .option('--backup <file>', 'an RDB file with the data; <dir> must be empty')
     .option('--peers <list>', 'with --backup: all members, as a=host:port,b=host:port,...', peerList)
     .option('--shards <n>', 'with --backup: shards of the cluster (default: 1)', wholeNumber(1, SHARDS_MAX))
@@ -321,18 +331,31 @@ function recover(finish: Finish): Command {
       'after',
       examples(
         'holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret',
+        'holdfast recover --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret',
         'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
       ),
     )
-    .action(async (dir: string, options: RecoverCommandOptions, command: Command) => {
-      const { backup, peers, shards, limits, name } = options;
-      if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
-        command.error('error: --peers, --shards and --limits need --backup');
-      if (backup !== undefined && peers?.[name] === undefined)
-        command.error(`error: --backup needs --peers with the address of ${name}`);
-      const { recoverCommand } = await import('./recover.js');
-      finish(await recoverCommand(dir, options));
-    });
+    .action(
+      async (
+        dir: string | undefined,
+        options: RecoverCommandOptions & { peer?: string },
+        command: Command,
+      ) => {
+        const { backup, peer, peers, shards, limits, name } = options;
+        if (peer !== undefined && dir === undefined) {
+          const { recoverPeerCommand } = await import('./members.js');
+          return finish(await recoverPeerCommand({ ...options, peer: [peer] }));
+        }
+        if (dir === undefined || name === undefined)
+          command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
+        if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
+          command.error('error: --peers, --shards and --limits need --backup');
+        if (backup !== undefined && peers?.[name] === undefined)
+          command.error(`error: --backup needs --peers with the address of ${name}`);
+        const { recoverCommand } = await import('./recover.js');
+        finish(await recoverCommand(dir, options));
+      },
+    );
 }
 
 /** Defines all commands. */

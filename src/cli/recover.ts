@@ -31,9 +31,7 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
   const peer = { dir, name, timeoutMs, ...(await readCredentials(options)) };
   printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
   printLine(`Start ${name} now: it is the only voter.`);
-  printLine(
-    'Then start the other members with empty directories. Never start them with their previous ones.',
-  );
+  printLine('Then start the other members with empty directories. They copy the data and vote again.');
   return 0;
 }
 

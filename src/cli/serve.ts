@@ -21,6 +21,7 @@ export interface ServeOptions extends MonitoringOptions, ListenerFlags {
   rollbackWindowMs?: number;
   replaceAfterMs?: number;
   openTimeoutMs?: number;
+  closeTimeoutMs?: number;
   failFast?: boolean;
   dir?: string;
   listen?: string;
@@ -94,6 +95,7 @@ async function serve(
     ...(limits && { limits }),
     ...(snapshotLogBytes && { snapshotLogBytes }),
     ...(openTimeoutMs && { openTimeoutMs }),
+    closeTimeoutMs: options.closeTimeoutMs,
     rollbackWindowMs: options.rollbackWindowMs,
     role,
     failFast: options.failFast,

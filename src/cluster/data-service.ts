@@ -10,6 +10,7 @@ import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { ByteReader } from '../log/byte-cursor.js';
 import { native } from '../native/addon.js';
+import type { BackupRequest } from '../net/data-client.js';
 import type { DataClientId } from '../net/data-server.js';
 import { encodeFrame, FrameKind, noShard } from '../net/frame.js';
 import { decodeJson, encodeJson } from '../net/json-body.js';
@@ -45,6 +46,8 @@ export interface DataServiceDeps {
   /** The directory for the temporary files of backups. */
   readonly temporary: string;
   readonly snapshot: Snapshot;
+  /** Returns the greatest possible age of this peer's data in milliseconds, or Infinity if it has not caught up. */
+  readonly staleness: () => number;
   /** Sends a message to the thread with the sockets. */
   post(message: ToData): void;
 }
@@ -142,18 +145,36 @@ export class DataService {
       send(encodeJson(FrameKind.backupNotice, { failed }));
       return;
     }
-    const backup = new Backup(this.#deps, versionOf(body), send);
+    const backup = new Backup(this.#deps, backupRequestOf(body), send);
     this.#backups.set(client, backup);
     void backup.done.then(() => this.#backups.delete(client));
   }
 }
 
-function versionOf(body: Buffer): number | undefined {
-  const { version } = (decodeJson(body) ?? {}) as Record<string, unknown>;
-  if (version === undefined) return undefined;
-  if (typeof version === 'number' && version >= 9 && version <= 12 && Number.isInteger(version))
-    return version;
-  throw protocolError('a backup with an unsupported RDB version');
+function backupRequestOf(body: Buffer): BackupRequest {
+  const { version, stale } = (decodeJson(body) ?? {}) as Record<string, unknown>;
+  const isKnown = typeof version === 'number' && version >= 9 && version <= 12 && Number.isInteger(version);
+  if (version !== undefined && !isKnown) throw protocolError('a backup with an unsupported RDB version');
+  return { version, stale: stale === true };
+}
+
+/** Waits until this peer has every write that was acknowledged before the call. Resolves to the age of its data, 0. */
+async function catchUp({ clients }: DataServiceDeps): Promise<number> {
+  try {
+    await Promise.all(clients.map((client) => client.barrier()));
+    return 0;
+  } catch (error) {
+    if (!(error instanceof HoldfastError) || error.code !== 'NO_QUORUM') throw error;
+    const step = 'To save the data that this peer has, which can lack the last writes, set stale (--stale)';
+    throw new HoldfastError(error.code, `${error.message}. ${step}`);
+  }
+}
+
+/** A peer that has never caught up has only a part of the keys, and its backup would look complete. */
+function knownStaleness({ staleness }: DataServiceDeps): number {
+  const stalenessMs = staleness();
+  if (Number.isFinite(stalenessMs)) return Math.ceil(stalenessMs);
+  throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
 }
 
 /** The same request can succeed later after these errors. */
@@ -194,10 +215,10 @@ class Backup {
   #credit: number = limits.dataChunksMax;
   #wake: () => void = () => {};
 
-  constructor(deps: DataServiceDeps, version: number | undefined, send: (frame: Buffer) => void) {
+  constructor(deps: DataServiceDeps, request: BackupRequest, send: (frame: Buffer) => void) {
     this.#send = send;
     const path = temporaryBackupPath(deps.temporary);
-    this.done = this.#run(deps, path, version)
+    this.done = this.#run(deps, path, request)
       .catch((error) => this.#failed(error))
       .then(() => rm(path, { force: true }))
       .catch(() => {});
@@ -215,13 +236,8 @@ class Backup {
     this.#wake();
   }
 
-  async #run(
-    { clients, snapshot }: DataServiceDeps,
-    path: string,
-    version: number | undefined,
-  ): Promise<void> {
-    // So the backup contains every write acknowledged before the request.
-    await Promise.all(clients.map((client) => client.barrier()));
+  async #run(deps: DataServiceDeps, path: string, { version, stale }: BackupRequest): Promise<void> {
+    const stalenessMs = stale ? knownStaleness(deps) : await catchUp(deps);
     let percent = 0;
     const onProgress = (part: number): void => {
       if (Math.floor(part * 100) > percent) this.#notice({ progress: part });
@@ -230,13 +246,13 @@ class Backup {
     const { signal } = this.#abort;
     // The directory can be that of all users. The snapshot gets the permissions of the file that it replaces.
     await writeFile(path, '', { flag: 'wx', mode: 0o600 });
-    const { keys, bytes } = await snapshot(path, { ...(version && { version }), onProgress, signal });
+    const { keys, bytes } = await deps.snapshot(path, { ...(version && { version }), onProgress, signal });
     const file = await open(path, 'r');
     try {
       // Where the system allows it, an open file is removed now, so it disappears even if the process
       // crashes.
       await rm(path).catch(() => {});
-      this.#notice({ ready: { keys, bytes } });
+      this.#notice({ ready: { keys, bytes, stalenessMs } });
       await this.#stream(file, bytes);
     } finally {
       await file.close();

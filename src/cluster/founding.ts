@@ -2,8 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../log/identity.js';
-import type { Configuration, Member } from '../raft/configuration.js';
+import { parseAddress } from '../net/address.js';
+import { type Configuration, type Member, withoutVote } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
+import { processClock } from './clock.js';
 
 /** Returns 128 random bits in hexadecimal digits. */
 export function newId(): string {
@@ -16,7 +18,22 @@ export function foundingOf(
   settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version'>,
 ): FoundingRecord {
   const clusterId = newId();
-  return { clusterId, logId: clusterId, hashSecret: newId(), members, ...settings };
+  const foundedAtMs = Math.floor(processClock.wall());
+  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings };
+}
+
+/** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
+export function recoveredFounding(previous: FoundingRecord, members: readonly Member[]): FoundingRecord {
+  return { ...previous, clusterId: newId(), recoveredFrom: previous.clusterId, members };
+}
+
+/**
+ * Returns the members after a recovery, in which only `survivor` votes. If it was a replica or a spare, it becomes a
+ * member.
+ */
+export function withOnlyVoter(previous: readonly Member[], survivor: Member): Member[] {
+  const members = previous.map((member) => (member.name === survivor.name ? survivor : withoutVote(member)));
+  return members.includes(survivor) ? members : [...members, survivor];
 }
 
 /** Returns the configuration with which all logs begin. */
@@ -39,7 +56,7 @@ export function readFounding(value: unknown): FoundingRecord {
   const { clusterId, logId, hashSecret, members, shards, timers, limits, version } = fields(value);
   if (typeof clusterId !== 'string' || typeof logId !== 'string') throw malformed();
   if (typeof hashSecret !== 'string') throw malformed();
-  if (!Array.isArray(members) || typeof shards !== 'number') throw malformed();
+  if (typeof shards !== 'number') throw malformed();
   const { heartbeatMs, leaseMs, electionTimeoutMs, stepDownMs, drift } = fields(timers);
   return {
     ...fields(value),
@@ -47,7 +64,7 @@ export function readFounding(value: unknown): FoundingRecord {
     clusterId,
     logId,
     hashSecret,
-    members: members.map(readMember),
+    members: readMembers(members),
     shards,
     limits: readLimits(limits),
     timers: {
@@ -61,10 +78,25 @@ export function readFounding(value: unknown): FoundingRecord {
   };
 }
 
+/** Checks members from another peer. Throws `PROTOCOL` if they are malformed. */
+export function readMembers(value: unknown): Member[] {
+  if (!Array.isArray(value)) throw malformed();
+  return value.map(readMember);
+}
+
 function readMember(value: unknown): Member {
   const { id, name, address, isWitness, ...later } = fields(value);
-  if (typeof name !== 'string' || typeof address !== 'string') throw malformed();
+  if (typeof name !== 'string' || typeof address !== 'string' || !isAddress(address)) throw malformed();
   return { ...later, id: number(id), name, address, ...(isWitness === true && { isWitness }) };
+}
+
+function isAddress(address: string): boolean {
+  try {
+    if (address !== '') parseAddress(address);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function readLimits(value: unknown): FoundingLimits {

@@ -4,12 +4,13 @@
  */
 import { HoldfastError } from '../errors.js';
 import type { RespPort } from '../events.js';
-import { encodeFrame, FrameKind, noShard } from '../net/frame.js';
+import { FrameKind } from '../net/frame.js';
 import { decodeJson, encodeJson } from '../net/json-body.js';
-import { votersOf } from '../raft/configuration.js';
+import { type Configuration, revisionOf, votersOf } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../raft/types.js';
 import { clearTimeout, setTimeout } from '../timers.js';
+import { readMembers } from './founding.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type { HostStatus, PeerInfo, ShardId, ShardReport } from './protocol.js';
 import { readRespPort } from './resp-ports.js';
@@ -29,16 +30,18 @@ export interface MemberServiceDeps {
   readonly leader: () => MemberId | 'self';
   /** Handles a request on the leader of shard 0. */
   readonly change: (request: MemberRequest) => MemberReply;
+  /** Makes this process the only voter of a new cluster. */
+  readonly recover: () => MemberReply;
   /** Returns the known processes. */
   readonly peers: () => readonly PeerInfo[];
   readonly now: () => Milliseconds;
 }
 
-/** See the comment at the top of the file. */
+/** Passes requests about the members to the leader of shard 0, and collects the reports of all leaders. */
 export class MemberService {
   readonly #deps: MemberServiceDeps;
   readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
-  readonly #pending = new Map<number, (reply: unknown) => void>();
+  readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
   #lastId = 0;
   #replyMs: Milliseconds = REPLY_MS.min;
   /** When the last request was sent. */
@@ -51,9 +54,10 @@ export class MemberService {
   /** Requests a change from the leader. Rejects with `ERR` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#canStop(request.name);
+    if (request.action === 'recover') return this.#deps.recover();
     const reply = await this.#ask(request);
-    if (!reply.done || request.action === 'transfer') return reply;
-    return reply.version === undefined ? this.#isComplete(reply.voters) : this.#hasVersion(reply.version);
+    if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
+    return reply.version === undefined ? this.#isComplete(reply.revision) : this.#hasVersion(reply.version);
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {
@@ -66,10 +70,11 @@ export class MemberService {
     this.#askedAtMs = this.#deps.now();
     const reply = await new Promise<unknown>((resolve) => {
       const timer = setTimeout(() => resolve(noLeader), this.#replyMs);
-      this.#pending.set(id, (received) => {
+      const end = (received: unknown): void => {
         clearTimeout(timer);
         resolve(received);
-      });
+      };
+      this.#pending.set(id, { to, end });
     }).finally(() => this.#pending.delete(id));
     const { code, message } = reply as { code?: unknown; message?: unknown };
     if (code !== undefined) throw new HoldfastError(String(code), String(message));
@@ -91,11 +96,21 @@ export class MemberService {
   /** Handles the reply to {@link request}. */
   replied(body: Buffer): void {
     const { id, reply } = decodeJson(body) as { id: number; reply: unknown };
-    const resolve = this.#pending.get(id);
+    const pending = this.#pending.get(id);
     // A reply without a waiting request was too late, and the next one would be as well (rule E13).
-    const tookMs = resolve === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
+    const tookMs = pending === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
     this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
-    resolve?.(reply);
+    pending?.end(reply);
+  }
+
+  /** A process is no longer connected, so it will not reply. */
+  down(peer: MemberId): void {
+    for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
+  }
+
+  /** Forgets the reports of the previous cluster after a recovery. Their terms can be higher than the new ones. */
+  clearReports(): void {
+    this.#reports.clear();
   }
 
   /** Handles the report of a leader. */
@@ -128,15 +143,16 @@ export class MemberService {
     return shards.every(({ voters, current }) => current.filter(isUp).length >= majority(voters.length));
   }
 
-  /** Whether this process and all shards have the voters that the leader of shard 0 has committed. */
-  #isComplete(expected: readonly MemberId[] = []): MemberReply {
+  /** Whether this process and all shards have the members that the leader of shard 0 has committed, or newer ones. */
+  #isComplete(revision = 0): MemberReply {
     const { members } = this.#deps.network;
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
-    const differ = (voters: readonly MemberId[]) =>
-      voters.length !== expected.length || !expected.every((id) => voters.includes(id));
-    if (members === undefined || differ(votersOf(members))) return waiting('this peer has not caught up');
-    const late = shards.find(({ voters }) => differ(voters));
+    if (members === undefined || revisionOf(members) < revision)
+      return waiting('this peer has not caught up');
+    const late = shards.find((report) => {
+      return report.revision < revision || votersOf(members).some((id) => !report.voters.includes(id));
+    });
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
   }
 
@@ -152,6 +168,8 @@ export class MemberService {
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
     if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
+    // A store without peers has no other process to wait for.
+    if (peers.length === 1) return { done: true };
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
     // The report of a leader can be older than the end of another process.
@@ -175,25 +193,29 @@ export class MemberService {
 const waiting = (reason: string): MemberReply => ({ done: false, reason });
 const noLeader = waiting('shard 0 has no leader');
 
-/** What a process reports: how many others it reaches, the shards that it leads, and its port for Redis clients. */
-interface Report {
+/** What a process reports about itself to all connected ones. */
+export interface Report {
+  /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
+  readonly clusterId: string;
+  /** How many other members it reaches. */
   readonly reach: number;
+  /** The shards that it leads. */
   readonly shards: readonly ShardReport[];
+  /** Its port for Redis clients. */
   readonly resp: RespPort | undefined;
+  /** The newest members that it knows. Only in the first report of a connection, and after a change. */
+  readonly members?: Configuration | undefined;
 }
 
-/** Encodes a {@link Report}. */
-export function encodeReport(reach: number, shards: readonly HostStatus[], resp: Report['resp']): Buffer {
-  const led = shards.filter(({ role }) => role === 'leader');
-  const reports = led.map(({ shard, term, voters, current, matches, version }): ShardReport => {
-    return { shard, term, voters, current, matches, version: { current: version.current } };
-  });
-  const report: Report = { reach, shards: reports, resp };
-  return encodeFrame(FrameKind.report, noShard, Buffer.from(JSON.stringify(report)));
+/** Returns what the leader of a shard reports. */
+export function shardReportOf(status: HostStatus): ShardReport {
+  const { shard, term, voters, current, matches, revision, version } = status;
+  return { shard, term, voters, current, matches, revision, version: { current: version.current } };
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */
 export function decodeReport(body: Buffer): Report {
   const report = decodeJson(body) as Report;
-  return { ...report, resp: readRespPort(report.resp) };
+  const members = report.members && { ...report.members, members: readMembers(report.members.members) };
+  return { ...report, members, resp: readRespPort(report.resp) };
 }

@@ -29,7 +29,28 @@ export async function untilDone(
 
 function failureText(request: MemberRequest): string {
   if (request.action === 'upgrade') return 'the cluster version has not risen';
+  if (!('name' in request)) return 'the request is not complete';
   return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is not changed'}`;
+}
+
+/** The result of {@link Members.recover}. */
+export interface Recovery {
+  /**
+   * Writes that were acknowledged in the last `stalenessMs` milliseconds before the recovery can be lost. This is the time
+   * since the survivor was last known to be current. Infinity if it is unknown.
+   */
+  readonly stalenessMs: number;
+}
+
+/** Makes the peer `name`, which `complete` asks, the only voter of a new cluster. Resolves when it leads all shards. */
+export async function recoverOn(
+  name: string,
+  complete: (request: MemberRequest) => ReturnType<typeof untilDone>,
+): Promise<Recovery> {
+  const { stalenessMs } = await complete({ action: 'recover' });
+  // The survivor is a voter already, so this request only waits until all shards have committed that.
+  await complete({ action: 'add', name });
+  return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
 }
 
 /**
@@ -40,12 +61,15 @@ function failureText(request: MemberRequest): string {
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;
   readonly #change: (request: MemberChange) => Promise<void>;
+  readonly #recover: () => Promise<Recovery>;
 
   /** @internal */
   constructor(
     list: () => Promise<readonly PeerStatus[]>,
-    change: (request: MemberRequest) => Promise<unknown>,
+    change: (request: MemberRequest) => ReturnType<typeof untilDone>,
+    self: string,
   ) {
+    this.#recover = () => recoverOn(self, change);
     this.#list = list;
     this.#change = (request) => {
       text(request.name, 'name');
@@ -88,5 +112,22 @@ export class Members {
    */
   replace(name: string, by: string): Promise<void> {
     return this.#change({ action: 'replace', name, by });
+  }
+
+  /**
+   * After a majority of the voters is permanently lost, continues as a new cluster with the data of this peer, without
+   * stopping it. This peer becomes the only voter. Processes that wait in `open()` then join, and get their votes. Other
+   * survivors are faulted with `LOST_STATE`, and join when they are opened again.
+   *
+   * **The last acknowledged writes can be lost.** If the other voters are only cut off, both sides accept writes until they
+   * meet again. The writes of the other side are then lost. So an operator decides this, never a timer.
+   *
+   * @throws HoldfastError `ERR` if a majority is connected, and for a witness or a replica.
+   * @example
+   * const { stalenessMs } = await store.members.recover();
+   * console.log(`writes of the last ${stalenessMs} ms may be lost`);
+   */
+  recover(): Promise<Recovery> {
+    return this.#recover();
   }
 }

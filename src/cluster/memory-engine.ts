@@ -40,7 +40,7 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
       return {
         name: self.name,
         shards: [shardOf(self.name)],
-        peers: [{ ...self, isMember: true, up: true }],
+        peers: [{ ...self, isMember: true, hasVote: true, up: true }],
         version: { current: VERSION, available: VERSION, blockedBy: [] },
       };
     },
@@ -111,7 +111,7 @@ class MemoryExecutor implements Executor {
 
 async function changeMembers({ action }: MemberRequest): Promise<MemberReply> {
   if (action === 'upgrade') return { done: true, version: VERSION };
-  if (action === 'stop') return { done: false, reason: 'the data exists only in this process' };
+  if (action === 'stop') return { done: true };
   throw new HoldfastError('ERR', 'a store without peers and dir has no members');
 }
 

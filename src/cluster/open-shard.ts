@@ -131,9 +131,10 @@ function newChanges(
   const { shard, network, setup } = deps;
   const { clock, versions } = deps.platform;
   const { replaceAfterMs, rollbackWindowMs } = setup;
-  const shared = { self: { ...setup.self, id: deps.self }, shard, host, clock, network };
+  const self = { ...setup.self, id: deps.self, role: setup.role, runId: setup.runId };
+  const shared = { self, shard, host, clock, network };
   return {
-    members: new MemberChanges({ ...shared, replaceAfterMs }),
+    members: new MemberChanges({ ...shared, replaceAfterMs, peers: setup.peers }),
     versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
 }

@@ -20,19 +20,23 @@ import type { CheckedOptions } from '../options.js';
 import { saveFile } from '../rdb/index.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../timers.js';
 import { decodeText } from './client.js';
+import { processClock } from './clock.js';
 import { type Engine, StoreReads, type StoreStatus, type Why } from './engine.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import { type ClusterMetrics, PeerMetrics } from './metrics.js';
+import { missingMembers, reasonOfWaiting } from './open-reason.js';
 import { Peer } from './peer.js';
-import type { HostEvent } from './protocol.js';
+import type { HostEvent, PeerInfo } from './protocol.js';
 import { QuorumWatch } from './quorum-watch.js';
-import { canRepair } from './repair.js';
+import { type Attempt, nextAttempt, OrphanedError } from './repair.js';
 import { peerStatusOf, storeStatusOf } from './store-status.js';
 
 /** How often to report the peers for which `open()` waits. */
 const WAITING_EVERY_MS = 5_000;
+/** How long a process that is opening must be without the voters of its cluster before it starts again. */
+const ORPHANED_MS = 2_000;
 
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine {
@@ -56,15 +60,15 @@ export class PeerEngine implements Engine {
       application: [],
       lasting: [],
     };
-  /** Why the data in the directory cannot be used. It is copied from the other peers. */
-  readonly #lost: HoldfastError | undefined;
-  #refused = '';
+  readonly #attempt: Attempt;
+  #refusal: StoreEvents['refused'][0] | undefined;
+  #isOpen = false;
 
-  constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, lost?: HoldfastError) {
+  constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
     this.#options = options;
     this.dir = options.dir;
     this.#events = events;
-    this.#lost = lost;
+    this.#attempt = attempt;
     this.kind = options.role;
     this.#quorum = new QuorumWatch(options.shards, options.timers, (isLost) =>
       this.#deliver('quorum', { lost: isLost, missing: this.#missing }),
@@ -73,14 +77,14 @@ export class PeerEngine implements Engine {
       ...options,
       shardCount: options.shards,
       hasRespWorker: options.resp !== undefined,
-      lostData: lost !== undefined,
+      lostData: attempt.lost !== undefined,
       snapshot: (path, form) => saveFile(this.keyspaces, path, form),
       onEvent: (event) => this.#emit(event),
+      onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onFault: (error) => {
         this.#quorum.stop();
         this.#blockedClients.refuse(error);
-        const isRepaired = lost === undefined && !this.#peer.isReady && canRepair(options, error);
-        if (!isRepaired) this.#deliver('fault', error);
+        if (this.#isOpen || nextAttempt(options, attempt, error) === undefined) this.#deliver('fault', error);
       },
     });
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
@@ -139,27 +143,35 @@ export class PeerEngine implements Engine {
     };
   }
 
-  /** Resolves when this peer has caught up with the leaders. */
+  /** Resolves when this peer has the data, and its vote if one is due to it. */
   async start(): Promise<void> {
-    const { openTimeoutMs, signal } = this.#options;
+    const { signal } = this.#options;
     // It may have been aborted while this module was loaded.
     signal?.throwIfAborted();
-    await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => reject(this.#notJoined()), openTimeoutMs);
-      const reporter = setInterval(
-        () => this.#deliver('waiting', { missing: this.#missing }),
-        WAITING_EVERY_MS,
-      );
-      const aborted = () => reject(signal?.reason);
-      signal?.addEventListener('abort', aborted);
-      // Remove the listener, because the signal may live much longer than this call.
-      const settled = () => {
-        clearTimeout(timer);
-        clearInterval(reporter);
-        signal?.removeEventListener('abort', aborted);
-      };
-      this.#peer.start().then(resolve, reject).finally(settled);
+    let fail: (error: unknown) => void = () => {};
+    const failed = new Promise<never>((_, reject) => {
+      fail = reject;
     });
+    const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.deadlineMs - processClock.now());
+    const reporter = setInterval(() => {
+      this.#deliver('waiting', { missing: this.#missing, reason: this.#reasonOfWaiting() });
+    }, WAITING_EVERY_MS);
+    let wasOrphaned = false;
+    const watcher = setInterval(() => {
+      if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError());
+      wasOrphaned = this.#isOrphaned;
+    }, ORPHANED_MS);
+    const aborted = () => fail(signal?.reason);
+    signal?.addEventListener('abort', aborted);
+    try {
+      await Promise.race([this.#peer.start(), failed]);
+    } finally {
+      clearTimeout(timer);
+      for (const interval of [reporter, watcher]) clearInterval(interval);
+      // The signal may live much longer than this call.
+      signal?.removeEventListener('abort', aborted);
+    }
+    this.#isOpen = true;
   }
 
   async status(): Promise<StoreStatus> {
@@ -220,29 +232,64 @@ export class PeerEngine implements Engine {
 
   /** The members that this process cannot reach. */
   get #missing(): PeerStatus[] {
-    const { self, peers } = this.#options;
-    const unknown = peers.map((peer) => ({ ...peer, isMember: true, up: peer === self, error: undefined }));
-    const known = this.#peer.peers.length > 0 ? this.#statuses : unknown;
-    return known.filter(({ isMember, up }) => isMember && !up);
+    return missingMembers(this.#known).map(peerStatusOf);
   }
 
-  get #statuses(): PeerStatus[] {
-    return this.#peer.peers.map(peerStatusOf);
+  /** The members and the running processes. Before a worker has reported them, those of the options. */
+  get #known(): readonly PeerInfo[] {
+    const { self, peers } = this.#options;
+    if (this.#peer.peers.length > 0) return this.#peer.peers;
+    const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
+    return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
+  }
+
+  /**
+   * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
+   * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
+   * nothing by starting again.
+   */
+  get #isOrphaned(): boolean {
+    const { id, hasData, peers } = this.#peer;
+    const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
+    return (
+      this.dir === undefined && id !== 0 && !hasData && others.length > 0 && others.every(({ up }) => !up)
+    );
+  }
+
+  #reasonOfWaiting(): string {
+    return reasonOfWaiting({
+      name: this.#options.self.name,
+      id: this.#peer.id,
+      peers: this.#known,
+      hasLeaders: this.hasQuorum,
+      hasData: this.#peer.isReady,
+      hasDirectory: this.dir !== undefined,
+      refusal: this.#refusal,
+      lost: this.#attempt.lost,
+    });
   }
 
   #notJoined(): HoldfastError {
-    const missing = this.#missing.map(
-      ({ name, address, error = 'no answer' }) => `${name} (${address}): ${error}`,
-    );
-    const text =
-      `the cluster is not ready after ${this.#options.openTimeoutMs} ms. The first start needs all peers, ` +
-      'so that empty peers never replace a peer with data. ' +
-      `Later starts need a majority. Not connected: ${missing.join('; ') || 'none'}`;
-    const reasons = [text, this.#refused, this.#lost === undefined ? '' : lostText(this.#lost)];
-    return new HoldfastError('NO_QUORUM', reasons.filter((reason) => reason !== '').join('; '));
+    const text = `${this.#reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    return new HoldfastError(this.hasQuorum ? 'TIMEOUT' : 'NO_QUORUM', text);
+  }
+
+  /** An application without a listener or a logger gets a warning of the process, because `close()` never rejects. */
+  #warnOfUnsafeClose(reason: string): void {
+    const { self, logger } = this.#options;
+    const effect =
+      this.dir === undefined
+        ? 'Its copy of the data ends with it. Keep the other peers running, and check them with `holdfast status`'
+        : 'Keep its directory until `holdfast status` shows a leader, because the others may need its vote';
+    const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
+    // A failed open() reports its own error.
+    if (this.#isOpen && logger === undefined && this.#events.listenerCount('unsafeClose') === 0)
+      process.emitWarning(message, { code: 'HOLDFAST_UNSAFE_CLOSE' });
+    this.#deliver('unsafeClose', { message });
   }
 
   #emit(event: HostEvent): void {
+    const { lost } = this.#attempt;
     this.#metrics.observe(event);
     switch (event.event) {
       case 'leader':
@@ -265,11 +312,14 @@ export class PeerEngine implements Engine {
         this.#deliver('disk', withoutTag(event));
         break;
       case 'repair':
-        if (this.#lost === undefined) break;
-        this.#deliver('repair', { path: event.path, code: this.#lost.code, message: this.#lost.message });
+        if (lost !== undefined)
+          this.#deliver('repair', { path: event.path, code: lost.code, message: lost.message });
+        break;
+      case 'voters':
+        this.#deliver('voters', withoutTag(event));
         break;
       case 'refused':
-        this.#refused = `${event.code}: ${event.message}`;
+        this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
         this.#deliver('refused', withoutTag(event));
     }
   }
@@ -290,10 +340,6 @@ export class PeerEngine implements Engine {
 
 const noData = (name: string): HoldfastError =>
   new HoldfastError('NOT_PEER', `${name} is a witness and has no copy of the data; use another peer`);
-
-const lostText = ({ code, message }: HoldfastError): string =>
-  `the data of this peer cannot be used (${code}: ${message}). It copies the data as soon as a majority of the ` +
-  'members works without it. If they have lost their data, too, see "Start a new cluster" in docs/failures.md';
 
 function withoutTag<T extends { event: string }>({ event: _, ...rest }: T): Omit<T, 'event'> {
   return rest;

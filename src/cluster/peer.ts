@@ -17,7 +17,10 @@ import type { TlsSource } from '../net/tls-files.js';
 import type { MemberId } from '../raft/types.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { ShardClient } from './client.js';
+import { processClock } from './clock.js';
 import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
+import { newId } from './founding.js';
+import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
 import type {
   Failure,
@@ -59,6 +62,8 @@ export interface PeerOptions
     | 'rollbackWindowMs'
     | 'replaceAfterMs'
   > {
+  /** How long `close()` may take to pass the vote on. */
+  readonly closeTimeoutMs: number;
   readonly secret: string | undefined;
   readonly tls: TlsSource | undefined;
   readonly memoryLimit: NativeMemoryLimit | undefined;
@@ -71,6 +76,8 @@ export interface PeerOptions
   readonly snapshot: Snapshot;
   /** Reports an event to the application. Must not throw. */
   readonly onEvent: (event: HostEvent) => void;
+  /** `close()` could not pass the vote on, for this reason. Must not throw. */
+  readonly onUnsafeClose: (reason: string) => void;
   /** The store is faulted, and all pending calls are rejected. */
   readonly onFault: (error: HoldfastError) => void;
 }
@@ -105,6 +112,9 @@ export class Peer {
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
   readonly #ready: PendingQuery<void> & { readonly promise: Promise<void> };
   readonly #data: DataService;
+  readonly #runId = newId();
+  /** Set when this process belongs to a cluster. */
+  #cluster: Founded | undefined;
   #lastQueryId = 0;
   #lock: DirectoryLock | undefined;
   #disk: DiskThread | undefined;
@@ -140,11 +150,12 @@ export class Peer {
       clients: this.clients,
       temporary: options.dir ?? tmpdir(),
       snapshot: options.snapshot,
+      staleness: () => this.staleness(),
       post: (message) => this.#workers[0]?.postMessage(message satisfies ToWorker),
     });
   }
 
-  /** Starts the threads. Resolves when this peer has caught up in all shards. */
+  /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
     if (!this.#lockDirectory()) return this.#ready.promise;
     const workers = Math.min(this.#options.shardCount, availableParallelism());
@@ -180,8 +191,23 @@ export class Peer {
     }
     await this.#ready.promise;
     this.#workers[0]?.postMessage({ type: 'caughtUp' } satisfies ToWorker);
+    await joined(this.#lifeCycle);
     // Files that cannot be removed now do no harm. The next start tries again.
     if (this.#options.dir !== undefined) await removeLeftBackups(this.#options.dir).catch(() => {});
+  }
+
+  get #lifeCycle(): LifeCycleDeps {
+    return {
+      clock: processClock,
+      status: () => this.status(),
+      peers: () => this.#peers,
+      ask: (request) => this.changeMembers(request),
+    };
+  }
+
+  /** The id of this process, or 0 while it belongs to no cluster. */
+  get id(): MemberId {
+    return this.#cluster?.self ?? 0;
   }
 
   /** Returns the client of a shard. */
@@ -194,6 +220,11 @@ export class Peer {
   /** Whether this peer has caught up in all shards. */
   get isReady(): boolean {
     return this.#notReady.size === 0;
+  }
+
+  /** Whether this peer has caught up in at least one shard. */
+  get hasData(): boolean {
+    return this.#notReady.size < this.#options.shardCount;
   }
 
   /** Returns why local reads are refused now. */
@@ -269,12 +300,14 @@ export class Peer {
     for (const shard of this.clients.keys()) this.#post({ type: 'compact', shard });
   }
 
-  /** Transfers leadership, waits for pending requests, and stops all threads. Never rejects. */
+  /** Transfers leadership, waits for pending requests, passes the vote on, and stops all threads. Never rejects. */
   async close(error: HoldfastError): Promise<void> {
     if (this.#ended !== undefined) return;
     for (const client of this.clients) client.close(error);
     await this.#data.close();
     if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
+    const unsafe = await this.#leave();
+    if (unsafe !== undefined) this.#options.onUnsafeClose(unsafe);
     this.#ended = error;
     this.#refuse(error);
     this.#disk?.stopWaiting();
@@ -339,6 +372,7 @@ export class Peer {
         snapshotLogBytes,
       },
       ...{ shards, freshness, backlog, sockets, relay, timings: this.timings },
+      runId: this.#runId,
       failFast: this.#options.failFast,
       replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
@@ -448,6 +482,7 @@ export class Peer {
 
   /** The worker with the sockets sends this first. The other workers then open their shards. */
   #founded(message: Founded): void {
+    this.#cluster = message;
     for (const worker of this.#workers.slice(1)) worker.postMessage(message satisfies ToWorker);
   }
 
@@ -485,6 +520,22 @@ export class Peer {
       this.#draining = { left: this.#workers.length, done };
       for (const worker of this.#workers) worker.postMessage({ type: 'drain' } satisfies ToWorker);
     });
+  }
+
+  /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */
+  async #leave(): Promise<string | undefined> {
+    const { role, dir, closeTimeoutMs: timeoutMs } = this.#options;
+    if (this.#cluster === undefined || role === 'replica') return undefined;
+    const self = { id: this.#cluster.self, runId: this.#runId, isDurable: dir !== undefined };
+    const isolatedMs = this.#cluster.founding.timers.electionTimeoutMs;
+    let timer: NodeJS.Timeout | undefined;
+    const hung = new Promise<string>((resolve) => {
+      const giveUp = () => resolve('its worker threads do not reply');
+      timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, 2 ** 31 - 1));
+    });
+    // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+    const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }).catch(() => undefined);
+    return Promise.race([left, hung]).finally(() => clearTimeout(timer));
   }
 
   #stopWorker(worker: Worker, clean: boolean): Promise<void> {

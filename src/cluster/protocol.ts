@@ -99,11 +99,22 @@ export interface Founded {
   readonly incomplete: boolean;
 }
 
+/**
+ * The place of a process in a shard. `voter`: its vote is committed. `spare`: it has the data, and no vote is due to it,
+ * because it is no member or another process votes under its name. `joining`: it waits for the data or for its vote.
+ */
+export type Standing = 'voter' | 'spare' | 'joining';
+
 /** The state of one shard. */
 export interface HostStatus extends RaftStatus {
   readonly shard: ShardId;
   readonly leased: boolean;
   readonly ready: boolean;
+  readonly standing: Standing;
+  /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */
+  readonly revision: number;
+  /** Whether this peer is connected to the leader, or to a quorum of the voters. A slow peer still counts. */
+  readonly hasMajority: boolean;
   /** Milliseconds since the leader was heard. 0 on the leader. */
   readonly silentMs: number;
   /** Size of the log after the last snapshot. */
@@ -121,7 +132,10 @@ export interface HostStatus extends RaftStatus {
 }
 
 /** The voters and the version of a shard, as its leader reports them. */
-export type ShardReport = Pick<HostStatus, 'shard' | 'term' | 'voters' | 'current' | 'matches'> & {
+export type ShardReport = Pick<
+  HostStatus,
+  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision'
+> & {
   readonly version: Pick<HostStatus['version'], 'current'>;
 };
 
@@ -130,9 +144,12 @@ export interface PeerInfo {
   readonly name: string;
   /** Empty if it accepts no connections. */
   readonly address: string;
-  /** 0 if no process has taken the place of the member yet. */
+  /** 0 if no process has the vote of the member. */
   readonly id: MemberId;
   readonly isMember: boolean;
+  readonly hasVote: boolean;
+  /** Set for a running process that belongs to no cluster yet, and so has no data. */
+  readonly isEmpty?: true;
   readonly isWitness?: true;
   /** Whether it is connected, or this process itself. */
   readonly up: boolean;
@@ -158,6 +175,7 @@ export type HostEvent =
       readonly unavailableMs: number;
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
+  | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
   | { readonly event: 'disk'; readonly full: boolean }
   | { readonly event: 'repair'; readonly path: string }
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
@@ -209,6 +227,8 @@ export interface Failure {
 /** Options of each worker of a peer. */
 export interface WorkerSetup {
   readonly self: LinkPeer;
+  /** The random id of this start of the process (rule I3). */
+  readonly runId: string;
   readonly role: PeerRole;
   /** The peers that found the cluster, or through which this process finds it. */
   readonly peers: readonly LinkPeer[];

@@ -6,14 +6,12 @@ import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { type FoundingRecord, Identity, shardDirectory } from '../log/identity.js';
 import { LogFile } from '../log/log-file.js';
-import { memberIdOf } from '../net/member-id.js';
 import { connectClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
-import { type Configuration, encodeConfiguration, type Member } from '../raft/configuration.js';
+import { type Configuration, encodeConfiguration, type Member, memberIdOf } from '../raft/configuration.js';
 import { majority } from '../raft/quorum.js';
-import type { MemberId } from '../raft/types.js';
 import { newestTime } from './entry-payload.js';
-import { newId } from './founding.js';
+import { recoveredFounding, withOnlyVoter } from './founding.js';
 
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
@@ -51,10 +49,12 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const previous = options.members ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    const members = withOnlyVoter(previous, name, id);
+    // A survivor that was no member reports its address at its start.
+    const { address = '' } = previous.find((member) => member.name === name) ?? {};
+    const members = withOnlyVoter(previous, { name, address, id });
     const shards = Array.from({ length: founding.shards }, (_, shard) => readEnd(dir, shard, founding));
     // The new id comes first: a log with a single voter must never meet the previous cluster.
-    identity.refound({ ...founding, clusterId: newId(), members }, members);
+    identity.refound(recoveredFounding(founding, members), members);
     for (const { shard } of shards) changeMembers(dir, shard, founding, { members, outgoing: [] });
     identity.close(true);
     return shards;
@@ -96,14 +96,6 @@ export async function refuseMajority(members: readonly Member[], options: Recove
     ? `If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
     : 'If the others have lost their data, stop them and repeat';
   throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
-}
-
-/** The survivor can be a replica or a spare. It then becomes a member, and reports its address at its start. */
-function withOnlyVoter(previous: readonly Member[], name: string, id: MemberId): Member[] {
-  const members = previous.map((member) =>
-    member.name === name ? { name, address: member.address, id } : { ...member, id: 0 },
-  );
-  return members.some((member) => member.id === id) ? members : [...members, { name, address: '', id }];
 }
 
 /** Checks the log of a shard, and returns its end. */

@@ -18,6 +18,7 @@ export type ToRelay =
   | { readonly type: 'up'; readonly peer: ConnectedPeer }
   | { readonly type: 'down'; readonly peer: MemberId }
   | { readonly type: 'members'; readonly members: Configuration }
+  | { readonly type: 'recover'; readonly members: Configuration }
   | { readonly type: 'reports'; readonly shards: readonly ShardReport[] }
   | { readonly type: 'transfer'; readonly shard: ShardId; readonly to: MemberId }
   | { readonly type: 'heartbeat'; readonly shard: ShardId; readonly message: Heartbeat | HeartbeatReply }

@@ -238,6 +238,13 @@ export class ShardHost {
     this.#processReady();
   }
 
+  /** Replaces the members without a majority. See {@link Raft.recover}. */
+  recover(configuration: Configuration): boolean {
+    const isDone = this.raft.recover(this.#clock.now(), configuration);
+    this.#processReady();
+    return isDone;
+  }
+
   get leads(): boolean {
     return this.raft.status().role === 'leader';
   }
@@ -314,7 +321,7 @@ export class ShardHost {
   }
 
   /** Returns the state of this shard. */
-  status(): Omit<HostStatus, 'version'> {
+  status(): Omit<HostStatus, 'version' | 'standing' | 'revision' | 'hasMajority'> {
     const now = this.#clock.now();
     const status = this.raft.status();
     return {

@@ -6,7 +6,7 @@
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
 import { FrameKind } from '../net/frame.js';
-import { copiesOf, electorateOf, type Member } from '../raft/configuration.js';
+import { type Configuration, copiesOf, electorateOf, type Member } from '../raft/configuration.js';
 import { LostCommitError } from '../raft/invariant.js';
 import type { MemberId, Message } from '../raft/types.js';
 import { Alarm } from './alarm.js';
@@ -184,20 +184,31 @@ export class ShardWorker {
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     this.alarm.changed();
     if (request.action === 'transfer') {
-      const to = [...this.#network.connected.values()].find(({ name }) => name === request.name);
+      const to = first.host.raft.members.configuration.members.find(({ name }) => name === request.name);
       if (to !== undefined && first.host.transfer(to.id)) return { done: true };
       return { done: false, reason: `${request.name} cannot take over now` };
     }
+    if (request.action === 'recover') throw new HoldfastError('ERR', 'only the survivor itself can recover');
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);
   }
 
+  /** Makes this process the only voter of all shards. It has ended all contact with the previous cluster. */
+  recover(configuration: Configuration): void {
+    this.#reports.clear();
+    this.#guard(() => {
+      for (const { members } of this.#shards.values()) members.recover(configuration);
+    });
+  }
+
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, versions }) => {
-      const status = host.status();
+    return [...this.#shards.values()].map(({ host, members, versions }) => {
+      const status = { ...host.status(), ...members.status() };
       const report = this.#reports.get(status.shard);
+      // A process that closes while it loads a snapshot need not wait until its own log shows its departure.
+      if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       const matches = report?.term === status.term ? report.matches : own;
       const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};

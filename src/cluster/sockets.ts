@@ -3,23 +3,25 @@
  * shards.
  */
 import type { MessagePort } from 'node:worker_threads';
-import { HoldfastError, protocolError } from '../errors.js';
+import { type HoldfastError, protocolError } from '../errors.js';
 import type { RespPort } from '../events.js';
 import { limits } from '../limits.js';
 import type { FoundingRecord } from '../log/identity.js';
 import { native } from '../native/addon.js';
 import { type Frame, FrameKind } from '../net/frame.js';
+import { zeroId } from '../net/handshake.js';
 import { decodeJson, encodeJson } from '../net/json-body.js';
-import { Link, type LinkPeer } from '../net/link.js';
+import { Link } from '../net/link.js';
 import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../net/message-codec.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { TlsMaterial } from '../net/tls.js';
 import { type Configuration, type Member, versionOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
-import { clearInterval, setInterval } from '../timers.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
 import { readFounding } from './founding.js';
+import { KnownMembers } from './known-members.js';
 import type { MemberReply, MemberRequest } from './member-changes.js';
-import { decodeReport, encodeReport, MemberService } from './member-service.js';
+import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import type { Membership } from './membership.js';
 import { type Move, Placement } from './placement.js';
 import type {
@@ -52,6 +54,8 @@ export interface SocketsOwner {
   members(configuration: Configuration): void;
   /** Changes the members. Called if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply;
+  /** Makes this process the only voter of a new cluster. */
+  recover(): MemberReply;
   /** Returns the state of this thread's shards. */
   status(): readonly HostStatus[];
   /** Another peer has reported the shards that it leads. */
@@ -80,17 +84,14 @@ export class Sockets implements Network {
   readonly #respPorts = new RespPorts();
   readonly #subscribers: SubscriberCounts;
   readonly #self: Member;
-  /** From the options: where to look for the cluster. */
-  readonly #entrances: readonly LinkPeer[];
-  /** From the directory: the members at the end of the last run. */
-  readonly #stored: readonly Member[] | undefined;
+  readonly known: KnownMembers;
   readonly service: MemberService;
-  #members: Configuration | undefined;
   #announced = '';
   #leaving = false;
   /** What all connected processes have received. */
   #reportedReach: number | undefined;
   #placementTimer: NodeJS.Timeout | undefined;
+  #foundingTimer: NodeJS.Timeout | undefined;
 
   constructor(
     setup: WorkerSetup,
@@ -99,15 +100,14 @@ export class Sockets implements Network {
     owner: SocketsOwner,
   ) {
     this.#self = memberOf(self, setup.role);
-    // The options may be newer, for example if all addresses have changed.
-    this.#entrances = [...members, ...setup.peers];
-    this.#stored = members.length > 0 ? members : undefined;
+    this.known = new KnownMembers(this.#self, setup.peers, members);
     this.#membership = membership;
     this.service = new MemberService({
       shardCount: setup.shardCount,
       network: this,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
+      recover: () => owner.recover(),
       peers: () => this.#infos(),
       now: () => native.boottimeMs(),
     });
@@ -121,7 +121,8 @@ export class Sockets implements Network {
       for (const shard of shards) this.#relayOf.set(shard, port);
       port.on('message', (message: FromRelay) => this.#fromRelay(port, message));
     }
-    const isAlone = sockets.listen === undefined && this.#others().length === 0;
+    const isAlone =
+      sockets.listen === undefined && this.known.targets().every(({ address }) => address === '');
     this.#link = isAlone ? undefined : this.#newLink(setup, sockets);
   }
 
@@ -135,9 +136,16 @@ export class Sockets implements Network {
     }, PLACEMENT_EVERY_MS);
   }
 
+  /** Allows this process to found a cluster after `delayMs`. */
+  foundAfter(delayMs: number): void {
+    this.#foundingTimer = setTimeout(() => this.#guardFounding(() => this.#membership.start()), delayMs);
+  }
+
   /** Closes all connections. */
   async close(): Promise<void> {
     clearInterval(this.#placementTimer);
+    clearTimeout(this.#foundingTimer);
+    this.#membership.stop();
     this.#subscribers.close();
     for (const { port } of this.#relays) port.close();
     await this.#link?.close();
@@ -150,8 +158,7 @@ export class Sockets implements Network {
   /** Reports the port of this process for Redis clients. */
   setResp(resp: RespPort | undefined): void {
     this.#respPorts.set(this.#self, resp);
-    this.#reportedReach = undefined;
-    this.#report();
+    this.#reportNews();
     this.announce();
   }
 
@@ -160,28 +167,40 @@ export class Sockets implements Network {
   }
 
   get members(): Configuration | undefined {
-    return this.#members;
+    return this.known.committed;
   }
 
   /** Shard 0 has committed these members: connects to them, and informs the other threads. */
   setMembers(members: Configuration): void {
-    if (members === this.#members) return;
-    this.#members = members;
+    if (members === this.known.committed) return;
+    this.known.committed = members;
     this.#toRelays({ type: 'members', members });
-    this.#link?.setPeers(this.#others());
     this.#membership.setVersion(versionOf(members));
     this.#owner.members(members);
+    this.membersChanged();
+  }
+
+  expectMembers(members: Configuration): void {
+    if (members === this.known.expected) return;
+    this.known.expected = members;
+    this.#link?.setPeers(this.known.targets());
+  }
+
+  /** This process continues as the only voter of a new cluster. The caller informs the shards of this thread. */
+  recovered(founding: FoundingRecord, members: Configuration): void {
+    this.#membership.refound(founding);
+    this.service.clearReports();
+    this.#relayed.clear();
+    this.known.founded(members.members);
+    this.#toRelays({ type: 'recover', members });
+    this.setMembers(members);
+  }
+
+  /** Connects to the known members, and reports them. The others accept messages of a new member only after this report. */
+  membersChanged(): void {
+    this.#link?.setPeers(this.known.targets());
+    this.#reportNews();
     this.announce();
-  }
-
-  /** Whether a member has this name. */
-  isMember(name: string): boolean {
-    return this.#known?.some((member) => member.name === name) ?? false;
-  }
-
-  /** The newest known members. They can be outdated until this process has caught up. */
-  get #known(): readonly Member[] | undefined {
-    return this.#members?.members ?? this.#stored ?? this.#membership.founding?.members;
   }
 
   /** Reports the known processes if something has changed. */
@@ -192,36 +211,16 @@ export class Sockets implements Network {
     this.#announced = text;
   }
 
-  /** The processes to connect to. The log is newer than the options. */
-  #others(): LinkPeer[] {
-    const known = this.#members?.members ?? this.#entrances;
-    const byName = new Map(known.map(({ name, address }) => [name, { name, address }]));
-    byName.delete(this.#self.name);
-    return [...byName.values()].filter(({ address }) => address !== '');
-  }
-
-  /** Returns the members and the connected replicas. */
+  /** Returns the members and the other running processes. */
   #infos(): PeerInfo[] {
-    const processes = [this.#self, ...[...this.connected.values()].map((peer) => memberOf(peer, peer.role))];
-    const founding = this.#entrances.map(({ name, address }) => {
-      return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
+    const marked = (process: Member, clusterId: string | undefined) =>
+      clusterId === zeroId ? { ...process, isEmpty: true as const } : process;
+    const others = [...this.connected.values()].map((peer) => {
+      return marked(memberOf(peer, peer.role), this.#membership.helloOf(peer.id)?.clusterId);
     });
-    const known = this.#known ?? founding;
-    const statistics = this.#link?.statistics();
-    const members = known.map((member) => {
-      const up = member.id === this.#self.id || this.isUp(member.id);
-      return {
-        ...member,
-        isMember: true,
-        up,
-        error: up ? undefined : statistics?.get(member.name)?.lastError,
-      };
-    });
-    const replicas = processes.filter(({ id }) => known.every((member) => member.id !== id));
-    return this.#respPorts.addTo([
-      ...members,
-      ...replicas.map((replica) => ({ ...replica, isMember: false, up: true, error: undefined })),
-    ]);
+    const processes = [marked(this.#self, this.#membership.clusterId), ...others];
+    const errorOf = (name: string) => this.#link?.statistics().get(name)?.lastError;
+    return this.#respPorts.addTo(this.known.describe(processes, errorOf));
   }
 
   /** Returns the leader of shard 0. The host of this shard is on this thread. */
@@ -248,12 +247,24 @@ export class Sockets implements Network {
     this.#report();
   }
 
+  /** Sends a complete report to all connected processes. */
+  #reportNews(): void {
+    this.#reportedReach = undefined;
+    this.#report();
+  }
+
   /** The report of a leader expires. That of another process is sent only when it changes. */
-  #report(statuses = this.#statuses()): void {
+  #report(statuses = this.statuses()): void {
     const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
-    const led = statuses.filter(({ role }) => role === 'leader');
+    const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     if (led.length === 0 && reach === this.#reportedReach) return;
-    const frame = encodeReport(reach, led, this.#respPorts.of(this.#self.id));
+    const frame = encodeJson(FrameKind.report, {
+      clusterId: this.#membership.clusterId,
+      reach,
+      shards: led,
+      resp: this.#respPorts.of(this.#self.id),
+      members: this.#reportedReach === undefined ? this.known.newest : undefined,
+    } satisfies Report);
     this.#reportedReach = reach;
     for (const peer of this.connected.keys())
       if (!this.send(peer, 'control', frame)) this.#reportedReach = undefined;
@@ -261,10 +272,10 @@ export class Sockets implements Network {
   }
 
   #transferShards(): void {
-    const statuses = this.#statuses();
+    const statuses = this.statuses();
     this.#report(statuses);
     // Only the errors of connection attempts change without an event.
-    if (!this.#known?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
+    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
     for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
       const relay = this.#relayOf.get(move.shard);
@@ -273,13 +284,21 @@ export class Sockets implements Network {
     }
   }
 
-  #statuses(): HostStatus[] {
+  /** Returns the state of all shards. That of other threads can be a quarter of a second old. */
+  statuses(): HostStatus[] {
     return [...this.#owner.status(), ...[...this.#relayed.values()].flat()];
   }
 
   /** Sends the founding record. */
   sendFounding(to: MemberId, founding: FoundingRecord): void {
     this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
+    // The receiver drops the members that it has heard before, because they could be those of another cluster.
+    this.#reportNews();
+  }
+
+  /** Closes the connections to a process, with this reason. */
+  disconnect(id: MemberId, error: HoldfastError): void {
+    this.#link?.disconnect(id, error);
   }
 
   /** Sends a frame to a client that restores or backs up, if it is still connected. */
@@ -290,8 +309,7 @@ export class Sockets implements Network {
 
   #newLink(setup: WorkerSetup, sockets: SocketsSetup): Link {
     return new Link({
-      name: this.#self.name,
-      peers: this.#others(),
+      peers: this.known.targets(),
       backlog: setup.backlog,
       listen: sockets.listen,
       tls: sockets.tls,
@@ -305,8 +323,9 @@ export class Sockets implements Network {
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, { name, address, role, ...hello }, slot) => {
-        this.#connect({ id, name, address, role, slot, newest: hello.versions.newest });
+        this.#connect({ id, runId: hello.runId, name, address, role, slot, newest: hello.versions.newest });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
+        this.announce();
       },
       onDown: (peer) => this.#disconnect(peer),
       onRefused: (name, error) => this.#owner.refused(name, error),
@@ -322,14 +341,13 @@ export class Sockets implements Network {
 
   #connect(peer: ConnectedPeer): void {
     this.connected.set(peer.id, peer);
-    this.#reportedReach = undefined;
     if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
     this.announce();
     this.#toRelays({ type: 'up', peer });
     this.#owner.up(peer);
     this.#subscribers.up(peer);
-    // The new process needs the port before it replies to its first Redis client.
-    if (this.#respPorts.of(this.#self.id) !== undefined) this.#report();
+    // The new process needs the members to find the leaders, and the port before it replies to its first Redis client.
+    this.#reportNews();
   }
 
   #disconnect(id: MemberId): void {
@@ -338,10 +356,12 @@ export class Sockets implements Network {
     this.connected.delete(id);
     this.#placement.down(id);
     this.#subscribers.down(id);
-    this.#respPorts.down(peer, this.isMember(peer.name));
-    this.#membership.down(id);
+    this.#respPorts.down(peer, this.known.members?.some(({ name }) => name === peer.name) ?? false);
+    this.known.down(id);
+    this.service.down(id);
     this.#toRelays({ type: 'down', peer: id });
     this.#owner.down(peer);
+    this.#guardFounding(() => this.#membership.down(id));
     this.announce();
   }
 
@@ -349,12 +369,19 @@ export class Sockets implements Network {
   #reply(request: unknown, { shardCount }: WorkerSetup): unknown {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
-    const shards = this.#statuses().sort((a, b) => a.shard - b.shard);
+    const shards = this.statuses().sort((a, b) => a.shard - b.shard);
     const { name, isWitness } = this.#self;
     return { name, isWitness, peers: this.#infos(), shardCount, shards };
   }
 
   #receive(from: MemberId, frame: Frame): void {
+    if (frame.kind === FrameKind.report) this.#reported(from, decodeReport(frame.body));
+    else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
+    else if (frame.kind === FrameKind.founding) this.#founding(from, readFounding(decodeJson(frame.body)));
+    else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
+  }
+
+  #receiveWithinCluster(from: MemberId, frame: Frame): void {
     switch (frame.kind) {
       case FrameKind.heartbeats:
         for (const { shard, message } of decodeHeartbeats(frame.body))
@@ -364,31 +391,38 @@ export class Sockets implements Network {
         for (const { shard, message } of decodeHeartbeatReplies(frame.body))
           this.#heartbeat(shard, sentBy(from, message));
         break;
-      case FrameKind.report: {
-        const { reach, shards, resp } = decodeReport(frame.body);
-        const sender = this.connected.get(from);
-        if (sender !== undefined && this.#respPorts.set(sender, resp)) this.announce();
-        this.#placement.reported(from, reach);
-        this.service.reported(shards);
-        this.#owner.reported(shards);
-        this.#toRelays({ type: 'reports', shards });
-        break;
-      }
       case FrameKind.memberRequest:
         this.service.requested(from, frame.body);
         break;
       case FrameKind.memberReply:
         this.service.replied(frame.body);
         break;
-      case FrameKind.subscribers:
-        this.#subscribers.received(from, frame.body);
-        break;
-      case FrameKind.founding:
-        this.#founding(from, decodeJson(frame.body));
-        break;
       default:
         this.#frame(from, frame);
     }
+  }
+
+  #reported(from: MemberId, { clusterId, reach, shards, resp, members }: Report): void {
+    const membership = this.#membership;
+    const before = membership.helloOf(from)?.clusterId;
+    membership.stated(from, clusterId);
+    const sender = this.connected.get(from);
+    if (sender === undefined) return;
+    const hasNewPort = this.#respPorts.set(sender, resp);
+    this.#placement.reported(from, reach);
+    // A process without a cluster ignores the members of one that has ended, of which only a replica is left.
+    const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
+    const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
+    if (members !== undefined && isRelevant) {
+      this.known.heard(from, members);
+      this.#link?.setPeers(this.known.targets());
+    }
+    if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
+    if (!membership.sharesCluster(from)) return;
+    this.service.reported(shards);
+    this.#owner.reported(shards);
+    this.#toRelays({ type: 'reports', shards });
+    membership.admit();
   }
 
   #heartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): void {
@@ -406,14 +440,8 @@ export class Sockets implements Network {
     else this.#owner.frame(from, kind, shard, body);
   }
 
-  #founding(from: MemberId, body: unknown): void {
-    const founding = readFounding(body);
-    this.#guardFounding(() => {
-      const refusal = this.#membership.received(founding);
-      if (refusal === undefined) return;
-      const error = new HoldfastError(refusal.code, refusal.message);
-      this.#owner.refused(this.connected.get(from)?.name, error);
-    });
+  #founding(from: MemberId, founding: FoundingRecord): void {
+    this.#guardFounding(() => this.#membership.received(from, founding));
   }
 
   /** What may store a founding record, and fail. */

@@ -17,8 +17,8 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
   if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
   return {
     name,
-    shards: shards.map(({ id: _, barrierUntil: __, voters: ___, current: ____, matches = [], ...shard }) => ({
-      ...shard,
+    shards: shards.map(({ matches = [], ...shard }) => ({
+      ...withoutInternals(shard),
       leader: known.nameOf(shard.leader),
       followers: Object.fromEntries(matches.map(([id, index]) => [known.nameOf(id) ?? id, index])),
       version: shard.version.current,
@@ -28,7 +28,26 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
   };
 }
 
+function withoutInternals(status: HostStatus) {
+  const { id, barrierUntil, voters, current, standing, revision, hasMajority, ...fields } = status;
+  return fields;
+}
+
 /** Returns the public fields of a process. */
-export function peerStatusOf({ id: _, ...peer }: PeerInfo): PeerStatus {
+export function peerStatusOf({ id: _, isEmpty: __, ...peer }: PeerInfo): PeerStatus {
   return peer;
+}
+
+/**
+ * Returns one entry for each name, for formats that identify a peer by its name. During a deployment a member can have two
+ * processes. The one with the vote represents it, unless only the other one runs.
+ */
+export function onePerName(peers: readonly PeerStatus[]): PeerStatus[] {
+  const byName = new Map<string, PeerStatus>();
+  for (const peer of peers) {
+    const first = byName.get(peer.name);
+    if (first === undefined) byName.set(peer.name, peer);
+    else if (!first.up) byName.set(peer.name, { ...peer, isMember: first.isMember });
+  }
+  return [...byName.values()];
 }

@@ -13,6 +13,8 @@ import type { ShardId } from './protocol.js';
 /** A connected process. */
 export interface ConnectedPeer {
   readonly id: MemberId;
+  /** Differs for each start of a process, while `id` stays with the directory (rule I3). */
+  readonly runId: string;
   readonly name: string;
   /** Where it can be reached. Empty if it accepts no connections. */
   readonly address: string;
@@ -34,6 +36,11 @@ export interface Network {
   readonly members: Configuration | undefined;
   /** Called by shard 0. */
   setMembers(members: Configuration): void;
+  /**
+   * Called by shard 0 with its newest members, committed or not. New voters may need each other's votes to complete the
+   * change, so they must connect before it is complete.
+   */
+  expectMembers?(members: Configuration): void;
   isUp(peer: MemberId): boolean;
   /** Returns whether fewer than `bytesMax` bytes are queued. Default: the limit of {@link send}. */
   hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean;

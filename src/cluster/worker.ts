@@ -2,16 +2,16 @@
  * The entry point of a worker thread. Connects a {@link ShardWorker} to the application's thread and to the
  * other peers.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { RespPort } from '../events.js';
+import type { RespPort, StoreEvents } from '../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../log/identity.js';
 import { native } from '../native/addon.js';
 import { FrameKind } from '../net/frame.js';
-import { memberIdOf } from '../net/member-id.js';
 import { decodeMessage } from '../net/message-codec.js';
 import type { TlsMaterial } from '../net/tls.js';
 import { digestOf } from '../options.js';
-import { type Configuration, versionOf } from '../raft/configuration.js';
+import { type Configuration, memberIdOf, versionOf } from '../raft/configuration.js';
 import { clearInterval, queueMicrotask, setInterval } from '../timers.js';
 import { type Caller, Callers, isShardReply } from './callers.js';
 import { processClock } from './clock.js';
@@ -22,10 +22,16 @@ import type { FromData, FromWorker, SocketsSetup, ToData, ToWorker, WorkerSetup 
 import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
 import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
+import { recoverSurvivor } from './survivor.js';
 import type { ConnectedPeer } from './transport.js';
 
 /** How often a thread without sockets reports the state of its shards. */
 const STATUS_EVERY_MS = 250;
+/**
+ * C16: how long a process listens before it founds a cluster. If an existing cluster lists it, the members dial it several
+ * times meanwhile, and it joins them. A process without other `peers` has no other way to find them, so it waits longer.
+ */
+const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 
 /** The parts of one worker thread. */
 interface WorkerThread {
@@ -54,6 +60,8 @@ const callers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shar
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
+/** The names of the committed voters and members, as the application knows them. */
+let reportedVoters: StoreEvents['voters'][0] | undefined;
 const thread = setup.sockets === undefined ? withRelay() : withSockets(setup.sockets);
 port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
@@ -133,35 +141,42 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const id = memberIdOf(incarnation);
   const membership = new Membership({
     ...{ self, role, peers, incarnation, shards, limits, founding: identity?.founding },
-    ...{ lostData: sockets.lostData, runId: newId(), peersDigest: digestOf(peers) },
-    isMember: (name) => network.isMember(name),
+    ...{ lostData: sockets.lostData, runId: setup.runId, peersDigest: digestOf(peers) },
+    members: () => network.known.members ?? [],
     versions: native.clusterVersions,
     // The refusal is sent before the fault closes the connections.
-    outdated: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
+    fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
     found: (members, version) => foundingOf(members, { shards, timers, limits, version }),
-    store: (founding) => storeFounding(founding, incarnation),
+    store: (founding) => {
+      storeFounding(founding, incarnation);
+      network.known.founded(founding.members);
+    },
+    disconnect: (peer, error) => network.disconnect(peer, error),
     send: (to, founding) => network.sendFounding(to, founding),
     isServing: () => network.service.isServing(),
     founded: (founding) => started(founding),
   });
   membership.setVersion(identity?.version ?? 0);
   const known = { self: { ...self, id }, membership, members: identity?.members ?? [] };
-  const network: Sockets = new Sockets(setup, sockets, known, socketsOwner());
+  const recover = () => recoverSurvivor({ setup, self: known.self, identity, membership, network, worker });
+  const network: Sockets = new Sockets(setup, sockets, known, socketsOwner(recover));
   // A faulted store closes its connections, so that the other peers notice it at once.
-  const worker = new ShardWorker(setup, network, post, ({ code, message }) => {
+  const worker: ShardWorker = new ShardWorker(setup, network, post, ({ code, message }) => {
     if (code === 'LOST_STATE') identity?.lose(message);
     void network.close();
   });
   const started = (founding: FoundingRecord): void => {
     checkTimers(founding, setup.givenTimers);
     const founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete } as const;
-    network.announce();
+    network.membersChanged();
     post(founded);
     void worker.begin(founded);
   };
   if (dir === undefined || identity !== undefined || sockets.lostData) {
-    const begin = () => (membership.founding ? started(membership.founding) : membership.start());
-    const begun = network.start().then(begin);
+    const { founding } = membership;
+    const begun = network
+      .start()
+      .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs(sockets))));
     begun.catch((error) => worker.fault(failureOf(error)));
   }
   return {
@@ -177,8 +192,13 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   };
 }
 
+function foundingDelayMs({ listen }: SocketsSetup): number {
+  if (listen === undefined) return 0;
+  return setup.peers.length === 1 ? FOUND_AFTER_MS.alone : FOUND_AFTER_MS.withPeers;
+}
+
 /** Passes the events of the sockets on. None arrives before `thread` is set. */
-function socketsOwner(): SocketsOwner {
+function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
   return {
     message: (shard, message) => thread.worker.message(shard, message),
     frame: (from, kind, shard, body) => thread.worker.frame(from, kind, shard, body),
@@ -188,6 +208,7 @@ function socketsOwner(): SocketsOwner {
     peers: (known) => post({ type: 'peers', peers: known }),
     members: storeConfiguration,
     change: (request) => thread.worker.change(request),
+    recover,
     status: () => thread.worker.status(),
     reported: (shards) => thread.worker.reported(shards),
     transfer: (move) => thread.worker.transfer(move),
@@ -199,6 +220,13 @@ function socketsOwner(): SocketsOwner {
 function storeConfiguration(configuration: Configuration): void {
   identity?.setMembers(configuration.members);
   identity?.setVersion(versionOf(configuration));
+  const members = configuration.members.map(({ name }) => name);
+  const voters = configuration.members.filter(({ id }) => id !== 0).map(({ name }) => name);
+  // At the start, only missing votes are news.
+  const before = reportedVoters ?? { voters: members, members };
+  reportedVoters = { voters, members };
+  if (!isDeepStrictEqual(before, reportedVoters))
+    post({ type: 'event', event: { event: 'voters', voters, members } });
 }
 
 /** A process is connected, or no longer. */
@@ -273,7 +301,8 @@ function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToR
   else if (message.type === 'members') {
     network.setMembers(message.members);
     worker.alarm.changed();
-  } else if (message.type === 'up') {
+  } else if (message.type === 'recover') worker.recover(message.members);
+  else if (message.type === 'up') {
     network.connected.set(message.peer.id, message.peer);
     worker.up(message.peer.id);
   } else {

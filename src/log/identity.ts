@@ -11,7 +11,7 @@ import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
 import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
-import type { Member } from '../raft/configuration.js';
+import { type Member, memberIdOf } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 import { readBootId } from './boot-id.js';
 import { corrupt, fileError, isDiskFull, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
@@ -43,6 +43,10 @@ export interface FoundingRecord {
   readonly limits: FoundingLimits;
   /** The first cluster version: the newest one that all founders support. */
   readonly version: number;
+  /** Unix time in milliseconds. Of two clusters that claim the same member, the older one continues (rule C16). */
+  readonly foundedAtMs?: number;
+  /** The id of the cluster that a recovery has replaced by this one. */
+  readonly recoveredFrom?: string;
 }
 
 /** Options of {@link Identity.open}. */
@@ -150,7 +154,7 @@ export class Identity {
       ends: [],
     };
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
-    const record: IdentityRecord = { ...(found ?? made), isWitness, bootId, incomplete };
+    const record: IdentityRecord = { ...(found ?? made), name, isWitness, bootId, incomplete };
     try {
       writeRecord(path, record);
     } catch (error) {
@@ -419,9 +423,9 @@ function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLoss
   }
 }
 
-function isOnlyVoter({ name, members }: IdentityRecord): boolean {
+function isOnlyVoter({ incarnation, members }: IdentityRecord): boolean {
   const voters = members.filter(({ id }) => id !== 0);
-  return voters.length === 1 && voters[0]?.name === name;
+  return voters.length === 1 && voters[0]?.id === memberIdOf(incarnation);
 }
 
 /** Whether a log that is durable up to `position` can contain a log that ended at `end`. */
@@ -435,12 +439,14 @@ function otherCluster(dir: string, before: FoundingRecord, { clusterId }: Foundi
   return new HoldfastError('FOREIGN', `${dir} ${reason}`);
 }
 
-function refuseForeign(
-  dir: string,
-  { name, isWitness, founding }: IdentityRecord,
-  options: IdentityOptions,
-): void {
-  if (name !== options.name) {
+/** Whether no other member exists that could know the directory by its name. Its store can then take a new one. */
+function isSingleStore({ members, incarnation }: IdentityRecord): boolean {
+  return members.length === 1 && members[0]?.id === memberIdOf(incarnation);
+}
+
+function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOptions): void {
+  const { name, isWitness, founding } = record;
+  if (name !== options.name && !isSingleStore(record)) {
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, not to ${options.name}`);
   }
   if (founding !== null && isWitness !== (options.isWitness ?? false)) {

@@ -1,5 +1,7 @@
 /** Converts metrics to the text format of Prometheus. */
+
 import type { ClusterMetrics, ShardMetrics } from '../cluster/metrics.js';
+import { onePerName } from '../cluster/store-status.js';
 import type { Histogram } from '../histogram.js';
 import type { ClientMetrics, KeyspaceMetrics, StoreMetrics } from './metrics.js';
 
@@ -122,7 +124,9 @@ function addCluster(cluster: ClusterMetrics, add: Add): void {
   add('failover_duration_seconds', 'Time for which a shard was unavailable.', cluster.failover);
   add('snapshot_save_duration_seconds', 'Time to write a snapshot.', cluster.snapshotSave);
   add('snapshot_load_duration_seconds', 'Time to load a snapshot.', cluster.snapshotLoad);
-  for (const { name: remote, up, isMember, isWitness } of cluster.peers) {
+  add('members', 'Members of the cluster.', cluster.peers.filter(({ isMember }) => isMember).length);
+  add('voters', 'Members that have a vote now.', cluster.peers.filter(({ hasVote }) => hasVote).length);
+  for (const { name: remote, up, isMember, isWitness } of onePerName(cluster.peers)) {
     const voter = isWitness ? 'witness' : 'member';
     add('peer_up', 'Whether another peer is connected.', up, { remote, role: isMember ? voter : 'replica' });
   }

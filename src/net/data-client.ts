@@ -26,10 +26,19 @@ export interface BackupSink {
   write(chunk: Buffer): Promise<void>;
 }
 
-/** The size of a backup. */
+/** What a client asks of a backup. */
+export interface BackupRequest {
+  /** RDB version. Default: that of the store. */
+  readonly version?: number | undefined;
+  /** Whether the peer saves what it has, without asking a majority whether that is current. */
+  readonly stale?: boolean | undefined;
+}
+
+/** The size of a backup, and the age of its data. */
 export interface BackupSize {
   readonly keys: number;
   readonly bytes: number;
+  readonly stalenessMs: number;
 }
 
 /** A connection for restoring keys or for one backup. */
@@ -46,7 +55,7 @@ export interface DataClient {
    * Requests a backup. Can be called once. Rejects with the error of the peer, or with `IO` if the connection
    * ends.
    */
-  backup(request: { readonly version?: number }, sink: BackupSink): Promise<BackupSize>;
+  backup(request: BackupRequest, sink: BackupSink): Promise<BackupSize>;
   /** Closes the connection and rejects all pending calls. Idempotent. */
   close(): Promise<void>;
 }
@@ -124,7 +133,7 @@ class Client implements DataClient {
     });
   }
 
-  backup(request: { readonly version?: number }, sink: BackupSink): Promise<BackupSize> {
+  backup(request: BackupRequest, sink: BackupSink): Promise<BackupSize> {
     if (this.closed) return Promise.reject(this.#closedError());
     const backup = new IncomingBackup(sink, (chunks) => {
       const credit = new ByteWriter(4).u32(chunks).finish();
@@ -252,9 +261,9 @@ class IncomingBackup {
   }
 
   #begin(ready: unknown): void {
-    const { keys, bytes } = ready as Record<string, unknown>;
+    const { keys, bytes, stalenessMs = 0 } = ready as Record<string, unknown>;
     if (typeof keys !== 'number' || typeof bytes !== 'number') throw protocolError('a backup without a size');
-    this.#size = { keys, bytes };
+    this.#size = { keys, bytes, stalenessMs: Number(stalenessMs) };
     this.#sink.ready(this.#size);
     this.#finishIfComplete(this.#size);
   }

@@ -11,6 +11,8 @@ import { connectTo, lacksTls } from './tls.js';
 
 /** Receives the results of a {@link Dialer}. */
 export interface DialerOwner {
+  /** Whether another {@link PeerLink} is connected to this process, or about to be. */
+  isTaken(claimed: Hello): boolean;
   /** Returns why a process that knows the secret is refused, or undefined if it is accepted. */
   refusalFor(role: PeerConnection, hello: Hello): HoldfastError | undefined;
   /** The handshake succeeded. The callback must set another owner of the connection at once. */
@@ -30,7 +32,7 @@ export class Dialer {
   readonly #probe = new PathProbe();
   readonly #lookup = hostLookup();
   #attempt: Connection | undefined;
-  #hasSentProof = false;
+  #provedTo: string | undefined;
   #retry: NodeJS.Timeout | undefined;
   #failures = 0;
 
@@ -41,9 +43,9 @@ export class Dialer {
     this.#owner = owner;
   }
 
-  /** Whether the peer was reached and only its proof is missing. */
-  get hasSentProof(): boolean {
-    return this.#attempt !== undefined && this.#hasSentProof;
+  /** The incarnation of the process that was reached, if only its proof is missing. */
+  get provedTo(): string | undefined {
+    return this.#attempt && this.#provedTo;
   }
 
   /** Connects now, unless an attempt is in progress. */
@@ -85,9 +87,11 @@ export class Dialer {
       ...{ secret, isSecretOptional: tls?.optional, hello: this.#host.hello(), dial: role, label },
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
-      onHello: ({ name }) => {
-        if (name !== this.#name) return new HoldfastError('FOREIGN', `expected ${label}`);
-        this.#hasSentProof = true;
+      onHello: (claimed) => {
+        if (claimed.name !== this.#name) return new HoldfastError('FOREIGN', `expected ${label}`);
+        // After the proof, the other side would replace its working connections by this one.
+        if (this.#owner.isTaken(claimed)) return new HoldfastError('IO', 'it is connected already');
+        this.#provedTo = claimed.incarnation;
         return undefined;
       },
       accept: (_role, hello) => this.#owner.refusalFor(role, hello),
@@ -105,7 +109,7 @@ export class Dialer {
       },
     });
     this.#attempt = attempt;
-    this.#hasSentProof = false;
+    this.#provedTo = undefined;
     const isWaiting = () => socket.connecting;
     this.#probe.start(address, isWaiting, () => {
       if (!isWaiting()) return;

@@ -42,6 +42,22 @@ export interface Hello {
   readonly peersDigest: string;
   /** Limits for the encodings of collections, by name. */
   readonly limits: Readonly<Record<string, number>>;
+  /** Missing if the process belongs to no cluster. */
+  readonly cluster?: ClusterFacts | undefined;
+}
+
+/** What a process knows of its cluster. Two clusters that meet use it to decide which one continues (rule C16). */
+export interface ClusterFacts {
+  /** Unix time in milliseconds of the founding. */
+  readonly foundedAtMs: number;
+  /** The id of the cluster that a recovery has replaced by this one, or {@link zeroId}. */
+  readonly recoveredFrom: string;
+  /** Whether the process is connected to a working majority. */
+  readonly isServing: boolean;
+  /** Whether the process has a vote, as far as it knows. */
+  readonly isVoter: boolean;
+  /** A digest of the name and the address of each member that has voted. The hello precedes the proof, so it lists no addresses. */
+  readonly members: readonly string[];
 }
 
 /** `member`: may have a vote. `replica`: never has a vote. `witness`: may have a vote, and has no data. */
@@ -239,6 +255,20 @@ function readHello(value: unknown): Hello {
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
     limits: numbers(fields, 'limits'),
+    ...(fields.cluster !== undefined && { cluster: readClusterFacts(fieldsOf(fields.cluster)) }),
+  };
+}
+
+function readClusterFacts(fields: Record<string, unknown>): ClusterFacts {
+  const { members } = fields;
+  if (!Array.isArray(members) || members.some((member) => typeof member !== 'string'))
+    throw protocolError('a hello with invalid members');
+  return {
+    foundedAtMs: integer(fields, 'foundedAtMs'),
+    recoveredFrom: id(fields, 'recoveredFrom'),
+    isServing: fields.isServing === true,
+    isVoter: fields.isVoter === true,
+    members,
   };
 }
 

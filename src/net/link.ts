@@ -15,12 +15,16 @@
  *
  * These refusals have the code `IO`. They are not reported, and the dialer tries again soon if it still has
  * to.
+ *
+ * A name can belong to several processes at a time, because a deployment may start the new process before it stops
+ * the old one. Each of them has its own connections, and they also connect to each other.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearInterval, performance, setInterval } from '../timers.js';
 import { Acceptor } from './acceptor.js';
@@ -32,27 +36,28 @@ import { type Frame, FrameKind } from './frame.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { encodeJson } from './json-body.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
-import { memberIdOf } from './member-id.js';
+import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
 import { type PeerConnection, PeerLink, type PeerLinkHost, type PeerStatistics } from './peer-link.js';
-import { performHandshake } from './socket-handshake.js';
+import { MutualRefusal, performHandshake } from './socket-handshake.js';
 import { StatusServer } from './status-server.js';
 import type { TlsMaterial } from './tls.js';
 
-/** A process to connect to. */
-export interface LinkPeer {
-  readonly name: string;
-  /** In the format of {@link parseAddress}. Empty if the process accepts no connections. */
-  readonly address: string;
+export type { LinkPeer };
+
+/** Why a process is refused. */
+export interface Refusal {
+  readonly code: string;
+  readonly message: string;
+  /** Set if the other side refuses this process for the same reason. See {@link MutualRefusal}. */
+  readonly isMutual?: true;
 }
 
 /** Options of a {@link Link}. */
 export interface LinkOptions {
-  /** The name of this process. */
-  readonly name: string;
   /** Where to listen. Port 0 selects any free port. Without it, this process accepts no connections. */
   readonly listen?: string | undefined;
   /** The processes to connect to, without this one. Others may connect too. See {@link Link.setPeers}. */
-  readonly peers: readonly LinkPeer[];
+  readonly peers: readonly LinkTarget[];
   /** Equal on all peers. Without it and `tls`, any process that reaches the port can connect as a peer. */
   readonly secret?: string;
   /** Certificates for mutual TLS. See {@link Link.setTls}. */
@@ -62,7 +67,7 @@ export interface LinkOptions {
   /** Returns the identity of this process. Called for each handshake. */
   readonly hello: () => Hello;
   /** Checks a process that knows the secret. A returned error refuses it, and is reported on both sides. */
-  readonly checkPeer: (hello: Hello) => { readonly code: string; readonly message: string } | undefined;
+  readonly checkPeer: (hello: Hello) => Refusal | undefined;
   /** A frame from a peer. A thrown `PROTOCOL` error ends the connection. Other errors are not allowed. */
   readonly onFrame: (from: MemberId, frame: Frame) => void;
   /** Both connections to a peer are established. `slot` is its slot in the backlog. */
@@ -92,10 +97,10 @@ export class Link {
   readonly #limits: LinkLimits;
   readonly #backlog: Backlog;
   readonly #listen: Address | undefined;
-  /** Where to connect, by name. */
-  #addresses: ReadonlyMap<string, Address>;
-  /** The processes that are connected or in `#addresses`, by name. */
-  readonly #peers = new Map<string, PeerLink>();
+  /** Where to connect. */
+  #targets: readonly LinkTarget[];
+  /** The links that are connected or dial, each with the target that it is responsible for. */
+  readonly #peers = new Map<PeerLink, LinkTarget | undefined>();
   /** The peers that are up. */
   readonly #connected = new Map<MemberId, PeerLink>();
   readonly #host: PeerLinkHost;
@@ -114,12 +119,12 @@ export class Link {
   #tickedAt = 0;
   #closing: Promise<void> | undefined;
 
-  /** @throws TypeError if an address is invalid, or if this process is in `peers`. */
+  /** @throws TypeError if an address is invalid. */
   constructor(options: LinkOptions) {
     this.#options = options;
     this.#limits = { linkPeersMax, ...limits, ...options.limits };
     this.#listen = options.listen === undefined ? undefined : parseAddress(options.listen);
-    this.#addresses = addressesOf(options.peers, options.name);
+    this.#targets = dialable(options.peers);
     this.#backlog = new Backlog(options.backlog ?? backlogBytes(), this.#limits.linkQueueBytesMax);
     const { linkHandshakeMs: timeoutMs, linkHandshakesMax: pendingMax } = this.#limits;
     this.#acceptor = new Acceptor({ timeoutMs, pendingMax }, options.tls);
@@ -130,14 +135,20 @@ export class Link {
   }
 
   #newHost(options: LinkOptions): PeerLinkHost {
-    const { name, secret, random, hello, onFrame, onRefused, onDrain = () => {} } = options;
+    const { secret, random, hello, onFrame, onRefused, onDrain = () => {} } = options;
     return {
-      ...{ name, secret, random, hello, onFrame, onRefused, onDrain },
+      secret,
+      random,
+      hello,
+      onFrame,
+      onRefused,
+      onDrain,
       limits: this.#limits,
       backlog: this.#backlog,
       tls: () => this.#tls,
       accepted: () => this.#accepted,
       refusalFor: (other) => this.#refusalFor(other),
+      holderOf: (other) => this.#holderOf(other),
       onUp: (peer, other) => {
         this.#connected.set(peer.id, peer);
         options.onUp(peer.id, other, peer.slot);
@@ -150,7 +161,7 @@ export class Link {
         this.#leaving.add(closed);
         void closed.then(() => this.#leaving.delete(closed));
       },
-      onUnused: (peer) => this.#peers.delete(peer.name),
+      onUnused: (peer) => this.#peers.delete(peer),
     };
   }
 
@@ -199,10 +210,10 @@ export class Link {
    * Replaces the processes to connect to. Existing connections stay, also those to peers that are no longer
    * listed or have another address.
    *
-   * @throws TypeError if an address is invalid, or if this process is in `peers`.
+   * @throws TypeError if an address is invalid.
    */
-  setPeers(peers: readonly LinkPeer[]): void {
-    this.#addresses = addressesOf(peers, this.#options.name);
+  setPeers(peers: readonly LinkTarget[]): void {
+    this.#targets = dialable(peers);
     if (this.#ticker !== undefined && this.#closing === undefined) this.#updatePeers();
   }
 
@@ -213,19 +224,34 @@ export class Link {
   }
 
   #updatePeers(): void {
-    for (const [name, address] of this.#addresses) this.#addPeer(name).setAddress(address);
-    for (const peer of this.#peers.values()) if (!this.#addresses.has(peer.name)) peer.setAddress(undefined);
+    const assigned = assignTargets(this.#targets, this.#peers, (name) => this.#addPeer(name));
+    for (const peer of [...this.#peers.keys()]) {
+      const target = assigned.get(peer);
+      this.#peers.set(peer, target);
+      peer.setAddress(target && parseAddress(target.address));
+    }
   }
 
-  /** Returns the peer with this name. Adds it if it is unknown. */
+  #holderOf(hello: Hello): PeerLink | undefined {
+    return [...this.#peers.keys()].find((peer) => peer.name === hello.name && peer.holds(hello));
+  }
+
+  /** Returns the link that takes an incoming connection, or undefined if the process needs a new one. */
+  #linkFor(hello: Hello): PeerLink | undefined {
+    const waiting = [...this.#peers].find(([peer, target]) => {
+      return peer.process === undefined && target !== undefined && leadsTo(target, hello);
+    });
+    return this.#holderOf(hello) ?? waiting?.[0];
+  }
+
   #addPeer(name: string): PeerLink {
-    const peer = this.#peers.get(name) ?? this.#newPeer(name);
-    this.#peers.set(name, peer);
+    const peer = this.#newPeer(name);
+    this.#peers.set(peer, undefined);
     return peer;
   }
 
   #newPeer(name: string): PeerLink {
-    const used = new Set(Array.from(this.#peers.values(), ({ slot }) => slot));
+    const used = new Set(Array.from(this.#peers.keys(), ({ slot }) => slot));
     return new PeerLink(name, freeSlot(used), this.#host);
   }
 
@@ -270,9 +296,12 @@ export class Link {
     return this.#connected.has(peer);
   }
 
-  /** Returns counters for each peer that is connected or in `peers`, by name. */
+  /** Returns counters for each peer that is connected or in `peers`, by name. Of namesakes, the one in `peers` counts. */
   statistics(): Map<string, PeerStatistics> {
-    return new Map(Array.from(this.#peers, ([name, peer]) => [name, peer.statistics]));
+    const dialedLast = [...this.#peers].sort(
+      ([, a], [, b]) => Number(a !== undefined) - Number(b !== undefined),
+    );
+    return new Map(dialedLast.map(([peer]) => [peer.name, peer.statistics]));
   }
 
   /**
@@ -294,7 +323,7 @@ export class Link {
     this.#acceptor.close();
     for (const connection of this.#handshakes) connection.destroy();
     const bye = encodeJson(FrameKind.bye, { code: 'CLOSING', message: 'the process is closing' });
-    for (const peer of this.#peers.values()) {
+    for (const peer of this.#peers.keys()) {
       peer.setAddress(undefined);
       peer.disconnect(bye, undefined);
     }
@@ -334,7 +363,7 @@ export class Link {
         this.#handshakes.delete(connection);
         if (role === 'client') this.#clients.add(connection);
         else if (role === 'data') this.#data?.add(connection);
-        else this.#addPeer(hello.name).addConnection(role, connection, hello);
+        else (this.#linkFor(hello) ?? this.#addPeer(hello.name)).addConnection(role, connection, hello);
       },
       onLeaving: this.#host.onLeaving,
       onFailed: (error, claimed) => {
@@ -365,7 +394,7 @@ export class Link {
     if (role === 'data') return this.#acceptData();
     const refusal = this.#refusalFor(hello);
     if (refusal !== undefined) return refusal;
-    const peer = this.#peers.get(hello.name);
+    const peer = this.#linkFor(hello);
     if (peer === undefined && this.#peers.size >= this.#limits.linkPeersMax)
       return new HoldfastError('BUSY', `at most ${this.#limits.linkPeersMax} processes can connect`);
     return (peer ?? this.#newPeer(hello.name)).refusalFor(role, hello, number);
@@ -373,18 +402,18 @@ export class Link {
 
   /** Returns why a process is refused, whether it has connected or was dialed. */
   #refusalFor(hello: Hello): HoldfastError | undefined {
-    const { name } = this.#options;
-    if (hello.name === name)
-      return new HoldfastError('FOREIGN', `the name ${name} is in use; each process needs its own name`);
+    const own = this.#options.hello();
+    if (hello.runId === own.runId) return new HoldfastError('IO', 'the address leads to this process itself');
     const id = memberIdOf(hello.incarnation);
-    const isOwn = id === memberIdOf(this.#options.hello().incarnation);
-    const owner = isOwn ? name : this.#connected.get(id)?.name;
-    if (owner !== undefined && owner !== hello.name) {
+    const isOwn = id === memberIdOf(own.incarnation);
+    const owner = isOwn ? own.name : (this.#connected.get(id)?.name ?? hello.name);
+    if (isOwn || owner !== hello.name) {
       const text = `its directory is a copy of the one of ${owner}; each process needs its own directory`;
       return new HoldfastError('FOREIGN', text);
     }
     const refusal = this.#options.checkPeer(hello);
-    return refusal && new HoldfastError(refusal.code, refusal.message);
+    if (refusal === undefined) return undefined;
+    return new (refusal.isMutual ? MutualRefusal : HoldfastError)(refusal.code, refusal.message);
   }
 
   #acceptData(): HoldfastError | undefined {
@@ -399,17 +428,19 @@ export class Link {
     const late = now - this.#tickedAt > 2 * this.#limits.linkPingMs;
     this.#tickedAt = now;
     this.#refusals = 0;
-    for (const peer of this.#peers.values()) peer.tick(late);
+    for (const peer of this.#peers.keys()) peer.tick(late);
+    // A process that was dialed in vain may have connected through another link meanwhile.
+    this.#updatePeers();
     this.#clients.tick(late);
     this.#data?.tick(late);
   }
 }
 
-function addressesOf(peers: readonly LinkPeer[], self: string): Map<string, Address> {
-  if (peers.some(({ name }) => name === self))
-    throw new TypeError(`peers contains ${self}, which is the name of this process`);
-  const dialed = peers.filter(({ address }) => address !== '');
-  return new Map(dialed.map(({ name, address }) => [name, parseAddress(address)]));
+/** Returns the targets that accept connections. Throws a `TypeError` for an invalid address. */
+function dialable(targets: readonly LinkTarget[]): LinkTarget[] {
+  const listening = targets.filter(({ address }) => address !== '');
+  for (const { address } of listening) parseAddress(address);
+  return listening;
 }
 
 function listen(server: Server, address: Address): Promise<void> {

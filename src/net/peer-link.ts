@@ -1,5 +1,6 @@
 import { HoldfastError, protocolError } from '../errors.js';
 import { limits } from '../limits.js';
+import { memberIdOf } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../raft/types.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Address } from './address.js';
@@ -11,7 +12,6 @@ import type { ConnectionRole, Hello } from './handshake.js';
 import { HeartbeatCollector } from './heartbeat-collector.js';
 import { decodeBye } from './json-body.js';
 import type { LinkLimits } from './limits.js';
-import { memberIdOf } from './member-id.js';
 import { PathProbe } from './path-probe.js';
 import { RoundRobinQueue } from './round-robin-queue.js';
 import type { TlsMaterial } from './tls.js';
@@ -21,8 +21,6 @@ export type PeerConnection = Exclude<ConnectionRole, 'client' | 'data'>;
 
 /** What a {@link PeerLink} needs from its {@link Link}. */
 export interface PeerLinkHost {
-  /** The name of this process. */
-  readonly name: string;
   readonly limits: LinkLimits;
   readonly backlog: Backlog;
   readonly secret: string | undefined;
@@ -33,6 +31,8 @@ export interface PeerLinkHost {
   readonly hello: () => Hello;
   /** Returns why a process is refused, or undefined if it is accepted. */
   readonly refusalFor: (hello: Hello) => HoldfastError | undefined;
+  /** Returns the link that {@link PeerLink.holds} this process. */
+  readonly holderOf: (hello: Hello) => PeerLink | undefined;
   readonly onFrame: (from: MemberId, frame: Frame) => void;
   readonly onUp: (peer: PeerLink, hello: Hello) => void;
   readonly onDown: (peer: MemberId, reason: HoldfastError | undefined) => void;
@@ -62,7 +62,8 @@ export interface PeerStatistics extends Readonly<Traffic> {
 }
 
 /**
- * The two connections to the process with one name. The peer is up when both handshakes are complete. When
+ * The two connections to one process. If the link has an address to dial, it outlives the process and connects
+ * to the next one there. The peer is up when both handshakes are complete. When
  * one connection ends, the other one is closed as well.
  */
 export class PeerLink {
@@ -101,6 +102,7 @@ export class PeerLink {
     this.#host = host;
     this.#heartbeats = new HeartbeatCollector(host.limits.linkHeartbeatGatherMs);
     this.#dialer = new Dialer(name, host, {
+      isTaken: (claimed) => (host.holderOf(claimed) ?? this) !== this,
       refusalFor: (role, hello) => this.#refusalForDialed(role, hello),
       onReady: (role, connection, hello) => this.addConnection(role, connection, hello),
       onFailed: (error) => this.#fail(error),
@@ -110,6 +112,16 @@ export class PeerLink {
   /** The id of the connected process. */
   get id(): MemberId {
     return this.#id;
+  }
+
+  /** The identity of the process that has at least its control connection. */
+  get process(): Hello | undefined {
+    return this.#control && this.#hello;
+  }
+
+  /** Whether this link is connected to the process, or has dialed it and waits for its proof. */
+  holds({ incarnation }: Hello): boolean {
+    return (this.process?.incarnation ?? this.#dialer.provedTo) === incarnation;
   }
 
   get statistics(): PeerStatistics {
@@ -214,19 +226,14 @@ export class PeerLink {
    * among all accepted connections. `IO` is not reported: the other side connects again if it still has to.
    */
   refusalFor(role: PeerConnection, hello: Hello, number: number): HoldfastError | undefined {
-    const current = this.#control && this.#hello;
+    const current = this.process;
     const isOlder = current !== undefined && number <= this.#accepted;
     if (role === 'bulk') {
       const fits = current?.runId === hello.runId && this.#bulk === undefined && !isOlder;
       return fits ? undefined : new HoldfastError('IO', 'the control connection has ended');
     }
-    const isDecided = current === undefined && this.#dialer.hasSentProof && this.#host.name < this.name;
+    const isDecided = current === undefined && this.holds(hello) && decides(this.#host.hello(), hello);
     if (isOlder || isDecided) return new HoldfastError('IO', 'another connection was faster');
-    const isOther = current !== undefined && current.incarnation !== hello.incarnation;
-    if (isOther && this.#silentMs < 2 * this.#host.limits.linkPingMs) {
-      const text = `another process is connected under the name ${this.name}; each process needs its own name`;
-      return new HoldfastError('FOREIGN', text);
-    }
     return this.#refusalForRun(hello);
   }
 
@@ -239,11 +246,6 @@ export class PeerLink {
   #refusalForRun({ runId }: Hello): HoldfastError | undefined {
     if (!this.#supersededRuns.includes(runId)) return undefined;
     return new HoldfastError('FOREIGN', `a newer process of peer ${this.name} has connected`);
-  }
-
-  /** Milliseconds since the process was last heard on either connection. */
-  get #silentMs(): number {
-    return Math.min(...this.#connections().map(({ silentMs }) => silentMs));
   }
 
   /** Adds a connection after its handshake. A control connection replaces the current connections. */
@@ -377,6 +379,11 @@ export class PeerLink {
   get #label(): string {
     return `peer ${this.name}`;
   }
+}
+
+/** Whether `own` chooses the connections if both processes dial at the same time. Exactly one of the two does. */
+function decides(own: Hello, other: Hello): boolean {
+  return own.name === other.name ? own.incarnation < other.incarnation : own.name < other.name;
 }
 
 function add(sum: Traffic, { bytesSent, bytesReceived, framesSent, framesReceived }: Traffic): void {

@@ -36,6 +36,13 @@ export interface SocketHandshakeOptions extends HandshakeOptions {
   readonly onFailed: (error: HoldfastError, claimed: Hello | undefined) => void;
 }
 
+/**
+ * A refusal for a reason that the other side finds as well, such as two different clusters. The acceptor still sends
+ * its proof. A dialer may act only on a proved identity. A replica accepts no connections, so it could otherwise
+ * never learn that another cluster has replaced its own.
+ */
+export class MutualRefusal extends HoldfastError {}
+
 const NO_HANDSHAKE = 'no handshake within';
 
 /** Runs the handshake on a socket, and then calls either `onReady` or `onFailed`. */
@@ -66,11 +73,12 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
       verified === undefined
         ? handshake.claimed && options.onHello?.(handshake.claimed)
         : options.accept(verified.role, verified.hello);
+    if (reply !== undefined && (refusal === undefined || refusal instanceof MutualRefusal))
+      connection.send(reply);
     if (refusal !== undefined) {
       refuse(refusal);
       return;
     }
-    if (reply !== undefined) connection.send(reply);
     if (verified === undefined) return;
     cleanUp();
     onReady(connection, verified.role, verified.hello);

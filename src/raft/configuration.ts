@@ -10,10 +10,27 @@ export interface Member {
   readonly name: string;
   /** Where the other processes reach it, as `host:port`. */
   readonly address: string;
-  /** The process that votes under this name. 0 until one has taken the place. */
+  /** The process that votes under this name. 0 while no process has the vote. */
   readonly id: MemberId;
+  /** Set if `id` is 0 because the previous process has left, and not because the member is new (rule C12). */
+  readonly hasLeft?: true;
   /** Set if the process has a log but no data (rule W1). */
   readonly isWitness?: true;
+}
+
+/** I2: returns the id of a process, the first 48 bits of its incarnation. 0 means no member, so 0 becomes 1. */
+export function memberIdOf(incarnation: string): MemberId {
+  return Number.parseInt(incarnation.slice(0, 12), 16) || 1;
+}
+
+/** Whether no process has voted for this member yet. */
+export function isNew({ id, hasLeft }: Member): boolean {
+  return id === 0 && !hasLeft;
+}
+
+/** Returns the member after its process has lost the vote. */
+export function withoutVote(member: Member): Member {
+  return member.id === 0 ? member : { ...member, id: 0, hasLeft: true };
 }
 
 /** The cluster version of a group (rules V1 and V4). */
@@ -22,6 +39,15 @@ export interface ClusterVersion {
   readonly current: number;
   /** A higher version that all processes support, with the clocks at the start of its rollback window. */
   readonly next?: { readonly version: number; readonly groupMs: number; readonly wallMs: number };
+}
+
+/** A process that has begun to close. It receives no vote any more (rule C12). */
+export interface Departure {
+  readonly id: MemberId;
+  /** The run that closes. A later run with the same directory has the same `id`, and may vote again. */
+  readonly runId: string;
+  /** Whether the process has a directory. Its vote then survives, so it passes the vote only to a successor. */
+  readonly isDurable: boolean;
 }
 
 /** The members of a group. */
@@ -34,6 +60,15 @@ export interface Configuration {
   readonly outgoing: readonly MemberId[];
   /** An entry without it keeps the version of the previous configuration. */
   readonly version?: ClusterVersion;
+  /** C7: counts the changes of `members` and `departures` that shard 0 has decided. Missing before the first one. */
+  readonly revision?: number;
+  /** The processes that close, and some that have closed recently. */
+  readonly departures?: readonly Departure[];
+}
+
+/** Returns the number of the decision of shard 0 that a configuration contains. */
+export function revisionOf({ revision = 0 }: Configuration): number {
+  return revision;
 }
 
 /** Returns the cluster version of the entries that follow a configuration. */
@@ -88,8 +123,9 @@ function equal(left: readonly MemberId[], right: readonly MemberId[]): boolean {
 }
 
 /** Encodes a configuration as the data of a log entry. */
-export function encodeConfiguration({ members, outgoing, version }: Configuration): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ members, outgoing, version }));
+export function encodeConfiguration(configuration: Configuration): Uint8Array {
+  const { members, outgoing, version, revision, departures } = configuration;
+  return new TextEncoder().encode(JSON.stringify({ members, outgoing, version, revision, departures }));
 }
 
 /** Decodes the data of a log entry. */

@@ -1,5 +1,5 @@
 import type { Configuration } from './configuration.js';
-import { versionOf } from './configuration.js';
+import { encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
@@ -132,6 +132,24 @@ export class Raft {
   change(now: Milliseconds, next: Configuration): LogIndex | ProposalRefusal {
     this.#advance(now);
     return this.#leadership?.change(next) ?? 'notLeader';
+  }
+
+  /**
+   * Section 2.17: replaces the members without a majority, and campaigns. This is safe only if the host has ended
+   * all contact with the previous voters, and refuses them from now on. Entries that only they have are lost. Returns false while a
+   * snapshot is loaded, which would replace the new entry.
+   */
+  recover(now: Milliseconds, configuration: Configuration): boolean {
+    this.#advance(now);
+    const core = this.#core;
+    if (core.installing !== undefined) return false;
+    this.#becomeFollower(core.term + 1, 0);
+    const data = encodeConfiguration(configuration);
+    core.log.append({ index: core.log.lastIndex + 1, term: core.term, kind: 'configuration', data });
+    // I4 forbids a campaign without the entries that the previous leader has reported as committed.
+    core.reportedCommit = 0;
+    this.#campaign(false);
+    return true;
   }
 
   /** The newest configuration in the log, and whether it is committed. */

@@ -7,21 +7,35 @@ import type { MemberId } from '../../src/raft/types.js';
 import { Cluster } from '../raft/cluster.js';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
-function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly MemberId[] = []) {
+function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly MemberId[] = [], shard = 0) {
   for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
   cluster.elect(1);
   const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
   const peerOf = (id: MemberId): ConnectedPeer => {
-    return { ...memberOf(id), role: witnesses.includes(id) ? 'witness' : 'member', slot: id, newest: 1 };
+    return {
+      ...memberOf(id),
+      runId: 'run',
+      role: witnesses.includes(id) ? 'witness' : 'member',
+      slot: id,
+      newest: 1,
+    };
   };
   const connected = new Map(up.map((id) => [id, peerOf(id)]));
-  const network: Partial<Network> = { connected, isUp: (id) => connected.has(id) };
+  const members = undefined as Network['members'];
+  const network = { connected, members, isUp: (id: MemberId) => connected.has(id) };
   const changes = new MemberChanges({
-    ...{ shard: 0, self: memberOf(1), replaceAfterMs: 1_000, network: network as Network },
+    ...{
+      shard,
+      self: peerOf(1),
+      peers: [],
+      replaceAfterMs: 1_000,
+      network: network as Partial<Network> as Network,
+    },
     clock: { now: () => cluster.now } as Clock,
     host: {
       ...{ leads: true, ready: false, raft: cluster.raft(1) },
       change: (next) => cluster.do(1, (raft) => raft.change(cluster.now, next)),
+      recover: (next) => cluster.do(1, (raft) => raft.recover(cluster.now, next)),
       transfer: (to = 0) => cluster.do(1, (raft) => raft.transfer(cluster.now, to)),
     },
   });
@@ -32,7 +46,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly Mem
     }
     return votersOf(cluster.raft(1).members.configuration);
   };
-  return { changes, run, connected };
+  return { changes, run, connected, network };
 }
 
 describe('a spare (C8)', () => {
@@ -64,6 +78,37 @@ it('a witness is not added under the name of a copy (W5)', () => {
   expect(() => changes.request({ action: 'add', name: 'p3' })).toThrow('Remove it, then add it');
 });
 
+describe('a departure (C12)', () => {
+  it('of two voters with directories waits for a successor that still copies the data', () => {
+    const cluster = new Cluster();
+    const { changes, run, connected } = lead(cluster, [2, 3]);
+    connected.set(4, { ...(connected.get(2) ?? expect.fail('not connected')), id: 4 });
+    const leave = (id: MemberId) => changes.request({ action: 'leave', id, runId: 'run', isDurable: true });
+    for (const id of [2, 3]) {
+      leave(id);
+      run();
+    }
+    const waits = { done: false, reason: 'the new process of p2 still copies the data' };
+    expect([leave(2), leave(3)]).toEqual([waits, waits]);
+  });
+
+  it('is followed by a shard that the successor still copies, but an older decision is not', () => {
+    const cluster = new Cluster({ peers: 2 });
+    const { run, network } = lead(cluster, [2], [], 1);
+    const before = cluster.raft(1).members.configuration;
+    const members = before.members.map((member) => (member.id === 2 ? { ...member, id: 4 } : member));
+    network.members = {
+      members,
+      outgoing: [],
+      revision: 2,
+      departures: [{ id: 2, runId: 'run', isDurable: false }],
+    };
+    expect(run()).toEqual([1]);
+    network.members = { ...before, revision: 1 };
+    expect(run()).toEqual([1]);
+  });
+});
+
 describe('a removal', () => {
   it('of the leader transfers the shard to a member that has the log (C6)', () => {
     const cluster = new Cluster({ peers: 4 });
@@ -73,10 +118,10 @@ describe('a removal', () => {
     expect(cluster.raft(1).status().leader).toBe(3);
   });
 
-  it('returns the voters that all shards must reach', () => {
+  it('returns the revision that all shards must reach', () => {
     const { changes, run } = lead(new Cluster(), [2, 3]);
     changes.request({ action: 'remove', name: 'p3' });
     run();
-    expect(changes.request({ action: 'remove', name: 'p3' })).toEqual({ done: true, voters: [1, 2] });
+    expect(changes.request({ action: 'remove', name: 'p3' })).toEqual({ done: true, revision: 1 });
   });
 });

@@ -10,6 +10,7 @@ const REPORT: ShardReport = {
   term: 1,
   voters: [1, 2, 3],
   current: [1, 2, 3],
+  revision: 0,
   version: { current: 1 },
 };
 
@@ -21,6 +22,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
       name,
       address: `${name}:1`,
       isMember: true,
+      hasVote: true,
       up: up.includes(name),
       error: undefined,
     };
@@ -30,6 +32,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
     network: { send: () => true, members: undefined },
     leader: () => 'self',
     change: () => ({ done: true }),
+    recover: () => ({ done: true }),
     peers: () => peers,
     now: () => 0,
     ...deps,
@@ -87,13 +90,13 @@ it('a request waits longer after the reply of the leader was late', async () => 
   expect([await isDone(), await isDone()]).toEqual([false, true]);
 });
 
-it('a change is complete when this process and all shards have the voters of the leader', async () => {
+it('a change is complete when this process and all shards have the revision of the leader', async () => {
   const network = { send: () => true, members: configurationOf([1, 2, 3]) };
-  const service = serviceOf(['a', 'b', 'c'], { network, change: () => ({ done: true, voters: [1, 2] }) });
+  const service = serviceOf(['a', 'b', 'c'], { network, change: () => ({ done: true, revision: 1 }) });
   const isDone = async () => (await service.request({ action: 'remove', name: 'c' })).done;
   expect(await isDone()).toBe(false);
-  network.members = configurationOf([1, 2]);
+  network.members = { ...configurationOf([1, 2]), revision: 1 };
   expect(await isDone()).toBe(false);
-  service.reported([{ ...REPORT, voters: [1, 2] }]);
+  service.reported([{ ...REPORT, voters: [1, 2], revision: 1 }]);
   expect(await isDone()).toBe(true);
 });

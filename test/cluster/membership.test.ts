@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { foundingOf } from '../../src/cluster/founding.js';
+import { foundingOf, recoveredFounding } from '../../src/cluster/founding.js';
 import { Membership } from '../../src/cluster/membership.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
-import { memberIdOf } from '../../src/net/member-id.js';
+import { memberIdOf } from '../../src/raft/configuration.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { MemberId } from '../../src/raft/types.js';
 
@@ -15,6 +15,8 @@ interface Peer {
   stored: FoundingRecord[];
   founded: FoundingRecord[];
   sent: [MemberId, FoundingRecord][];
+  /** The codes with which the process was ended. */
+  failures: string[];
 }
 
 interface PeerOptions {
@@ -30,8 +32,9 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
   const stored: FoundingRecord[] = [];
   const founded: FoundingRecord[] = [];
   const sent: Peer['sent'] = [];
+  const failures: string[] = [];
   const limits = { listMaxListpackSize: -2 };
-  const membership = new Membership({
+  const membership: Membership = new Membership({
     ...{
       self,
       role,
@@ -45,9 +48,10 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
       limits,
       founding,
     },
-    isMember: (name) => founding?.members.some((member) => member.name === name) ?? false,
+    members: () => (founding ?? stored[0])?.members ?? [],
     versions: { oldest: 2, newest: 4 },
-    outdated: (error) => expect.fail(error.message),
+    fail: (error) => failures.push(error.code),
+    disconnect: (id) => membership.down(id),
     found: (members, version) => foundingOf(members, { shards: 1, timers: TIMERS, limits, version }),
     store: (record) => stored.push(record),
     send: (to, record) => {
@@ -59,7 +63,8 @@ const peer = (name: string, incarnation: string, options: PeerOptions = {}): Pee
       founded.push(record);
     },
   });
-  return { membership, stored, founded, sent };
+  membership.start();
+  return { membership, stored, founded, sent, failures };
 };
 
 const hello = (of: Peer, change: Partial<Hello> = {}): Hello => ({ ...of.membership.hello(), ...change });
@@ -123,6 +128,20 @@ describe('founding a cluster', () => {
     expect(b.membership.checkPeer(hello(c))?.message).toContain('can have only one');
   });
 
+  it('is not prevented by a replica of an earlier cluster (C15)', () => {
+    const [a, b, c] = [peer('a', hex('d')), peer('b', hex('e')), peer('c', hex('f'))];
+    const replica = peer('x', hex('4'), { role: 'replica', founding: foundedRecord() });
+    for (const other of [replica, b, c]) a.membership.up(hello(other));
+    expect(a.founded).toHaveLength(1);
+    expect(a.membership.helloOf(memberIdOf(hex('4')))).toBeUndefined();
+  });
+
+  it('refuses a second empty process of a name', () => {
+    const b = peer('b', hex('2'));
+    b.membership.up(hello(peer('a', hex('1'))));
+    expect(b.membership.checkPeer(hello(peer('a', hex('f'))))?.message).toContain('runs twice');
+  });
+
   it('needs equal lists of peers', () => {
     const [a, b] = [peer('a', hex('1')), peer('b', hex('2'))];
     expect(a.membership.checkPeer(hello(b, { peersDigest: 'x' }))?.message).toContain('list of peers');
@@ -139,16 +158,16 @@ describe('joining a cluster', () => {
     for (const joining of [peer('c', hex('f')), peer('x', hex('e'), { role: 'replica' })]) {
       expect(b.membership.checkPeer(hello(joining))).toBeUndefined();
       b.membership.up(hello(joining));
-      expect(joining.membership.received(founding)).toBeUndefined();
+      joining.membership.received(memberIdOf(hex('2')), founding);
       expect(joining.founded).toEqual([founding]);
     }
   });
 
-  it('has to wait if the process has lost its data, until the cluster works without it', () => {
+  it.each([true, false])('has to wait until the cluster works (C15), with lostData: %s', (lostData) => {
     const founding = foundedRecord();
     let serving = false;
     const b = peer('b', hex('2'), { founding, isServing: () => serving });
-    b.membership.up(hello(peer('a', hex('f'), { lostData: true })));
+    b.membership.up(hello(peer('a', hex('f'), { lostData })));
     b.membership.admit();
     expect(b.sent).toEqual([]);
     serving = true;
@@ -160,7 +179,58 @@ describe('joining a cluster', () => {
   it('is refused to a member of another cluster', () => {
     const founding = foundedRecord();
     const other = peer('c', hex('3'), { founding: { ...founding, clusterId: hex('d') } });
-    expect(other.membership.received(founding)?.code).toBe('FOREIGN');
+    const [b, id] = [peer('b', hex('2')), memberIdOf(hex('2'))];
+    other.membership.up(hello(b));
+    expect(other.membership.sharesCluster(id)).toBe(false);
+    other.membership.received(id, founding);
+    expect(other.membership.helloOf(id)).toBeUndefined();
+    expect(other.stored).toEqual([]);
+  });
+
+  it('is refused to a new founder while a voter of an existing cluster is connected', () => {
+    const founding = foundedRecord();
+    const b = peer('b', hex('e'));
+    b.membership.up(hello(peer('a', hex('1'), { founding })));
+    b.membership.received(memberIdOf(hex('f')), { ...founding, clusterId: hex('d') });
+    expect(b.stored).toEqual([]);
+  });
+});
+
+describe('of two clusters that meet (C16)', () => {
+  const older = { ...foundedRecord(), foundedAtMs: 1 };
+  const younger = { ...older, clusterId: hex('d'), foundedAtMs: 2 };
+  /** Returns the failures of a and of b after they have met. */
+  const meet = (ofA: PeerOptions, ofB: PeerOptions) => {
+    const [a, b] = [peer('a', hex('1'), ofA), peer('b', hex('2'), ofB)];
+    expect([a.membership.checkPeer(hello(b)), b.membership.checkPeer(hello(a))]).not.toContain(undefined);
+    return [a.failures, b.failures];
+  };
+
+  it('the younger one stops', () => {
+    expect(meet({ founding: younger }, { founding: older })).toEqual([['FOREIGN'], []]);
+  });
+
+  it('none stops if the older one has no majority, or lists the name at another address', () => {
+    expect(meet({ founding: younger }, { founding: older, isServing: () => false })).toEqual([[], []]);
+    const members = older.members.map((member) =>
+      member.name === 'a' ? { ...member, address: 'x:1' } : member,
+    );
+    expect(meet({ founding: younger }, { founding: { ...older, members } })).toEqual([[], []]);
+  });
+
+  it('a single store stops, however old, if it only names the members of a working cluster', () => {
+    const members = older.members.map((member) => (member.name === 'a' ? member : { ...member, id: 0 }));
+    expect(meet({ founding: { ...older, members } }, { founding: younger })).toEqual([['FOREIGN'], []]);
+  });
+
+  it('one of two recoveries stops', () => {
+    const [first, second] = [1, 2].map(() => recoveredFounding(older, older.members));
+    expect(meet({ founding: first }, { founding: second }).flat()).toEqual(['LOST_STATE']);
+  });
+
+  it('the one that a recovery has replaced stops', () => {
+    const recovered = recoveredFounding(older, older.members);
+    expect(meet({ founding: recovered }, { founding: older })).toEqual([[], ['LOST_STATE']]);
   });
 });
 

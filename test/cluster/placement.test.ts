@@ -8,6 +8,9 @@ const shardsOf = (...leaders: number[]): HostStatus[] =>
     ...{ id: 1, shard, leader, role: leader === 1 ? 'leader' : 'follower', leased: leader === 1, term: 1 },
     ...{ commit: 0, applied: 0, lastIndex: 0, barrierUntil: 0, ready: true, silentMs: 0 },
     ...{ logBytes: 0, snapshotIndex: 0, voters: [1, 2, 3], current: [] },
+    standing: 'voter',
+    revision: 0,
+    hasMajority: true,
     version: { current: 1, available: 1, blockedBy: [] },
   }));
 

@@ -20,6 +20,7 @@ test('requests that arrive before the shards are open get their own replies', as
   const setup: WorkerSetup = {
     ...{
       self,
+      runId: 'run',
       role: 'member',
       peers: [self],
       timers,

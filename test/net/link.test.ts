@@ -204,18 +204,18 @@ describe('link refuses', () => {
     await until(() => a.link.isUp(3));
   });
 
-  it('a process with its own name, or with a copy of the directory of another process', async () => {
+  it('a process with a copy of the directory of another process', async () => {
     const peers = await members(3);
     const a = makePeer(peers, 1, { peers: [] });
     const b = makePeer(peers, 2, { peers: [] });
     await pairOf(a, b);
     const dialed = peers.slice(0, 1);
     const options = { peers: dialed, listen: undefined };
-    const twin = makePeer(peers, 4, { ...options, name: 'x', hello: () => helloOf(4, { name: 'a' }) });
+    const twin = makePeer(peers, 4, { ...options, hello: () => helloOf(1) });
     const copyOfA = makePeer(peers, 3, { ...options, hello: () => helloOf(1, { name: 'c' }) });
     await pairOf(twin, copyOfA);
     await until(() => twin.refused.length > 0 && copyOfA.refused.length > 0);
-    expect(twin.refused[0]?.error.message).toMatch(/the name a is in use; each process needs its own name/);
+    expect(twin.refused[0]?.error.message).toMatch(/its directory is a copy of the one of a/);
     expect(copyOfA.refused[0]?.error.message).toMatch(/its directory is a copy of the one of a/);
     a.link.setPeers(peers.slice(1, 2));
     await until(() => a.link.isUp(2));
@@ -253,9 +253,6 @@ describe('link refuses', () => {
 
   it('options that make no sense', async () => {
     const peers = await members(2);
-    expect(() => makePeer(peers, 1, { peers })).toThrow(
-      /peers contains a, which is the name of this process/,
-    );
     expect(() => makePeer(peers, 1, { listen: 'nowhere' })).toThrow(TypeError);
     const { link } = makePeer(peers, 1);
     expect(() => link.setPeers([{ name: 'b', address: 'nowhere' }])).toThrow(TypeError);

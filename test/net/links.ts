@@ -50,7 +50,6 @@ export function makePeer(peers: readonly LinkPeer[], id: number, options: Partia
   const hello = options.hello?.() ?? helloOf(id);
   let seed = id;
   const link = new Link({
-    name: hello.name,
     listen: peers[id - 1]?.address,
     peers: peers.filter(({ name }) => name !== hello.name),
     random: () => {

@@ -11,7 +11,6 @@ const self = Number(process.argv[2]);
 const hello = helloOf(self);
 const peers: LinkPeer[] = JSON.parse(process.argv[3] ?? '[]');
 const link = new Link({
-  name: hello.name,
   listen: peers[self - 1]?.address,
   peers: peers.filter(({ name }) => name !== hello.name),
   secret: 's',

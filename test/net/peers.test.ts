@@ -4,7 +4,7 @@ import { HoldfastError } from '../../src/errors.js';
 import { Backlog, backlogBytes } from '../../src/net/backlog.js';
 import { encodeFrame, FrameKind } from '../../src/net/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
-import { memberIdOf } from '../../src/net/member-id.js';
+import { memberIdOf } from '../../src/raft/configuration.js';
 import { helloOf } from './hello.js';
 import { makePeer, members, type Peer, until } from './links.js';
 
@@ -116,30 +116,28 @@ describe('disconnect', () => {
 describe('another process with the same name', () => {
   const otherB = { hello: () => helloOf(3, { name: 'b' }) };
 
-  it('is refused until the first one leaves', async () => {
+  it('has connections of its own (C14)', async () => {
     const { a, join } = await startHub();
     const b = await join(2);
     await until(() => a.link.isUp(2));
-    const other = await join(3, otherB);
-    await until(() => other.refused.length >= 2);
-    expect(other.refused[0]?.error).toMatchObject({
-      code: 'FOREIGN',
-      message:
-        'peer a refuses this peer: another process is connected under the name b; each process needs its own name',
-    });
-    expect(a.events).toEqual(['up 2']);
-    await b.link.close();
-    await until(() => a.link.isUp(3));
-    expect(a.events).toEqual(['up 2', 'down 2', 'up 3']);
-  });
-
-  it('replaces the first one if that is silent', async () => {
-    const { a, join } = await startHub({ limits: { linkPingMs: 30 } });
-    await join(2, { limits: { linkPingMs: 60_000 } });
-    await until(() => a.link.isUp(2));
     await join(3, otherB);
     await until(() => a.link.isUp(3));
-    expect(a.events).toEqual(['up 2', 'down 2', 'up 3']);
+    await b.link.close();
+    await until(() => !a.link.isUp(2));
+    expect(a.events).toEqual(['up 2', 'up 3', 'down 2']);
+  });
+
+  it('does not keep a peer from dialing the first one, which it also reaches itself', async () => {
+    const [a, b] = await members(2);
+    const peers = [a, b] as LinkPeer[];
+    const dialsB = { peers: [{ ...(b as LinkPeer), id: 2 }] };
+    const hub = makePeer(peers, 1, dialsB);
+    const other = makePeer(peers, 3, { ...otherB, peers: [a as LinkPeer, ...dialsB.peers] });
+    await Promise.all([hub.link.start(), other.link.start()]);
+    await until(() => hub.link.isUp(3));
+    await makePeer(peers, 2, { peers: [] }).link.start();
+    await until(() => hub.link.isUp(2) && other.link.isUp(2));
+    expect(hub.events).toEqual(['up 3', 'up 2']);
   });
 });
 

@@ -64,6 +64,10 @@ export class Peer {
     return this.#runs;
   }
 
+  get runId(): string {
+    return String(this.#runs);
+  }
+
   /** Starts a process, unless it refuses to run without a log that was lost. */
   start(): void {
     const { founding } = this.#world;

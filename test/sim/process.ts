@@ -29,6 +29,12 @@ export class Process {
   readonly #world: World;
   readonly #peer: Peer;
   readonly worker: ShardWorker;
+  readonly network: Network;
+  readonly clock: Clock;
+  /** Resolves when the application calls `close()`. Its callers make no further calls then. */
+  readonly closing: Promise<void>;
+  close = (): void => {};
+  isClosing = false;
   readonly clients: readonly ShardClient[];
   readonly replicas: readonly VirtualReplica[];
   readonly reads: readonly NativeHandle<string>[];
@@ -56,13 +62,21 @@ export class Process {
       (shard) =>
         new ShardClient(shard, (message) => this.after(0, 'io', () => this.worker.application(message))),
     );
+    this.closing = new Promise((resolve) => {
+      this.close = () => {
+        this.isClosing = true;
+        resolve();
+      };
+    });
+    this.network = this.#network();
+    this.clock = this.#clock();
     this.worker = new ShardWorker(
       this.#setup(),
-      this.#network(),
+      this.network,
       (message) => this.after(0, 'io', () => this.#receive(message)),
       () => {},
       {
-        clock: this.#clock(),
+        clock: this.clock,
         io: this.#files,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
@@ -183,6 +197,7 @@ export class Process {
     return {
       ...{
         self,
+        runId: this.#peer.runId,
         role: this.#peer.role,
         peers: [],
         timers: swarm.timers,
@@ -250,6 +265,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, name, role, newest }: Peer): ConnectedPeer {
-  return { id, name, address: `${name}:1`, role, slot: 0, newest };
+function connectedPeer({ id, runId, name, role, newest }: Peer): ConnectedPeer {
+  return { id, runId, name, address: `${name}:1`, role, slot: 0, newest };
 }

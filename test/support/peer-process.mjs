@@ -18,6 +18,7 @@ const waits = new Map();
 const disconnects = [];
 const failovers = [];
 const diskEvents = [];
+const unsafeCloses = [];
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -35,6 +36,7 @@ const answers = {
   async open(options) {
     const on = { failover: (event) => failovers.push(event), disk: (event) => diskEvents.push(event) };
     on.peer = ({ name, up }) => up || disconnects.push(name);
+    on.unsafeClose = ({ message }) => unsafeCloses.push(message);
     openedFromMs = nowMs();
     store = await open({ ...options, on });
   },
@@ -58,6 +60,7 @@ const answers = {
   failovers: () => failovers,
   disconnects: () => disconnects,
   diskEvents: () => diskEvents,
+  unsafeCloses: () => unsafeCloses,
   close: () => store.close(),
   // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.
   startHammer({ key, list, width, tag, pauseMs }) {

@@ -153,6 +153,10 @@ export class ProcessCluster implements AsyncDisposable {
     return peer;
   }
 
+  address(name: string): string {
+    return this.#peers[name] ?? '';
+  }
+
   /** Directory of a peer. */
   dir(name: string): string {
     return this.#hosts?.dir(name) ?? join(this.#dir.path, name);

@@ -146,6 +146,7 @@ function backup(finish: Finish): Command {
         'version to write, for a store (default: 10, that of Redis 7.0)',
       ).argParser(oneOf(VERSIONS)),
     )
+    .option('--stale', 'save what the peer has, also without a majority; it can lack the last writes')
     .addHelpText(
       'after',
       examples(

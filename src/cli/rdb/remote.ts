@@ -52,6 +52,7 @@ export interface RestoreOptions extends RemoteOptions {
 export interface BackupOptions extends RemoteOptions {
   from: string[];
   rdbVersion?: number;
+  stale?: boolean;
 }
 
 const REFUSALS_SHOWN = 10;
@@ -116,6 +117,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
           timeoutMs,
           retryMs,
           signal,
+          stale: options.stale,
           ...(rdbVersion !== undefined && { version: rdbVersion }),
           onProgress: ({ stage, done, total }) => {
             if (stage === 'transfer') bar.show(done, total ?? 0);
@@ -244,12 +246,13 @@ function renderRestore(report: RestoreReport): string {
   return lines.join('\n');
 }
 
-function renderBackup({ keys, bytes, sources, checksum, durationMs }: BackupReport): string {
+function renderBackup({ keys, bytes, sources, checksum, stalenessMs, durationMs }: BackupReport): string {
   const rows = [
     ['keys', keys],
     ['bytes', bytes],
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
+    ...(stalenessMs === undefined ? [] : [['greatest age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;
 }

@@ -117,6 +117,11 @@ export interface BackupProgress {
 export interface BackupRdbOptions extends RemoteOptions {
   /** RDB version of the file, 9 to 12. Only for stores, because Redis uses its own version. Default: 10. */
   version?: number;
+  /**
+   * Saves the data that the peer has, also without a majority. It can lack the last writes: see `stalenessMs` in the result.
+   * Only for stores. Default: false, so the backup has every write that was acknowledged before the call.
+   */
+  stale?: boolean | undefined;
   /** Called regularly. If it throws, the backup ends. */
   onProgress?: (progress: BackupProgress) => void;
 }
@@ -146,10 +151,11 @@ export async function backupRdb(
   const { fileFailure, Output } = await import('./output.js');
   const output = await Output.for(path);
   try {
-    const { report, sources } = await fetched(from, output, options, timeLimits);
+    const { report, sources, stalenessMs } = await fetched(from, output, options, timeLimits);
     await output.commit();
     const { keys, bytes, checksum } = report;
-    return { keys, bytes, sources, checksum, durationMs: performance.now() - startedMs };
+    const durationMs = performance.now() - startedMs;
+    return { keys, bytes, sources, checksum, durationMs, ...(options.stale && { stalenessMs }) };
   } catch (error) {
     options.signal?.throwIfAborted();
     throw isOfSystem(error) ? fileFailure(error, path) : error;
@@ -166,7 +172,7 @@ function isOfSystem(error: unknown): boolean {
 async function fetched(
   from: string | readonly string[],
   output: Output,
-  { secret, tls, version, signal, onProgress }: BackupRdbOptions,
+  { secret, tls, version, stale, signal, onProgress }: BackupRdbOptions,
   { timeoutMs, retryMs }: TimeLimits,
 ) {
   const addresses = typeof from === 'string' ? [from] : from;
@@ -178,21 +184,23 @@ async function fetched(
     if (addresses.length > 1) throw new TypeError('only one redis:// address is allowed');
     if (version !== undefined)
       throw new TypeError("option 'version' is for stores only: Redis writes its own version");
+    if (stale) throw new TypeError("option 'stale' is for stores only");
     const onSnapshot = (): void => onProgress?.({ stage: 'snapshot', done: 0, total: 1 });
     const reach = { timeoutMs, retryMs, silenceMs: SILENCE_MS, signal, onSnapshot, onProgress: transfer };
     const { dumpRedis } = await import('./redis-backup.js');
-    return dumpRedis(await redisAt(first, tls), output, reach);
+    return { ...(await dumpRedis(await redisAt(first, tls), output, reach)), stalenessMs: 0 };
   }
   for (const address of addresses) parseAddress(address);
   const { backupPeer } = await import('./peer-backup.js');
-  const report = await backupPeer(addresses, output, {
+  const backup = await backupPeer(addresses, output, {
     secret,
     tls: await checkPeerTls(tls, false)?.load(),
     timeoutMs,
     version,
+    stale,
     signal,
     onProgress: transfer,
     onSnapshot: (done) => onProgress?.({ stage: 'snapshot', done, total: 1 }),
   });
-  return { report, sources: 1 };
+  return { ...backup, sources: 1 };
 }

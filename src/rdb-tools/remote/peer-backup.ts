@@ -1,16 +1,14 @@
 /** Takes a backup of a running store from one of its peers. */
 import type { FileHandle } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
-import { connectDataClient, type DataClient } from '../../net/data-client.js';
+import { type BackupRequest, connectDataClient, type DataClient } from '../../net/data-client.js';
 import { writeAll } from '../../rdb/new-file.js';
 import { inspectRdb, type Report } from '../inspect.js';
 import { type Output, openForWriting } from './output.js';
 import type { PeerAccess } from './peer-target.js';
 
 /** Options of a backup from a peer. */
-export interface PeerBackupOptions extends PeerAccess {
-  /** RDB version. Default: that of the store. */
-  readonly version: number | undefined;
+export interface PeerBackupOptions extends PeerAccess, BackupRequest {
   readonly onSnapshot: (part: number) => void;
   readonly onProgress: (done: number, total: number) => void;
 }
@@ -20,7 +18,7 @@ export async function backupPeer(
   addresses: readonly string[],
   output: Output,
   options: PeerBackupOptions,
-): Promise<Report> {
+): Promise<{ report: Report; stalenessMs: number }> {
   const { signal } = options;
   signal?.throwIfAborted();
   const client = await firstOf(addresses, options);
@@ -32,9 +30,9 @@ export async function backupPeer(
     throw error;
   });
   try {
-    const { keys, bytes } = await receive(client, file, options);
+    const { keys, bytes, stalenessMs } = await receive(client, file, options);
     const report = await inspectRdb(output.temporary, signal === undefined ? {} : { signal });
-    if (report.keys === keys && report.bytes === bytes) return report;
+    if (report.keys === keys && report.bytes === bytes) return { report, stalenessMs };
     const text = `expected ${keys} keys in ${bytes} bytes, received ${report.keys} keys in ${report.bytes} bytes`;
     throw new HoldfastError('CORRUPT', text);
   } catch (error) {
@@ -48,20 +46,23 @@ export async function backupPeer(
 }
 
 function receive(client: DataClient, file: FileHandle, options: PeerBackupOptions) {
-  const { version, onSnapshot, onProgress } = options;
+  const { version, stale, onSnapshot, onProgress } = options;
   let done = 0;
   let total = 0;
-  return client.backup(version === undefined ? {} : { version }, {
-    progress: onSnapshot,
-    ready: ({ bytes }) => {
-      total = bytes;
+  return client.backup(
+    { version, stale },
+    {
+      progress: onSnapshot,
+      ready: ({ bytes }) => {
+        total = bytes;
+      },
+      write: async (piece) => {
+        await writeAll(file, piece);
+        done += piece.length;
+        onProgress(done, total);
+      },
     },
-    write: async (piece) => {
-      await writeAll(file, piece);
-      done += piece.length;
-      onProgress(done, total);
-    },
-  });
+  );
 }
 
 async function firstOf(addresses: readonly string[], access: PeerAccess): Promise<DataClient> {

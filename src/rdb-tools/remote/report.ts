@@ -58,6 +58,8 @@ export interface BackupReport {
   readonly sources: number;
   /** `disabled` or `none` if the server does not write a checksum. */
   readonly checksum: 'right' | 'disabled' | 'none';
+  /** With the option `stale`: the greatest possible age of the data in milliseconds, when the backup began. */
+  readonly stalenessMs?: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;
 }

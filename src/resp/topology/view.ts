@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import type { StoreStatus } from '../../cluster/engine.js';
+import { onePerName } from '../../cluster/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { PeerStatus } from '../../events.js';
 import { type Address, parseAddress } from '../../net/address.js';
@@ -49,10 +50,11 @@ export interface Topology {
  * shard 0 is the master of all shards. If a leader has no port, the first member with a port forwards for it.
  */
 export function topologyOf(server: ServerContext, status: StoreStatus, client?: Client): Topology {
-  const own = status.peers.find(({ name }) => name === status.name);
-  const ownPeer = own ?? { name: status.name, address: '', isMember: true, up: true };
+  const known = onePerName(status.peers);
+  const own = known.find(({ name }) => name === status.name);
+  const ownPeer = own ?? { name: status.name, address: '', isMember: true, hasVote: true, up: true };
   const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, client) };
-  const others = status.peers.filter((peer) => peer !== own);
+  const others = known.filter((peer) => peer !== own);
   const peers = [self, ...others.flatMap((peer) => (peer.isWitness ? [] : nodeOf(peer, server, status)))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
@@ -64,9 +66,9 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   });
   for (const [shard, master] of masters.entries()) master?.shards.push(shard);
   assignReplicas(peers);
-  const members = [ownPeer, ...others].filter(({ isMember }) => isMember);
-  const reached = members.filter(({ up }) => up).length;
-  return { self, peers, nodes, masters, reached, quorum: majority(members.length), status };
+  const voters = status.peers.filter(({ hasVote }) => hasVote);
+  const reached = voters.filter(({ up }) => up).length;
+  return { self, peers, nodes, masters, reached, quorum: majority(voters.length), status };
 }
 
 /** In Redis, a replica has one master. Members come first, because replicas do not know each other. */
