@@ -36,8 +36,9 @@ export function startClients(store, { keys, tag, width, openedFromMs }, tell) {
       const name = `${key}count`;
       const text = kind === 'leased' ? store.leased.get(name) : await store.get(name);
       record({ kind, key, id: '', beganMs, endedMs: nowMs(), value: Number(text) });
-    } catch {
-      // A read that fails shows nothing.
+    } catch ({ code }) {
+      // Only leaders have a lease, so most of those reads fail.
+      if (kind === 'read') record({ kind: 'unread', key, id: `${tag}:read`, code });
       await sleep(1);
     }
   };

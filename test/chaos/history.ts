@@ -17,9 +17,9 @@ export interface Seen {
   readonly value: number;
 }
 
-/** A write that was not acknowledged. */
+/** A write that was not acknowledged, or a linearizable read that has failed (`unread`). */
 export interface Failed {
-  readonly kind: 'unknown' | 'refused';
+  readonly kind: 'unknown' | 'refused' | 'unread';
   readonly key: string;
   readonly id: string;
   readonly code: string;

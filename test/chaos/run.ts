@@ -41,7 +41,7 @@ export interface ChaosResult {
 }
 
 /** Counters in different shards, if there are several. */
-const KEYS = ['{a}', '{b}', '{c}', '{d}'];
+export const KEYS = ['{a}', '{b}', '{c}', '{d}'];
 const NAMES = ['a', 'b', 'c'];
 /** Small enough that snapshots are taken, sent and loaded all the time. */
 const SNAPSHOT_LOG_BYTES = 30_000;
@@ -147,10 +147,14 @@ class Chaos {
   }
 }
 
-async function listsOf(peer: PeerProcess): Promise<Map<string, string[]>> {
+/** Returns the lists of all keys: from the memory of the peer, or by linearizable reads. */
+export async function listsOf(
+  peer: PeerProcess,
+  how: 'local' | 'call' = 'local',
+): Promise<Map<string, string[]>> {
   const lists = new Map<string, string[]>();
   for (const key of KEYS) {
-    lists.set(key, await peer.ask<string[]>('local', 'LRANGE', `${key}list`, '0', '-1'));
+    lists.set(key, await peer.ask<string[]>(how, 'LRANGE', `${key}list`, '0', '-1'));
   }
   return lists;
 }

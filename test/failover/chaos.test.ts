@@ -1,5 +1,6 @@
 /** Random faults of processes, networks, disks and clocks, while clients check what they see. */
 import { expect, test } from 'vitest';
+import { DEPLOYMENT_KINDS, runDeployments } from '../chaos/deployments.js';
 import { runChaos } from '../chaos/run.js';
 
 const seconds = Number(process.env.HOLDFAST_CHAOS_SECONDS ?? 7);
@@ -14,5 +15,15 @@ test.each(seeds)(
     expect(violations.slice(0, 10)).toEqual([]);
     expect(healMs).toBeLessThan(10_000);
     expect(Math.min(writes, reads, faults)).toBeGreaterThan(5);
+  },
+);
+
+test.each(DEPLOYMENT_KINDS)(
+  'a deployment fails no call and loses nothing: %j',
+  { timeout: 90_000 },
+  async (kind) => {
+    const { violations, calls } = await runDeployments(kind, 1);
+    expect(violations.slice(0, 10)).toEqual([]);
+    expect(calls).toBeGreaterThan(100);
   },
 );

@@ -1,6 +1,8 @@
 import { Alarm } from '../../src/cluster/alarm.js';
 import { encodeControl } from '../../src/cluster/entry-payload.js';
+import { MemberChanges } from '../../src/cluster/member-changes.js';
 import { ShardHost } from '../../src/cluster/shard-host.js';
+import { ShardWorker } from '../../src/cluster/shard-worker.js';
 import { Replica } from '../../src/cluster/state-machine.js';
 import { VersionChanges } from '../../src/cluster/version-changes.js';
 import { LogFile } from '../../src/log/log-file.js';
@@ -437,6 +439,29 @@ const defects = {
         };
       }),
     flavour: 'deployments',
+  },
+  'close-keeps-vote': {
+    text: 'C12: a process without a directory ends with its vote',
+    seed: 1,
+    install: () =>
+      replace(MemberChanges.prototype, 'request', (original) => {
+        return function (this: MemberChanges, request) {
+          return original.call(this, request.action === 'leave' ? { ...request, isDurable: true } : request);
+        };
+      }),
+    flavour: 'lifeCycles',
+  },
+  'vote-for-closing-process': {
+    text: 'C12: a process without a vote ends without a departure, so it can still receive a vote',
+    seed: 1,
+    install: () =>
+      replace(ShardWorker.prototype, 'change', (original) => {
+        return function (this: ShardWorker, request) {
+          const isExempt = request.action === 'leave' && !this.host(0)?.status().voters.includes(request.id);
+          return isExempt ? { done: true } : original.call(this, request);
+        };
+      }),
+    flavour: 'lifeCycles',
   },
   'missed-wake-up': {
     text: '2.5: a sleeping thread ignores an earlier timer',

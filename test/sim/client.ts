@@ -12,6 +12,8 @@ export class Client {
   #count = 0;
   readonly #calls = new Set<string>();
   finished = 0;
+  /** The first error of a call. */
+  failure: HoldfastError | undefined;
 
   constructor(world: World, peer: Peer, process: Process, name: number) {
     this.#world = world;
@@ -29,7 +31,7 @@ export class Client {
   start(): void {
     const { random, swarm, scheduler } = this.#world;
     scheduler.after(random.around(swarm.thinkMs), () => {
-      if (this.#world.isCalm || this.#process.hasEnded) return;
+      if (this.#world.isCalm || this.#process.hasEnded || this.#process.isClosing) return;
       this.start();
       if (this.#calls.size < swarm.pendingMax)
         this.#process.enter('io', () => void this.#call().catch((error) => this.#world.failed(error)));
@@ -76,6 +78,7 @@ export class Client {
       list.executed(push, Number(length), scheduler.now);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
+      this.failure ??= error;
       if (!error.mayTakeEffect) push.outcome = 'refused';
     }
   }
@@ -87,6 +90,7 @@ export class Client {
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
+      this.failure ??= error;
       return;
     }
     this.#read('barrier', shard, key, start);

@@ -2,6 +2,7 @@ import { decodeText } from '../../src/cluster/client.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';
+import { LifeCycles, type Storage } from './life-cycles.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
 import { requireProgress } from './slow-network.js';
@@ -27,6 +28,8 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   const world = new World(seed, options);
   if (world.swarm.roundTripMs !== undefined)
     return reportOf(seed, world, async () => checkLists(world, await requireProgress(world)));
+  const { storage } = world.swarm;
+  if (storage !== undefined) return reportOf(seed, world, () => runLifeCycles(world, storage));
   const faults = new Faults(world);
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
@@ -36,6 +39,27 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     await settle(world, healthy);
     await checkLists(world, healthy);
   });
+}
+
+/** Without faults, each `open()` and `close()` must end in time, and no call may fail. */
+async function runLifeCycles(world: World, storage: Storage): Promise<void> {
+  const lifeCycles = new LifeCycles(world, storage);
+  for (const peer of world.peers) world.start(peer);
+  lifeCycles.start();
+  await world.run(world.swarm.faultsMs);
+  world.isCalm = true;
+  const { pending } = lifeCycles;
+  await runUntil(world, world.scheduler.now + 2 * TIMEOUT_MS, () => pending.size === 0);
+  check(
+    pending.size === 0,
+    'liveness',
+    () => `no end of: ${[...pending].map(({ what }) => what).join(', ')}`,
+  );
+  const running = world.peers.filter(({ isAlive }) => isAlive);
+  await settle(world, running);
+  await checkLists(world, running);
+  const { failure } = world.clients.find((client) => client.failure !== undefined) ?? {};
+  check(failure === undefined, 'no failed call', () => `${failure?.code}: ${failure?.message}`);
 }
 
 /** Runs `schedule`, and closes the world. */

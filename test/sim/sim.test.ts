@@ -46,6 +46,12 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
   });
 
+  it('keep working while processes open and close in any timing (C12 to C14)', {
+    timeout: 120_000,
+  }, async () => {
+    expect(explain(await search(1, 6, { flavour: 'lifeCycles' }), 'lifeCycles')).toBe('nothing');
+  });
+
   it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
     const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();

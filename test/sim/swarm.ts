@@ -1,5 +1,6 @@
 import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
+import type { Storage } from './life-cycles.js';
 import type { Random } from './random.js';
 import { slowNetwork } from './slow-network.js';
 
@@ -53,6 +54,8 @@ export interface Swarm {
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
   readonly roundTripMs?: number;
+  /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
+  readonly storage?: Storage;
 }
 
 export const FAULTS = [
@@ -255,6 +258,31 @@ const MEMBER_FLAVOURS = {
       ...{ kill: 0.05, powerFailure: 0.03, isolate: 0.1, cutPair: 0.2, oneWay: 0.1, pause: 0.05 },
     }),
   }),
+  /** No faults, but processes open and close and the members change, all at once. */
+  lifeCycles: (random: Random): Partial<Swarm> => {
+    const swarm = brisk(random);
+    const peers = random.pick([1, 2, 2, 3, 3, 3, 5]);
+    return {
+      ...swarm,
+      network: {
+        ...swarm.network,
+        resets: true,
+        delayMs: random.pick([0.3, 3, 15]),
+        reconnectMs: random.pick([1, 30]),
+      },
+      storage: random.pick(['memory', 'memory', 'keptDirectories', 'newDirectories']),
+      peers,
+      hasWitness: peers > 2 && random.chance(0.2),
+      timers: TIMERS,
+      limits: {},
+      shards: random.pick([1, 2, 3]),
+      snapshotLogBytes: random.pick([3_000, 1e9]),
+      clients: 1,
+      thinkMs: random.pick([50, 200]),
+      faultsMs: 4_000,
+      faultEveryMs: random.pick([20, 100, 300]),
+    };
+  },
   /** Peers restart with the next release, and return to the previous one until the cluster version rises. */
   deployments: (random: Random): Partial<Swarm> => ({
     ...brisk(random),

@@ -180,10 +180,16 @@ export class World {
       if (peer.votes(0)) this.replaced++;
       peer.isGone = true;
     }
-    const peer = new Peer(this, this.peers.length + 1, name);
-    this.peers.push(peer);
+    const peer = this.add(name);
     this.start(peer);
     this.network.started(peer.id);
+    return peer;
+  }
+
+  /** Returns a further host with an empty disk. Its process is not started. */
+  add(name: string): Peer {
+    const peer = new Peer(this, this.peers.length + 1, name);
+    this.peers.push(peer);
     return peer;
   }
 

@@ -1,0 +1,196 @@
+/**
+ * Schedules without faults, in which processes open and close and the members change, in any timing (rules C12 to C14).
+ * The only rule of the operator is that one open copy with a vote stays. Each operation must then end, no call may fail,
+ * and the other checkers see to it that nothing is lost.
+ */
+import { KnownMembers } from '../../src/cluster/known-members.js';
+import { joined, type LifeCycleDeps, leave } from '../../src/cluster/life-cycle.js';
+import type { MemberChange, MemberReply, MemberRequest } from '../../src/cluster/member-changes.js';
+import { HoldfastError } from '../../src/errors.js';
+import { check } from './checkers/violation.js';
+import type { Peer } from './peer.js';
+import { type Process, TIMEOUT_MS } from './process.js';
+import type { World } from './world.js';
+
+/**
+ * `memory`: no process has a directory. `keptDirectories`: each directory returns some time after its process has closed.
+ * `newDirectories`: one member after the other is deployed, each process with an empty directory.
+ */
+export type Storage = 'memory' | 'keptDirectories' | 'newDirectories';
+
+const PROCESSES_MAX = 7;
+const DRAIN_MS = 3_000;
+const NO_LEADER: MemberReply = { done: false, reason: 'shard 0 has no leader' };
+
+/** The operator of a cluster, and the applications that call `open()` and `close()`. */
+export class LifeCycles {
+  readonly #world: World;
+  readonly #storage: Storage;
+  /** The peers that have a process, with the state of its store. */
+  readonly #states = new Map<Peer, 'opening' | 'open' | 'closing'>();
+  /** The names that a request in progress takes the vote from. */
+  readonly #removing: string[] = [];
+  /** Describes each operation that has not ended. */
+  readonly pending = new Set<{ readonly what: string }>();
+
+  constructor(world: World, storage: Storage) {
+    this.#world = world;
+    this.#storage = storage;
+  }
+
+  start(): void {
+    for (const peer of this.#world.peers) this.#track(`open() of ${peer.id}`, this.#opened(peer));
+    this.#track('the operator', this.#storage === 'newDirectories' ? this.#deploy() : this.#actAtRandom());
+  }
+
+  #track(what: string, operation: Promise<unknown>): void {
+    const entry = { what };
+    this.#world.trace(() => what);
+    this.pending.add(entry);
+    void operation.catch((error) => this.#world.failed(error)).finally(() => this.pending.delete(entry));
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#world.scheduler.after(ms, resolve));
+  }
+
+  /** A platform that only waits for `open()` and `close()`. */
+  async #deploy(): Promise<void> {
+    const { random, swarm } = this.#world;
+    while ([...this.#states.values()].includes('opening')) await this.#sleep(1);
+    while (!this.#world.isCalm) {
+      const old = random.pick([...this.#states.keys()]);
+      // Two directories of three are a majority. Of fewer, none may be discarded before its successor runs.
+      const isNewFirst = swarm.peers < 3 || random.chance(0.5);
+      if (isNewFirst) await this.#open(this.#world.add(old.name));
+      await this.#close(old);
+      if (!isNewFirst) await this.#open(this.#world.add(old.name));
+    }
+  }
+
+  async #actAtRandom(): Promise<void> {
+    const { random, swarm } = this.#world;
+    while (!this.#world.isCalm) {
+      const name = `p${random.int(1, swarm.peers + 1)}`;
+      const [peer, what] = [random.pick([...this.#states.keys()]), random.next()];
+      if (what < 0.45) this.#closeIfOthersStay(peer);
+      else if (what > 0.85) this.#changeMembers(peer, name);
+      else if (this.#world.ids.length < PROCESSES_MAX) {
+        const added = this.#world.add(name);
+        this.#track(`open() of ${added.id}`, this.#open(added));
+      }
+      await this.#sleep(random.chance(0.3) ? 0 : random.around(swarm.faultEveryMs));
+    }
+  }
+
+  /** Returns the copies that are open, have a vote, and are not about to lose it. */
+  #votingCopies(): Peer[] {
+    return [...this.#states].flatMap(([peer, state]) => {
+      const votes = this.#world
+        .leader(0)
+        ?.members(0)
+        ?.configuration.members.some(({ id }) => id === peer.id);
+      return state === 'open' && votes && peer.role !== 'witness' && !this.#removing.includes(peer.name)
+        ? [peer]
+        : [];
+    });
+  }
+
+  #closeIfOthersStay(peer: Peer): void {
+    if (this.#states.get(peer) === 'closing' || this.#votingCopies().every((other) => other === peer)) return;
+    const { random } = this.#world;
+    const restart = async () => {
+      await this.#close(peer);
+      if (peer.isGone) return;
+      await this.#sleep(random.around(random.pick([5, 300])));
+      await this.#open(peer);
+    };
+    this.#track(`close() of ${peer.id}`, restart());
+  }
+
+  #changeMembers(asker: Peer, name: string): void {
+    const { random } = this.#world;
+    const by = random.pick([...this.#states.keys()]).name;
+    const request = random.pick<MemberChange>([
+      { action: 'add', name },
+      { action: 'promote', name },
+      { action: 'remove', name },
+      { action: 'replace', name, by },
+    ]);
+    const removes = request.action === 'remove' || request.action === 'replace';
+    if (removes && this.#votingCopies().every((other) => other.name === name)) return;
+    if (removes) this.#removing.push(name);
+    // The caller stops soon, because a request can wait for a process that is never started.
+    const repeat = async () => {
+      for (let i = 0; i < 10 && !(await this.#ask(asker, request)).done; i++) await this.#sleep(30);
+    };
+    const refused = (error: unknown) => {
+      if (!(error instanceof HoldfastError)) throw error;
+    };
+    const ended = () => removes && this.#removing.splice(this.#removing.indexOf(name), 1);
+    this.#track(JSON.stringify(request), repeat().catch(refused).finally(ended));
+  }
+
+  async #open(peer: Peer): Promise<void> {
+    this.#world.start(peer);
+    this.#world.network.started(peer.id);
+    await this.#opened(peer);
+  }
+
+  /** Resolves when the store is open, or closes before. */
+  async #opened(peer: Peer): Promise<void> {
+    const process = peer.process as Process;
+    this.#states.set(peer, 'opening');
+    const deps = this.#depsOf(peer, process);
+    await Promise.race([joined(deps), process.closing]);
+    if (!process.isClosing) this.#states.set(peer, 'open');
+  }
+
+  /** The steps of `Peer.close` in `src/cluster/peer.ts`. */
+  async #close(peer: Peer): Promise<void> {
+    const process = peer.process as Process;
+    const isDurable = this.#storage !== 'memory';
+    this.#states.set(peer, 'closing');
+    process.close();
+    await Promise.race([process.worker.drain(), this.#sleep(DRAIN_MS)]);
+    const limits = { timeoutMs: TIMEOUT_MS, isolatedMs: this.#world.swarm.timers.electionTimeoutMs };
+    const unsafe = await leave(
+      this.#depsOf(peer, process),
+      { id: peer.id, runId: peer.runId, isDurable },
+      limits,
+    );
+    check(unsafe === undefined, 'liveness', () => `${peer.id} cannot leave: ${unsafe}`);
+    this.#world.trace(() => `${peer.id} has closed`);
+    this.#states.delete(peer);
+    peer.end('kill');
+    this.#world.network.ended(peer.id);
+    peer.isGone = this.#storage !== 'keptDirectories';
+  }
+
+  #depsOf(peer: Peer, process: Process): LifeCycleDeps {
+    const { network, worker, clock } = process;
+    const self = { id: peer.id, name: peer.name, address: '' };
+    const known = new KnownMembers(self, [], this.#world.founding.members);
+    return {
+      clock,
+      status: async () => worker.status(),
+      peers: () => {
+        known.committed = network.members;
+        return known.describe([self, ...network.connected.values()], () => undefined);
+      },
+      ask: (request) => this.#ask(peer, request),
+    };
+  }
+
+  /** Sends a request to the process that `asker` takes for the leader of shard 0. */
+  async #ask(asker: Peer, request: MemberRequest): Promise<MemberReply> {
+    const { network, random, swarm } = this.#world;
+    const id = asker.host(0)?.raft.status().leader ?? 0;
+    if (id === 0 || (id !== asker.id && !network.isUp(asker.id, id))) return NO_LEADER;
+    const leader = this.#world.peer(id);
+    await this.#sleep(random.around(swarm.network.delayMs));
+    const reply = leader.host(0)?.leads ? leader.process?.worker.change(request) : undefined;
+    await this.#sleep(random.around(swarm.network.delayMs));
+    return reply ?? NO_LEADER;
+  }
+}
