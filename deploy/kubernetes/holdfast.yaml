@@ -98,7 +98,7 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           lifecycle:
-            # An update ignores the disruption budget, and a ready peer may still lack its vote.
+            # An update ignores the disruption budget, so another pod can be down for another reason.
             preStop:
               exec:
                 command: [holdfast, status, --peer, '127.0.0.1:7600', --wait-safe, '60']
