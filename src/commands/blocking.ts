@@ -319,6 +319,6 @@ export function installBlocking(api: BlockingApi): void {
     const method = function (this: BlockingApi, ...args: unknown[]): unknown {
       return this[WAIT](definition, args as never);
     };
-    installMethod(api, name, definition.waits.length, method);
+    installMethod(api, name, definition.waits.length, method, definition.waits);
   }
 }

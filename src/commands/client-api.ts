@@ -5,6 +5,7 @@ import type { Argument, Bytes, CommandFact } from '../native/addon.js';
 import { argument, bytes } from './arguments.js';
 import type { AnyDefinition, Definition } from './definition.js';
 import type { Request } from './executor.js';
+import { tooManyArguments } from './redis-style.js';
 import { factOf } from './table.js';
 
 /** The method that runs a definition. A symbol, so that it is not part of the public API. */
@@ -38,28 +39,28 @@ export function install(
     const generic: Method = function (this: Api, ...args: unknown[]): unknown {
       return this[RUN](definition, args as never);
     };
-    installMethod(api, name, definition.encode.length, fastPaths[name] ?? generic);
+    installMethod(api, name, definition.encode.length, fastPaths[name] ?? generic, definition.encode);
   }
 }
 
 /**
  * Adds a method that throws if it receives more than `most` arguments. JavaScript would ignore them:
- * `del('a', 'b')` would delete only `a`.
+ * `del('a', 'b')` would delete only `a`. `check` checks the arguments without an effect, for a better message.
  */
-export function installMethod(api: object, name: string, most: number, method: Method): void {
+export function installMethod(
+  api: object,
+  name: string,
+  most: number,
+  method: Method,
+  check?: (...args: never) => unknown,
+): void {
   const exact = {
     [name](this: unknown, ...args: unknown[]): unknown {
-      if (args.length > most) throw tooMany(name, most);
+      if (args.length > most) throw tooManyArguments(name, most, args, check);
       return method.apply(this, args);
     },
   };
   Object.defineProperty(api, name, { value: exact[name], writable: true, configurable: true });
-}
-
-function tooMany(name: string, most: number): TypeError {
-  if (most === 0) return new TypeError(`${name} takes no arguments`);
-  const takes = `${name} takes at most ${most} argument${most === 1 ? '' : 's'}`;
-  return new TypeError(`${takes}; pass several values as an array, an object or a Map`);
 }
 
 /** Checks the arguments of `call`. */

@@ -2,6 +2,7 @@
 import { isAbortSignal } from '../kinds.js';
 import type { Argument, Bytes } from '../native/addon.js';
 import { bytes, count, instant, integer } from './arguments.js';
+import { optionsAreNoObject } from './redis-style.js';
 
 /** Appends an option to the request. `token` is its name in upper case. */
 type OptionEncoder<V> = (argv: Argument[], value: V, token: string, name: string) => void;
@@ -68,11 +69,9 @@ export function choice<V extends string>(tokens: Readonly<Record<V, string>>): O
   };
 }
 
-/** Throws if the options are not an object. */
-export function checkObject(owner: string, options: object): void {
-  if (typeof options !== 'object' || options === null) {
-    throw new TypeError(`options of ${owner} must be an object`);
-  }
+/** Throws if the options are not an object. The message names the options in `known`. */
+export function checkObject(owner: string, options: object, known: readonly string[] = []): void {
+  if (typeof options !== 'object' || options === null) throw optionsAreNoObject(owner, options, known);
 }
 
 function unknownOption(owner: string, name: string, known: readonly string[]): TypeError {
@@ -82,7 +81,7 @@ function unknownOption(owner: string, name: string, known: readonly string[]): T
 
 /** Throws if the options are not an object, or contain a name that is not in `known`. */
 export function checkNames(owner: string, options: object, known: readonly string[]): void {
-  checkObject(owner, options);
+  checkObject(owner, options, known);
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) throw unknownOption(owner, name, known);
   }
@@ -111,12 +110,13 @@ export function optionsOf<O extends object>(
   for (const [name, encode] of Object.entries<OptionEncoder<never>>(encoders)) {
     known.set(name, { token: name.toUpperCase(), encode });
   }
+  const names = [...known.keys()];
   return (argv, options) => {
     if (options === undefined) return argv;
-    checkObject(method, options);
+    checkObject(method, options, names);
     for (const [name, value] of Object.entries(options)) {
       const option = known.get(name);
-      if (option === undefined) throw unknownOption(method, name, [...known.keys()]);
+      if (option === undefined) throw unknownOption(method, name, names);
       if (value !== undefined) option.encode(argv, value as never, option.token, name);
     }
     return argv;

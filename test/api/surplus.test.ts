@@ -70,3 +70,23 @@ test('an optional argument may be undefined', () => {
   expect(keyspace.set('u', 'v', undefined)).toBe(true);
   expect(keyspace.pfadd('p', undefined)).toBe(true);
 });
+
+test.each([
+  ['set', ['k', 'v', 'EX', 60], 'set takes at most 3 arguments; pass options as an object: { ex: 60 }'],
+  ['set', ['k', 'v', 'px', 5, 'NX'], ': { px: 5, nx: true }'],
+  ['set', ['k', 'v', 'KEEPTTL'], 'options of set must be an object: { keepTtl: true }'],
+  ['getex', ['k', 'EXAT', 7], ': { exAt: 7 }'],
+  ['zrange', ['z', 0, -1, 'WITHSCORES'], ': { withScores: true }'],
+  ['zrange', ['z', 0, 9, 'REV', 'LIMIT', 0, 5], ': { rev: true, limit: { offset: 0, count: 5 } }'],
+  ['zrange', ['z', 0, 9, 'BYSCORE', 'REV'], 'with any of: by, rev, limit, withScores'],
+  ['scan', ['0', 'MATCH', 'secret:*', 'COUNT', 10], ': { match: ..., count: 10 }'],
+  ['hscan', ['h', '0', 'COUNT', 10], ': { count: 10 }'],
+  ['xtrim', ['s', 'MAXLEN', 10], ': { maxLen: 10 }'],
+  ['eval', ['return 1', 1, 'k'], 'with any of: keys, args'],
+  ['blpop', ['q', 5], 'with any of: timeoutMs, signal'],
+  ['blpop', ['q', 'r', 5], 'with any of: timeoutMs, signal'],
+  ['sadd', ['s', 'EX', 60], 'pass several values as an array, an object or a Map'],
+])('%s%j in the style of ioredis is refused with the right form', (name, args, ending) => {
+  for (const surface of [keyspace, store])
+    expect(refusal(surface, name, args).slice(-ending.length)).toBe(ending);
+});
