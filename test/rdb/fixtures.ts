@@ -1,16 +1,22 @@
-/** RDB files of real servers, where they are at hand: in `HOLDFAST_RDB_FIXTURES`, or beside the checkout. */
+/**
+ * RDB files of real servers. Our own are in `testdata`. Files of other projects have other licenses, so they are only
+ * used where they are at hand: in `HOLDFAST_RDB_FIXTURES`, or beside the checkout. Both folders have the same layout.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 
-const root =
+/** The folder that `make-fixtures.ts` writes. */
+export const OWN_FIXTURES = fileURLToPath(new URL('testdata', import.meta.url));
+
+const foreign =
   process.env.HOLDFAST_RDB_FIXTURES ?? fileURLToPath(new URL('../../../shared/rdb', import.meta.url));
 
-/** Whether they are there. */
-export const haveFixtures = existsSync(join(root, 'MANIFEST.tsv'));
-/** The reason for skipping tests without them. */
-export const FIXTURES_MISSING = `no RDB fixtures in ${root}`;
+/** Whether the files of other projects are there. */
+export const hasForeignFixtures = existsSync(join(foreign, 'MANIFEST.tsv'));
+
+const roots = hasForeignFixtures ? [OWN_FIXTURES, foreign] : [OWN_FIXTURES];
 
 /** A file with its expected JSON. */
 export interface Valid {
@@ -19,42 +25,34 @@ export interface Valid {
   expected(): unknown;
 }
 
-/** Where a file of this name is. */
-export function fixturePath(name: string): string {
-  return join(root, name);
-}
-
 /** Every sound file. */
 export function validFiles(): Valid[] {
-  const below = join(root, 'expected');
-  return names(below, /\.json(\.gz)?$/).map((expectation) => {
-    const name = expectation.replace(/\.json(\.gz)?$/, '.rdb');
-    const read = () => readFileSync(join(below, expectation));
-    const text = () => (expectation.endsWith('.gz') ? gunzipSync(read()) : read()).toString();
-    return { name, path: join(root, name), expected: () => JSON.parse(text()) as unknown };
-  });
+  return roots.flatMap((root) =>
+    names(join(root, 'expected'), /\.json(\.gz)?$/).map((expectation) => {
+      const name = expectation.replace(/\.json(\.gz)?$/, '.rdb');
+      const read = () => readFileSync(join(root, 'expected', expectation));
+      const text = () => (expectation.endsWith('.gz') ? gunzipSync(read()) : read()).toString();
+      return { name, path: join(root, name), expected: () => JSON.parse(text()) as unknown };
+    }),
+  );
 }
 
-/** Every broken file, and one of a version to come. */
+/** Every broken file, and those of a version to come. */
 export function brokenFiles(): string[] {
-  const folder = join(root, 'synthetic', 'invalid');
-  const others = haveFixtures ? ['librdb/future_v19.rdb', 'redis-7.2-assets/corrupt_ziplist.rdb'] : [];
-  return [
-    ...names(folder, /\.rdb$/).map((name) => join(folder, name)),
-    ...others.map((name) => join(root, name)),
-  ];
+  const others = hasForeignFixtures ? ['librdb/future_v19.rdb', 'redis-7.2-assets/corrupt_ziplist.rdb'] : [];
+  return [...pathsIn('synthetic/invalid', /\.rdb$/), ...others.map((name) => join(foreign, name))];
 }
 
 /** A file with records that only the server that wrote them can use. */
 export function enterpriseFile(): string {
-  return join(root, 'librdb', 'redis_ent_opcode_ram_lru.rdb');
+  return join(foreign, 'librdb', 'redis_ent_opcode_ram_lru.rdb');
 }
 
-/** The files that the lists name: all of them, the broken ones, the broken payloads. */
+/** The files of other projects that their lists name: all of them, the broken ones, the broken payloads. */
 export function listed(): { all: string[]; broken: string[]; payloads: string[] } {
   const column = (list: string, folder: string) => {
-    const [, ...rows] = readFileSync(join(root, list), 'utf8').trimEnd().split('\n');
-    return rows.map((row) => join(root, folder, row.split('\t')[0] ?? ''));
+    const [, ...rows] = readFileSync(join(foreign, list), 'utf8').trimEnd().split('\n');
+    return rows.map((row) => join(foreign, folder, row.split('\t')[0] ?? ''));
   };
   return {
     all: column('MANIFEST.tsv', ''),
@@ -65,11 +63,13 @@ export function listed(): { all: string[]; broken: string[]; payloads: string[] 
 
 /** Every broken `RESTORE` payload. */
 export function brokenPayloads(): string[] {
-  const folder = join(root, 'corrupt-dumps');
-  return names(folder, /\.dump$/).map((name) => join(folder, name));
+  return pathsIn('corrupt-dumps', /\.dump$/);
+}
+
+function pathsIn(folder: string, pattern: RegExp): string[] {
+  return roots.flatMap((root) => names(join(root, folder), pattern).map((name) => join(root, folder, name)));
 }
 
 function names(folder: string, pattern: RegExp): string[] {
-  if (!haveFixtures) return [];
   return readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => pattern.test(name));
 }

@@ -13,9 +13,9 @@ import {
   brokenFiles,
   brokenPayloads,
   enterpriseFile,
-  FIXTURES_MISSING,
-  haveFixtures,
+  hasForeignFixtures,
   listed,
+  OWN_FIXTURES,
   validFiles,
 } from './fixtures.js';
 import { Temporary } from './temporary.js';
@@ -47,7 +47,7 @@ function expectation(expected: unknown): unknown {
   return { ...json, crc: json.crc === 'not checked' ? 'ok' : json.crc };
 }
 
-describe.skipIf(!haveFixtures)(`files of real servers (${haveFixtures ? 'here' : FIXTURES_MISSING})`, () => {
+describe('files of real servers', () => {
   const byteByByteMax = 200_000;
   const manyWaysMax = 20_000;
   const random = new SeededRandom(11);
@@ -62,15 +62,16 @@ describe.skipIf(!haveFixtures)(`files of real servers (${haveFixtures ? 'here' :
     if (bytes.length <= byteByByteMax) expect(canonical(bytes, () => 1)).toEqual(wanted);
   });
 
-  test('all of them are read or refused here', () => {
+  test.runIf(hasForeignFixtures)('all files of other projects are read or refused here', () => {
     const { all, broken, payloads } = listed();
     const read = [...validFiles().map(({ path }) => path), enterpriseFile()];
-    expect([...read, ...brokenFiles(), ...brokenPayloads()].sort()).toEqual(all.sort());
+    const foreign = (paths: string[]) => paths.filter((path) => !path.startsWith(OWN_FIXTURES)).sort();
+    expect(foreign([...read, ...brokenFiles(), ...brokenPayloads()])).toEqual(all.sort());
     expect(brokenFiles()).toEqual(expect.arrayContaining(broken));
-    expect(brokenPayloads().sort()).toEqual(payloads.sort());
+    expect(foreign(brokenPayloads())).toEqual(payloads.sort());
   });
 
-  test('what only Redis Enterprise understands is passed over', () => {
+  test.runIf(hasForeignFixtures)('what only Redis Enterprise understands is passed over', () => {
     const bytes = readFileSync(enterpriseFile());
     const { keys } = canonical(bytes, () => bytes.length) as { keys: unknown[] };
     expect(keys.length).toBeGreaterThan(0);

@@ -32,7 +32,7 @@ import {
   writeRdb,
 } from '../../dist/rdb-tools/index.js';
 import { file, smallFile, stringKey, text } from './build.js';
-import { brokenFiles, FIXTURES_MISSING, haveFixtures, validFiles } from './fixtures.js';
+import { brokenFiles, validFiles } from './fixtures.js';
 import { Temporary } from './temporary.js';
 
 afterAll(closePool);
@@ -70,7 +70,7 @@ const ONE_BYTE_MAX = 20_000;
 /** The largest file takes some seconds where nothing else runs. */
 const FILE_MS = 120_000;
 
-describe.skipIf(!haveFixtures)(`files of real servers (${haveFixtures ? 'here' : FIXTURES_MISSING})`, () => {
+describe('files of real servers', () => {
   test.each(validFiles())('$name', { timeout: FILE_MS }, async ({ path, expected }) => {
     const { keys, functions, rdb_version: version } = expected() as Expected;
     const bytes = readFileSync(path);

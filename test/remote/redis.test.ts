@@ -8,7 +8,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { inspectRdb } from '../../dist/rdb-tools.js';
 import { formatOf } from '../../src/rdb-tools/remote/redis-version.js';
-import { fixturePath, haveFixtures } from '../rdb/fixtures.js';
+import { OWN_FIXTURES } from '../rdb/fixtures.js';
 import { Temporary } from '../rdb/temporary.js';
 import { freeAddress } from '../support/cluster.js';
 import { REDIS_MISSING, redisVersion, type Redis as Server, startRedis } from '../support/redis.js';
@@ -222,30 +222,26 @@ describe.skipIf(version === undefined)('one Redis', () => {
     expect(leftovers()).toEqual([]);
   });
 
-  it.skipIf(!haveFixtures)(
-    'gets older forms of what it could not read, and the names of what it cannot hold',
-    {
-      timeout: WITHIN_MS,
-    },
-    async () => {
-      await client.flushall();
-      const path = fixturePath('synthetic/valid/v12-hash-field-ttl.rdb');
-      const { keys } = await inspectRdb(path);
-      const report = await restoreRdb(path, url);
-      expect(report.refused).toBeGreaterThan(0);
-      expect(report.restored + report.refused + report.expired + report.empty).toBe(keys);
-      expect(report.refusals[0]?.message).toMatch(/^a hash with fields that expire/);
-      using newer = new Keyspace();
-      newer.sadd('set', ['a', 'b']);
-      newer.xadd('stream', { f: 'v' }, { id: '5-1' });
-      newer.xgroupCreate('stream', 'g', '0');
-      const eleven = temporary.path('eleven.rdb');
-      await newer.save(eleven, { version: 11 });
-      expect(await restoreRdb(eleven, url)).toMatchObject({ restored: 2, refused: 0 });
-      expect((await client.smembers('set')).sort()).toEqual(['a', 'b']);
-      expect(await client.xrange('stream', '-', '+')).toEqual([['5-1', ['f', 'v']]]);
-    },
-  );
+  it('gets older forms of what it could not read, and the names of what it cannot hold', {
+    timeout: WITHIN_MS,
+  }, async () => {
+    await client.flushall();
+    const path = `${OWN_FIXTURES}/redis-8.8-field-expiry.rdb`;
+    const { keys } = await inspectRdb(path);
+    const report = await restoreRdb(path, url);
+    expect(report.refused).toBeGreaterThan(0);
+    expect(report.restored + report.refused + report.expired + report.empty).toBe(keys);
+    expect(report.refusals[0]?.message).toMatch(/^a hash with fields that expire/);
+    using newer = new Keyspace();
+    newer.sadd('set', ['a', 'b']);
+    newer.xadd('stream', { f: 'v' }, { id: '5-1' });
+    newer.xgroupCreate('stream', 'g', '0');
+    const eleven = temporary.path('eleven.rdb');
+    await newer.save(eleven, { version: 11 });
+    expect(await restoreRdb(eleven, url)).toMatchObject({ restored: 2, refused: 0 });
+    expect((await client.smembers('set')).sort()).toEqual(['a', 'b']);
+    expect(await client.xrange('stream', '-', '+')).toEqual([['5-1', ['f', 'v']]]);
+  });
 
   it('stops being restored to when it is full', { timeout: WITHIN_MS }, async () => {
     await client.flushall();

@@ -183,12 +183,20 @@ fn requests_carry_expiries_from_either_family() {
 
 #[test]
 fn files_of_real_servers_come_back_as_they_were() {
-    let Some(root) = fixtures() else { return };
-    let bytes = std::fs::read(root.join("synthetic/valid/v12-hash-field-ttl.rdb")).expect("is there");
+    let names = [
+        "redis-8.8-field-expiry.rdb",
+        "synthetic/valid/v12-hash-field-ttl.rdb",
+    ];
+    for path in fixtures(&names, "rdb") {
+        four_keys_come_back(&std::fs::read(path).expect("is there"));
+    }
+}
+
+fn four_keys_come_back(bytes: &[u8]) {
     let target = Keyspace::with_log_clock(0);
     let options = LoadOptions { db: None, now_ms: 0 };
-    load(&bytes, options, &target).expect("is valid");
-    let mut wanted = keys_of(&canonical(std::iter::once(&bytes[..])).expect("is valid"));
+    load(bytes, options, &target).expect("is valid");
+    let mut wanted = keys_of(&canonical(std::iter::once(bytes)).expect("is valid"));
     for exact in [false, true] {
         let options = WriteOptions {
             version: 12,

@@ -1,4 +1,5 @@
-//! Files of real servers, if available: in the folder `HOLDFAST_RDB_FIXTURES`, or beside the repository.
+//! Files of real servers. Our own are in `test/rdb/testdata`. Files of other projects are added if they are in the
+//! folder `HOLDFAST_RDB_FIXTURES`, or beside the repository.
 
 use super::{canonical, read};
 use crate::random::Rng;
@@ -6,18 +7,33 @@ use crate::rdb::payload;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-pub fn fixtures() -> Option<PathBuf> {
+fn roots() -> Vec<PathBuf> {
+    let native = Path::new(env!("CARGO_MANIFEST_DIR"));
     let named = std::env::var_os("HOLDFAST_RDB_FIXTURES").map(PathBuf::from);
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/rdb");
-    let found = named.unwrap_or(beside);
-    if !found.is_dir() {
-        eprintln!("skipped: no RDB fixtures in {}", found.display());
-        return None;
-    }
-    Some(found)
+    let foreign = named.unwrap_or_else(|| native.join("../../shared/rdb"));
+    let mut roots = vec![native.join("../test/rdb/testdata")];
+    roots.extend(foreign.is_dir().then_some(foreign));
+    roots
 }
 
-pub fn files_below(folder: &Path, extension: &str, found: &mut Vec<PathBuf>) {
+/// Returns the files with this extension that have one of the `names`, or are in a folder with one of them.
+/// Panics if there is none, because a test without files would pass.
+pub fn fixtures(names: &[&str], extension: &str) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for root in roots() {
+        for path in names.iter().map(|name| root.join(name)) {
+            if path.is_dir() {
+                files_below(&path, extension, &mut found);
+            } else if path.is_file() {
+                found.push(path);
+            }
+        }
+    }
+    assert!(!found.is_empty(), "no fixtures in {names:?}");
+    found
+}
+
+fn files_below(folder: &Path, extension: &str, found: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).expect("folder is readable").flatten() {
         let path = entry.path();
         if path.is_dir() {
@@ -30,12 +46,14 @@ pub fn files_below(folder: &Path, extension: &str, found: &mut Vec<PathBuf>) {
 
 #[test]
 fn valid_files_give_their_canonical_json() {
-    let Some(root) = fixtures() else { return };
-    let mut expectations = Vec::new();
-    files_below(&root.join("expected"), "json", &mut expectations);
     let mut rng = Rng::new(7);
-    for expectation in expectations {
-        let name = expectation.strip_prefix(root.join("expected")).expect("is below");
+    for expectation in fixtures(&["expected"], "json") {
+        let folder = expectation
+            .ancestors()
+            .find(|path| path.ends_with("expected"))
+            .expect("is below");
+        let root = folder.parent().expect("is in a folder");
+        let name = expectation.strip_prefix(folder).expect("is below");
         let bytes = fs::read(root.join(name).with_extension("rdb")).expect("file of an expectation");
         let expected = fs::read_to_string(&expectation).expect("is text");
         assert_eq!(read(&bytes).as_deref(), Ok(&expected[..]), "{}", name.display());
@@ -59,13 +77,12 @@ fn valid_files_give_their_canonical_json() {
 
 #[test]
 fn broken_files_are_refused() {
-    let Some(root) = fixtures() else { return };
-    let mut broken = Vec::new();
-    files_below(&root.join("synthetic/invalid"), "rdb", &mut broken);
-    broken.extend(
-        ["librdb/future_v19.rdb", "redis-7.2-assets/corrupt_ziplist.rdb"].map(|name| root.join(name)),
-    );
-    for path in broken {
+    let broken = [
+        "synthetic/invalid",
+        "librdb/future_v19.rdb",
+        "redis-7.2-assets/corrupt_ziplist.rdb",
+    ];
+    for path in fixtures(&broken, "rdb") {
         let bytes = fs::read(&path).expect("is readable");
         let refusal = read(&bytes).expect_err(&format!("{} was read", path.display()));
         println!("{}: {refusal}", path.file_name().unwrap_or_default().display());
@@ -79,10 +96,7 @@ fn broken_files_are_refused() {
 
 #[test]
 fn broken_values_are_refused() {
-    let Some(root) = fixtures() else { return };
-    let mut payloads = Vec::new();
-    files_below(&root.join("corrupt-dumps"), "dump", &mut payloads);
-    for path in payloads {
+    for path in fixtures(&["corrupt-dumps"], "dump") {
         let payload = fs::read(&path).expect("is readable");
         let body = &payload[..payload.len() - 10];
         assert!(

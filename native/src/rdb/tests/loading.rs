@@ -1,6 +1,6 @@
 //! Compares loads with several threads and with one.
 
-use super::fixtures::{files_below, fixtures};
+use super::fixtures::fixtures;
 use super::mutation::mutate_file;
 use super::writing::{sample_of, write};
 use crate::keyspace::{Expiry, Keyspace, STRING_BYTES_MAX, Scope};
@@ -222,10 +222,7 @@ fn allocates_no_memory_for_implausible_strings() {
 
 #[test]
 fn files_of_real_servers_and_broken_ones() {
-    let Some(root) = fixtures() else { return };
-    let mut files = Vec::new();
-    files_below(&root, "rdb", &mut files);
-    for path in files {
+    for path in fixtures(&[""], "rdb") {
         let bytes = std::fs::read(&path).expect("file is readable");
         assert_eq!(
             load_with_threads(&bytes, 1 << 14),

@@ -144,17 +144,21 @@ fn ids_that_do_not_ascend_are_refused() {
 
 #[test]
 fn streams_of_real_files_come_back_as_they_were() {
-    let Some(root) = super::fixtures::fixtures() else {
-        return;
-    };
-    for (name, version) in [
-        ("redis-replicator/dump-stream1", 9),
-        ("redis-rdb-tools/redis_50_with_streams", 9),
-        ("generated-redis-7.0.15/g05-streams", 10),
-        ("librdb/stream_v11", 11),
-        ("synthetic/valid/v11-set-listpack-stream3", 11),
-    ] {
-        let bytes = std::fs::read(root.join(name).with_extension("rdb")).expect("is readable");
+    let files = [
+        ("redis-7.0.rdb", 10),
+        ("valkey-9.rdb", 11),
+        ("redis-replicator/dump-stream1.rdb", 9),
+        ("redis-rdb-tools/redis_50_with_streams.rdb", 9),
+        ("generated-redis-7.0.15/g05-streams.rdb", 10),
+        ("librdb/stream_v11.rdb", 11),
+        ("synthetic/valid/v11-set-listpack-stream3.rdb", 11),
+    ];
+    for path in super::fixtures::fixtures(&files.map(|(name, _)| name), "rdb") {
+        let (name, version) = *files
+            .iter()
+            .find(|(name, _)| path.ends_with(name))
+            .expect("is listed");
+        let bytes = std::fs::read(path).expect("is readable");
         let written = write(&load(&bytes), options(version, false), usize::MAX);
         let streams = |bytes: &[u8]| {
             let json = read(bytes).expect("is valid");
@@ -167,7 +171,7 @@ fn streams_of_real_files_come_back_as_they_were() {
             keys
         };
         let mut expected = streams(&bytes);
-        if name == "redis-replicator/dump-stream1" {
+        if name == "redis-replicator/dump-stream1.rdb" {
             // A stream in this file declares 120 entries, but contains 118. The loaded stream has the correct
             // number.
             for stream in &mut expected {

@@ -4,7 +4,7 @@ use super::compose::{Compose, ComposeOptions};
 use super::{Check, Convert, ConvertOptions, Diff, Facts, Failure, Side, Tool, facts};
 use crate::keyspace::Keyspace;
 use crate::rdb::event::Sink;
-use crate::rdb::tests::fixtures::{files_below, fixtures};
+use crate::rdb::tests::fixtures::fixtures;
 use crate::rdb::tests::writing::{sample, write};
 use crate::rdb::tests::{file, text};
 use crate::rdb::{Inspect, InspectOptions, Options, RdbError, Reader, WriteOptions};
@@ -416,20 +416,22 @@ fn facts_that_make_no_file_are_refused() {
 
 #[test]
 fn files_of_real_servers_go_through_every_tool() {
-    let Some(root) = fixtures() else { return };
-    let mut paths = Vec::new();
-    for part in [
+    let parts = [
+        "redis-7.0.rdb",
+        "redis-8.8.rdb",
+        "redis-8.8-field-expiry.rdb",
+        "valkey-9.rdb",
+        "valkey-9-field-expiry.rdb",
         "generated-redis-7.0.15",
         "librdb",
         "redis-rdb-tools",
         "redis-replicator",
         "synthetic/valid",
-    ] {
-        files_below(&root.join(part), "rdb", &mut paths);
-    }
+    ];
+    let paths = fixtures(&parts, "rdb");
     let mut seen = 0;
-    for path in paths {
-        let bytes = std::fs::read(&path).expect("is readable");
+    for path in &paths {
+        let bytes = std::fs::read(path).expect("is readable");
         let (_, end) = feed(Check::new(folder()), &bytes, 1 + bytes.len() / 3);
         if end.is_err() {
             continue;
@@ -455,7 +457,7 @@ fn files_of_real_servers_go_through_every_tool() {
         );
         assert_eq!((after, found.len()), (counts, 0), "{name} composed: {found:?}");
     }
-    assert!(seen > 60, "{seen} sound files");
+    assert!(seen > paths.len() * 3 / 4, "{seen} sound files");
 }
 
 #[test]
