@@ -1,5 +1,6 @@
 /** Replies of Redis and of a keyspace, brought to one form; and where the two differ on purpose. */
 import type { ReplyValue } from 'holdfast';
+import type { ServerKind } from '../support/redis.js';
 import {
   type Comparable,
   isRefusal,
@@ -7,13 +8,15 @@ import {
   nameOf,
   type ReplyForm,
   type Request,
+  sameDoubles,
 } from './families/family.js';
-import { FAMILIES } from './families/index.js';
+import { ALL_FAMILIES } from './families/index.js';
+import { NEWER_REPLIES } from './newer-servers.js';
 
 const CLOCK_TOLERANCE_MS = 5000;
 
 const FORMS: ReadonlyMap<string, ReplyForm> = new Map(
-  FAMILIES.flatMap(({ replies = {} }) => Object.entries(replies)),
+  ALL_FAMILIES.flatMap(({ replies = {} }) => Object.entries(replies)),
 );
 
 /** How far apart two times may be that a command reads from the clock; 0 for all other commands. */
@@ -23,33 +26,42 @@ function clockTolerance(request: Request): number {
   return form === 'seconds' ? CLOCK_TOLERANCE_MS / 1000 : 0;
 }
 
-const sameNumber = (a: Comparable, b: Comparable): boolean =>
-  typeof a === 'string' && typeof b === 'string' && Number(a) === Number(b);
-
-function sameDoubles(redis: Comparable, ours: Comparable): boolean {
-  if (!Array.isArray(redis) || !Array.isArray(ours)) return redis === ours || sameNumber(redis, ours);
-  return redis.length === ours.length && redis.every((item, i) => sameDoubles(item, ours[i] ?? null));
+/** Whether two times, or the times of several hash fields, differ by at most `tolerance`. */
+function closeTimes(redis: Comparable, ours: Comparable, tolerance: number): boolean {
+  if (tolerance === 0) return false;
+  if (Array.isArray(redis) && Array.isArray(ours)) {
+    const isClose = (time: Comparable, i: number) =>
+      time === ours[i] || closeTimes(time, ours[i] ?? null, tolerance);
+    return redis.length === ours.length && redis.every(isClose);
+  }
+  return Math.abs(Number(redis) - Number(ours)) <= tolerance && Number(redis) > 0 && Number(ours) > 0;
 }
 
-/** Everything in which the keyspace, which follows Redis 7.2 and later, differs from redis-server 7.0.15. */
+/** Everything in which the keyspace, which follows Redis 7.2 and later, differs from one of the servers. */
 export const MEANT: readonly Meant[] = [
   {
+    servers: ['Redis 7.0'],
     reason: '7.0 prints doubles with 17 digits, 7.2 with the fewest that read back as the same double',
     applies: (_request, redis, ours) => sameDoubles(redis, ours),
   },
   {
     reason: 'the two read the clock one after the other',
-    applies: (request, redis, ours) =>
-      Math.abs(Number(redis) - Number(ours)) <= clockTolerance(request) &&
-      Number(redis) > 0 &&
-      Number(ours) > 0,
+    applies: (request, redis, ours) => closeTimes(redis, ours, clockTolerance(request)),
   },
-  ...FAMILIES.flatMap(({ meant = [] }) => meant),
+  ...ALL_FAMILIES.flatMap(({ meant = [] }) => meant),
+  ...NEWER_REPLIES,
 ];
 
 /** The reason why the replies may differ, or `undefined` if they may not. */
-export function meantDifference(request: Request, redis: Comparable, ours: Comparable): string | undefined {
-  return MEANT.find((meant) => meant.applies(request, redis, ours))?.reason;
+export function meantDifference(
+  server: ServerKind,
+  request: Request,
+  redis: Comparable,
+  ours: Comparable,
+): string | undefined {
+  return MEANT.find(
+    ({ servers = [server], applies }) => servers.includes(server) && applies(request, redis, ours),
+  )?.reason;
 }
 
 /** A reply in comparable form. */

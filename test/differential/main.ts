@@ -1,15 +1,17 @@
 /** `npm run test:differential -- --seconds N --seed S --families a,b`: the comparison with Redis, for as long as wanted. */
 import { parseArgs } from 'node:util';
-import { REDIS_MISSING, redisVersion, startRedis } from '../support/redis.js';
+import { redisVersion, SERVERS, startRedis } from '../support/redis.js';
 import { MEANT } from './compare.js';
 import type { Family } from './families/family.js';
-import { FAMILIES } from './families/index.js';
+import { ALL_FAMILIES } from './families/index.js';
+import { NOT_SENT } from './newer-servers.js';
 import { ONE_DATABASE } from './pair.js';
 import { compareWithRedis } from './run.js';
 
 const REQUESTS_PER_SEED = 20_000;
-const USAGE = `usage: npm run test:differential -- [--seconds N] [--seed S] [--families A,B] [--meant]
-families: ${FAMILIES.map(({ name }) => name).join(', ')}
+const USAGE = `usage: npm run test:differential -- [--seconds N] [--seed S] [--families A,B] [--server NAME] [--meant]
+servers: ${SERVERS.join(', ')}
+families: ${ALL_FAMILIES.map(({ name }) => name).join(', ')}
 --meant lists the differences that are meant`;
 
 function refuse(text: string): never {
@@ -18,8 +20,8 @@ function refuse(text: string): never {
 }
 
 function chosen(names: string | undefined): readonly Family[] {
-  if (names === undefined) return FAMILIES;
-  return names.split(',').map((name) => FAMILIES.find((one) => one.name === name) ?? refuse(USAGE));
+  if (names === undefined) return ALL_FAMILIES;
+  return names.split(',').map((name) => ALL_FAMILIES.find((one) => one.name === name) ?? refuse(USAGE));
 }
 
 const { values } = parseArgs({
@@ -27,20 +29,23 @@ const { values } = parseArgs({
     seconds: { type: 'string' },
     seed: { type: 'string' },
     families: { type: 'string' },
+    server: { type: 'string', default: 'redis-server' },
     meant: { type: 'boolean' },
   },
 });
 if (values.meant) {
-  for (const { reason } of MEANT) console.log(reason);
+  for (const { servers = ['all'], reason } of [...MEANT, ...NOT_SENT])
+    console.log(`${servers.join(', ')}: ${reason}`);
   process.exit(0);
 }
 const seconds = Number(values.seconds ?? 30);
 const firstSeed = Number(values.seed ?? process.pid);
 if (!(seconds > 0) || !Number.isSafeInteger(firstSeed)) refuse(USAGE);
 const families = chosen(values.families);
-if (redisVersion() === undefined) refuse(REDIS_MISSING);
+const { server } = values;
+if (redisVersion(server) === undefined) refuse(`${server} is not installed: see CONTRIBUTING.md`);
 
-await using redis = await startRedis(ONE_DATABASE);
+await using redis = await startRedis(ONE_DATABASE, undefined, server);
 const end = process.uptime() + seconds;
 let requests = 0;
 const meant = new Map<string, number>();
@@ -51,9 +56,9 @@ for (let seed = firstSeed; process.uptime() < end; seed++) {
   if (outcome.difference === undefined) continue;
   const only = values.families === undefined ? '' : ` --families ${values.families}`;
   console.error(`seed ${seed}, ${outcome.difference}`);
-  console.error(`again: npm run test:differential -- --seconds 1 --seed ${seed}${only}`);
+  console.error(`again: npm run test:differential -- --seconds 1 --server ${server} --seed ${seed}${only}`);
   process.exitCode = 1;
   break;
 }
-console.log(`${requests} requests from seed ${firstSeed} on, redis-server ${redisVersion()}`);
+console.log(`${requests} requests from seed ${firstSeed} on, ${server} ${redisVersion(server)}`);
 for (const [reason, times] of meant) console.log(`${times} times: ${reason}`);

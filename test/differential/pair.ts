@@ -1,10 +1,11 @@
 /** A real Redis and a keyspace, side by side: every request goes to both. */
 import { Keyspace } from 'holdfast';
 import { Redis as Client } from 'ioredis';
-import type { Redis } from '../support/redis.js';
+import type { Redis, ServerKind } from '../support/redis.js';
 import { comparable, equal, meantDifference } from './compare.js';
 import type { Comparable, Request } from './families/family.js';
 import { UNKNOWN } from './generate.js';
+import { NOT_SENT } from './newer-servers.js';
 
 /** Settings of the redis-server that is asked: a keyspace is one database. */
 export const ONE_DATABASE = ['--databases', '1'];
@@ -24,9 +25,11 @@ export const EQUAL = 'equal';
 /** See the module. Both are empty at first. */
 export class Pair implements AsyncDisposable {
   readonly #client: Client;
+  readonly #server: ServerKind;
   #keyspace = new Keyspace();
 
   constructor(redis: Redis) {
+    this.#server = redis.kind;
     this.#client = new Client({ port: redis.port, host: '127.0.0.1', stringNumbers: true });
   }
 
@@ -37,13 +40,18 @@ export class Pair implements AsyncDisposable {
     this.#keyspace = new Keyspace();
   }
 
+  /** Whether both sides have the same data after a request, as far as is known. */
+  canCompare(request: Request): boolean {
+    return !NOT_SENT.some(({ servers, applies }) => servers.includes(this.#server) && applies(request));
+  }
+
   /** The replies to a sequence of requests. */
   async ask(requests: readonly Request[]): Promise<Answers[]> {
-    const theirs = await Promise.all(requests.map((request) => this.#askRedis(request)));
+    const theirs = await this.#askAll(requests);
     return requests.map((request, i) => {
       const redis = comparable(request, theirs[i]);
       const ours = comparable(request, this.#askKeyspace(request));
-      const verdict = equal(redis, ours) ? EQUAL : meantDifference(request, redis, ours);
+      const verdict = equal(redis, ours) ? EQUAL : meantDifference(this.#server, request, redis, ours);
       return { request, redis, ours, verdict };
     });
   }
@@ -51,6 +59,14 @@ export class Pair implements AsyncDisposable {
   /** All keys of the keyspace, each with its type. */
   keys(): { key: Buffer; type: string }[] {
     return this.#keyspace.bytes.keys('*').map((key) => ({ key, type: this.#keyspace.type(key) }));
+  }
+
+  /** Valkey 9.1 stopped executing one of these long pipelines, with requests in its buffer. So it gets single requests. */
+  async #askAll(requests: readonly Request[]): Promise<unknown[]> {
+    if (this.#server !== 'Valkey') return Promise.all(requests.map((request) => this.#askRedis(request)));
+    const replies = [];
+    for (const request of requests) replies.push(await this.#askRedis(request));
+    return replies;
   }
 
   async #askRedis([name = '', ...words]: Request): Promise<unknown> {

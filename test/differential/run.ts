@@ -2,7 +2,7 @@
 import { SeededRandom } from '../support/random.js';
 import type { Redis } from '../support/redis.js';
 import type { Comparable, Family, Request } from './families/family.js';
-import { FAMILIES } from './families/index.js';
+import { ALL_FAMILIES } from './families/index.js';
 import { Generator } from './generate.js';
 import { type Answers, EQUAL, Pair } from './pair.js';
 import { shrink } from './shrink.js';
@@ -14,7 +14,7 @@ const SHOWN_MAX = 40;
 const SHRINK_TIMEOUT_MS = 30_000;
 
 /** How the content of a key is read whole, by its type. */
-const STATE = new Map(FAMILIES.flatMap(({ state = {} }) => Object.entries(state)));
+const STATE = new Map(ALL_FAMILIES.flatMap(({ state = {} }) => Object.entries(state)));
 
 /** What a comparison came to. */
 export interface Outcome {
@@ -30,11 +30,12 @@ export async function compareWithRedis(
   redis: Redis,
   seed: number,
   requests: number,
-  families: readonly Family[] = FAMILIES,
+  families: readonly Family[] = ALL_FAMILIES,
 ): Promise<Outcome> {
   await using pair = new Pair(redis);
   await pair.clear();
-  const comparison = new Comparison(pair, new Generator(new SeededRandom(seed), families));
+  const known = families.filter(({ isAfter70 }) => !isAfter70 || redis.kind !== 'Redis 7.0');
+  const comparison = new Comparison(pair, new Generator(new SeededRandom(seed), known));
   while (comparison.differing === undefined && comparison.requests < requests) await comparison.advance();
   const { differing, meant, sent } = comparison;
   const difference = differing && (await told(pair, sent, differing));
@@ -57,7 +58,9 @@ class Comparison {
 
   /** Sends a batch, and compares the states after it. */
   async advance(): Promise<void> {
-    const batch = Array.from({ length: BATCH }, () => this.#generator.next());
+    const batch = Array.from({ length: BATCH }, () => this.#generator.next()).filter((request) =>
+      this.#pair.canCompare(request),
+    );
     await this.#run(batch);
     if (this.differing === undefined) this.sent.push(...batch);
     await this.#run([['DBSIZE'], ['KEYS', '*']]);

@@ -8,7 +8,7 @@ import { Generator } from '../differential/generate.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { freePeers } from '../support/cluster.js';
 import { SeededRandom } from '../support/random.js';
-import { redisVersion, SERVERS } from '../support/redis.js';
+import { kindOf, redisVersion, SERVERS } from '../support/redis.js';
 import { library, PATIENT, RESP, replicaOf } from './support.js';
 
 const BATCHES = Number(process.env.HOLDFAST_FUZZ_RUNS ?? 15);
@@ -63,8 +63,8 @@ function sendBatch(client: Redis, next: () => Request, random: SeededRandom): Pr
 for (const program of SERVERS) {
   const version = redisVersion(program);
   const major = Number.parseInt(version ?? '', 10);
-  const hasFieldExpiries = program === 'valkey-server' && major >= 9;
-  const isRedis8 = program === 'redis-server' && major >= 8;
+  const hasFieldExpiries = kindOf(program) === 'Valkey' && major >= 9;
+  const isRedis8 = kindOf(program) === 'Redis 8';
 
   describe.skipIf(version === undefined)(program, { timeout: 60_000 + 200 * BATCHES }, () => {
     test.each([0, 1, 3])('has the effects of random commands, with %i logs', async (shards) => {

@@ -1,10 +1,10 @@
 /** Sends the same scripts to a store and to redis-server, and compares the bytes of the replies. */
 import { readFileSync } from 'node:fs';
 import { open } from 'holdfast';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { test as anyTest, beforeAll, describe, expect } from 'vitest';
 import { RawClient } from '../resp/raw-client.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { redisVersion, startRedis } from '../support/redis.js';
+import { kindOf, redisVersion, SERVERS, startRedis } from '../support/redis.js';
 
 const CASES = readFileSync(new URL('cases.lua', import.meta.url), 'latin1').match(/^[^-\n].*/gm) ?? [];
 const ROUNDS = Number(process.env.HOLDFAST_SCRIPT_ROUNDS ?? 3);
@@ -88,19 +88,42 @@ async function ask(client: RawClient, argv: string[]): Promise<string> {
   return (await client.ask(['ECHO', 'the end'], end)).slice(0, -end.length);
 }
 
-describe.skipIf(!redisVersion()?.startsWith('7.0.')).each([
-  ['in memory', '2'],
-  ['with a log', '3'],
-])('a store %s and RESP%s', (kind, protocol) => {
+/** Texts that Valkey 9 has changed, each with a form that both sides are brought to. */
+const VALKEY_TEXTS: readonly (readonly [RegExp, string])[] = [
+  [/ script: \w+, on @/g, ' script: on @'],
+  [/\b(Unknown|calling|This) (Redis|Valkey) command/g, '$1 command'],
+  [/\b(Lua) redis lib command|\bCommand(?= arguments must)/g, 'Command'],
+  [/\b(this) redis lib call/g, '$1 call'],
+  [/\bserver\.register_function/g, 'redis.register_function'],
+  [/ Please use EVAL\./g, ''],
+  [/Unexpected engine in script shebang: #!(\w+)/g, "Could not find scripting engine '$1'"],
+  [/ERR Error registering functions: (?=ERR Function already exists)/g, ''],
+];
+
+function withoutKnownDifferences(program: string, argv: readonly string[], reply: string): string {
+  const server = kindOf(program);
+  // A payload ends with the RDB version of the server, a checksum of both, and the end of the line.
+  if (server !== 'Redis 7.0' && argv.join(' ') === 'FUNCTION DUMP') return reply.slice(0, -12);
+  if (server !== 'Valkey') return reply;
+  return VALKEY_TEXTS.reduce((text, [changed, common]) => text.replace(changed, common), reply);
+}
+
+const SETUPS = SERVERS.flatMap((program) => [
+  [program, 'in memory', '2'] as const,
+  [program, 'with a log', '3'] as const,
+]);
+
+describe.each(SETUPS)('%s, a store %s and RESP%s', { timeout: 60_000 }, (program, kind, protocol) => {
+  const test = anyTest.skipIf(redisVersion(program) === undefined);
   let clients: RawClient[] = [];
   const both = (argv: string[]) => Promise.all(clients.map((client) => ask(client, argv)));
   const compare = async (...argv: string[]): Promise<void> => {
-    const [own, expected] = await both(argv);
+    const [own, expected] = (await both(argv)).map((reply) => withoutKnownDifferences(program, argv, reply));
     expect.soft(own, argv.join(' ').slice(0, 200)).toBe(expected);
   };
 
   beforeAll(async () => {
-    const [redis, directory] = [await startRedis(), temporaryDirectory()];
+    const [redis, directory] = [await startRedis([], undefined, program), temporaryDirectory()];
     const store = await open({ resp: { port: 0 }, ...(kind === 'with a log' && { dir: directory.path }) });
     clients = [
       await RawClient.connect(store.respAddress),

@@ -9,19 +9,59 @@ export const REDIS_MISSING = 'redis-server is not installed (Debian: apt-get ins
 
 const START_TIMEOUT_MS = 10_000;
 
-/** The version of the redis-server on this machine, or `undefined`. */
-export function redisVersion(program = 'redis-server'): string | undefined {
-  const { stdout, status } = spawnSync(program, ['--version'], { encoding: 'utf8' });
-  return status === 0 ? /v=([0-9.]+)/.exec(stdout)?.[1] : undefined;
+/** The servers that the tests compare with. Known differences are listed for each of them. */
+export type ServerKind = 'Redis 7.0' | 'Redis 8' | 'Valkey';
+
+/**
+ * The names by which tests ask for a server. The program is the value of `variable`, or else has this name on the
+ * `PATH`. Tests that need any Redis use `redis-server`. CI requires each name to have its `version`.
+ */
+const PROGRAMS: Readonly<Record<string, { variable: string; version: string }>> = {
+  'redis-server': { variable: 'HOLDFAST_TEST_REDIS', version: '7.0.' },
+  'redis-server-8': { variable: 'HOLDFAST_TEST_REDIS_8', version: '8.8.' },
+  'valkey-server': { variable: 'HOLDFAST_TEST_VALKEY', version: '9.' },
+};
+
+/** The names of all servers. */
+export const SERVERS = Object.keys(PROGRAMS);
+
+const pathOf = (program: string): string => process.env[PROGRAMS[program]?.variable ?? ''] || program;
+
+const versionLines = new Map<string, string>();
+
+function versionLine(program: string): string {
+  const line =
+    versionLines.get(program) ?? spawnSync(pathOf(program), ['--version'], { encoding: 'utf8' }).stdout ?? '';
+  versionLines.set(program, line);
+  return line;
 }
 
-/** The programs that the tests of replication use, if they are on the `PATH`. */
-export const SERVERS = ['redis-server', 'valkey-server'];
+/** The version of a server on this machine, or `undefined` if it is not installed. */
+export function redisVersion(program = 'redis-server'): string | undefined {
+  return /v=([0-9.]+)/.exec(versionLine(program))?.[1];
+}
+
+/** What a program really is: `redis-server` is Redis 8 on some systems, and Valkey on others. */
+export function kindOf(program: string): ServerKind {
+  if (versionLine(program).startsWith('Valkey')) return 'Valkey';
+  return redisVersion(program)?.startsWith('7.0.') ? 'Redis 7.0' : 'Redis 8';
+}
+
+/** Returns a line for each server that is not installed, or has another version than the tests need. */
+export function missingServers(): string[] {
+  return Object.entries(PROGRAMS)
+    .filter(([program, { version }]) => !redisVersion(program)?.startsWith(version))
+    .map(
+      ([program, { variable, version }]) =>
+        `${program} ${version}x, on the PATH or in ${variable} (found: ${redisVersion(program) ?? 'none'})`,
+    );
+}
 
 /** A running redis-server. */
 export interface Redis extends AsyncDisposable {
   readonly port: number;
   readonly pid: number;
+  readonly kind: ServerKind;
   /** What it said until it was ready. */
   readonly log: string;
 }
@@ -50,11 +90,12 @@ async function startServer(
   port: number,
   readyText: string,
 ): Promise<Redis> {
-  const server = spawn(program, flags, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const server = spawn(pathOf(program), flags, { stdio: ['ignore', 'pipe', 'ignore'] });
   const log = await ready(server, readyText);
   return {
     port,
     log,
+    kind: kindOf(program),
     pid: server.pid ?? 0,
     async [Symbol.asyncDispose]() {
       if (server.exitCode !== null) return;

@@ -1,4 +1,6 @@
 /** What a family of commands brings to the comparison with Redis. */
+
+import type { ServerKind } from '../../support/redis.js';
 import type { Vocabulary } from '../vocabulary.js';
 
 /** A request in words, the command's name first, in upper case. */
@@ -42,6 +44,8 @@ export type ReplyForm =
 /** A difference that is meant. */
 export interface Meant {
   readonly reason: string;
+  /** The servers that differ in this way. Default: all. */
+  readonly servers?: readonly ServerKind[];
   applies(request: Request, redis: Comparable, ours: Comparable): boolean;
 }
 
@@ -50,6 +54,8 @@ export interface Family {
   /** What `--families` calls it. */
   readonly name: string;
   readonly rows: readonly Row[];
+  /** Whether Redis 7.0 lacks these commands. */
+  readonly isAfter70?: boolean;
   /** How often a request is one of this family's, next to 1. */
   readonly weight?: number;
   /** Keys that this family writes more often than others; some are made from its name by default. */
@@ -60,7 +66,7 @@ export interface Family {
   readonly replies?: Readonly<Record<string, ReplyForm>>;
   /** Requests that read a value whole, by the type that `TYPE` names. */
   readonly state?: Readonly<Record<string, (key: string | Buffer) => readonly Request[]>>;
-  /** Where the keyspace, which follows Redis 7.2 and later, differs from redis-server 7.0.15 on purpose. */
+  /** Where the keyspace, which follows Redis 7.2 and later, differs from a server on purpose. */
   readonly meant?: readonly Meant[];
 }
 
@@ -70,3 +76,13 @@ export const nameOf = (request: Request): string => String(request[0]).toUpperCa
 /** Whether a reply is a refusal. */
 export const isRefusal = (reply: Comparable | undefined): reply is { error: string } =>
   typeof reply === 'object' && reply !== null && !Array.isArray(reply);
+
+/** Whether two replies differ only in the notation of numbers, or in their values by at most `tolerance`. */
+export function sameDoubles(redis: Comparable, ours: Comparable, tolerance = 0): boolean {
+  if (Array.isArray(redis) && Array.isArray(ours))
+    return (
+      redis.length === ours.length && redis.every((item, i) => sameDoubles(item, ours[i] ?? null, tolerance))
+    );
+  if (typeof redis !== 'string' || typeof ours !== 'string') return redis === ours;
+  return redis === ours || Math.abs(Number(redis) - Number(ours)) <= tolerance;
+}

@@ -3,6 +3,7 @@ import { bitmaps } from './bitmaps.js';
 import { blocking } from './blocking.js';
 import { dumps } from './dumps.js';
 import type { Family } from './family.js';
+import { fieldExpiry } from './field-expiry.js';
 import { geo } from './geo.js';
 import { hashes } from './hashes.js';
 import { hyperloglogs } from './hyperloglogs.js';
@@ -15,7 +16,7 @@ import { sorting } from './sorting.js';
 import { streams } from './streams.js';
 import { strings } from './strings.js';
 
-/** All families. Their order decides what a seed makes. */
+/** The families that every server has. Their order decides what a seed makes. */
 export const FAMILIES: readonly Family[] = [
   strings,
   bitmaps,
@@ -32,3 +33,6 @@ export const FAMILIES: readonly Family[] = [
   streams,
   blocking,
 ];
+
+/** With the families that Redis 7.0 does not have. */
+export const ALL_FAMILIES: readonly Family[] = [...FAMILIES, fieldExpiry];

@@ -35,11 +35,13 @@ export const lists: Family = {
   state: { list: (key) => [['LRANGE', key, '0', '-1']] },
   meant: [
     {
+      servers: ['Redis 7.0'],
       reason: '7.2 refuses the lowest rank of LPOS, which has no opposite',
       applies: (request, _redis, ours) =>
         nameOf(request) === 'LPOS' && isRefusal(ours) && request.includes('-9223372036854775808'),
     },
     {
+      servers: ['Redis 7.0'],
       reason: '7.2 packs lists of one node into a listpack, which 7.0 does not',
       applies: (request, redis, ours) =>
         nameOf(request) === 'OBJECT' && redis === 'quicklist' && ours === 'listpack',

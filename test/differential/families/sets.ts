@@ -33,6 +33,7 @@ export const sets: Family = {
   state: { set: (key) => [['SMEMBERS', key]] },
   meant: [
     {
+      servers: ['Redis 7.0'],
       reason: '7.2 packs small sets of strings into a listpack, which 7.0 does not',
       applies: (request, redis, ours) =>
         nameOf(request) === 'OBJECT' && redis === 'hashtable' && ours === 'listpack',

@@ -73,6 +73,7 @@ export const sortedSets: Family = {
   state: { zset: (key) => [['ZRANGE', key, '0', '-1', 'WITHSCORES']] },
   meant: [
     {
+      servers: ['Redis 7.0'],
       reason: '7.2 knows ZRANK and ZREVRANK with a fourth word, WITHSCORE',
       applies: (request, redis, ours) =>
         /^Z(REV)?RANK$/.test(nameOf(request)) && request.length === 4 && isRefusal(redis) && isRefusal(ours),

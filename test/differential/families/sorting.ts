@@ -68,6 +68,7 @@ export const sorting: Family = {
           (has(request, 'GET') && isReordered(redis, ours))),
     },
     {
+      servers: ['Redis 7.0'],
       reason: '7.0 takes a number beyond all doubles in an earlier request for one among the elements',
       applies: (request, redis, ours) =>
         nameOf(request).startsWith('SORT') &&

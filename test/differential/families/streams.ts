@@ -36,6 +36,8 @@ function trimming(w: Vocabulary): string[] {
 
 /** Times of clocks, and values that Redis 7.0 or holdfast does not have. */
 const LEFT_OUT = ['radix-tree-nodes', 'seen-time', 'active-time', 'idle', 'inactive'];
+/** The fields of Redis 8 for idempotent producers and `XNACK`, which holdfast does not have. */
+const OF_REDIS_8 = /^(idmp|pids|iids|nacked)-/;
 
 /** Whether a consumer, told as pairs, has nothing pending. */
 function isBare(told: Comparable): boolean {
@@ -51,7 +53,7 @@ function infoForm(reply: Comparable): Comparable {
   const kept: Comparable[] = [];
   for (let i = 0; i < reply.length; i++) {
     const item = reply[i] ?? null;
-    if (typeof item === 'string' && LEFT_OUT.includes(item)) i++;
+    if (typeof item === 'string' && (LEFT_OUT.includes(item) || OF_REDIS_8.test(item))) i++;
     else if (item === 'consumers' && typeof reply[i + 1] === 'string') i++;
     else if (!isBare(item)) kept.push(infoForm(item));
   }
@@ -153,6 +155,7 @@ export const streams: Family = {
   },
   meant: [
     {
+      servers: ['Redis 7.0'],
       reason: '7.2 names XREADGROUP where the list of streams has odd length, and quotes the name',
       applies: (_request, redis, ours) =>
         [redis, ours].every((reply) => isRefusal(reply) && reply.error.startsWith('ERR Unbalanced ')),
