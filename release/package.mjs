@@ -1,8 +1,9 @@
-// Creates the tarballs to publish in build/npm: `holdfast`, and one package with the addon for each platform in build/.
-// The version and all other facts come from package.json. `npm run package` builds first.
+// Creates the tarball of `holdfast` in build/npm. It contains the addons in build/, so an installation asks no registry
+// for a package of ours. `--split` is for publishing: each addon gets a package of its own, so that a user downloads
+// only one. The version and all other facts come from package.json. `npm run package` builds first.
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { notices } from './notices.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
@@ -32,32 +33,61 @@ function required({ types, default: code }) {
   return { types: path, default: code };
 }
 
+/** Replaces each link to a file that is not in the package by its text and the path in the repository. */
+function replaceDeadLinks(page) {
+  const link = /\[([^\]]+)\]\((?!\w+:)([^)#\s]+)[^)]*\)/g;
+  const replaced = readFileSync(page, 'utf8').replace(link, (whole, text, target) => {
+    const path = join(dirname(page), target);
+    if (existsSync(path)) return whole;
+    const place = relative(MAIN, path);
+    return text.replaceAll('`', '') === place
+      ? `\`${place}\` in the repository`
+      : `${text} (\`${place}\` in the repository)`;
+  });
+  writeFileSync(page, replaced);
+}
+
+/** Packs the addon of a platform, and returns the name of its package. */
+function packAddon(platform) {
+  const folder = join(OUT, 'platforms', platform);
+  cpSync(join(ROOT, 'build', addonOf(platform)), join(folder, addonOf(platform)));
+  writeFileSync(join(folder, 'LICENSE'), licenses);
+  pack(folder);
+  return `${manifest.napi.packageName}-${platform}`;
+}
+
+const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
+const addonOf = (platform) => `holdfast.${platform}.node`;
+
 rmSync(OUT, { recursive: true, force: true });
 // Without source maps, which would need the sources.
 run('tsc', ['-p', 'tsconfig.build.json', '--sourceMap', 'false', '--outDir', join(MAIN, 'dist')]);
 for (const name of ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']) {
   cpSync(join(ROOT, name), join(MAIN, name), { recursive: true });
 }
+for (const name of readdirSync(MAIN, { recursive: true })) {
+  if (name.endsWith('.md')) replaceDeadLinks(join(MAIN, name));
+}
 
 run('napi', ['create-npm-dirs', '--npm-dir', 'build/npm/platforms']);
-const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-const platforms = readdirSync(join(OUT, 'platforms'));
-manifest.optionalDependencies = Object.fromEntries(
-  platforms.map((platform) => [`${manifest.napi.packageName}-${platform}`, manifest.version]),
+const built = readdirSync(join(OUT, 'platforms')).filter((platform) =>
+  existsSync(join(ROOT, 'build', addonOf(platform))),
 );
-const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains these libraries:\n\n${notices(manifest.napi.targets)}`;
+if (built.length === 0) throw new Error('build/ contains no addon: npm run package builds one');
+if (process.argv.includes('--split')) {
+  // A name that is never published would fail the installation with pnpm, or let a stranger supply the code.
+  manifest.optionalDependencies = Object.fromEntries(
+    built.map((platform) => [packAddon(platform), manifest.version]),
+  );
+} else {
+  for (const addon of built.map(addonOf)) cpSync(join(ROOT, 'build', addon), join(MAIN, 'build', addon));
+  writeFileSync(join(MAIN, 'LICENSE'), licenses);
+}
+
 for (const field of DEVELOPMENT) delete manifest[field];
 for (const [name, entry] of Object.entries(manifest.exports)) {
   if (entry.types !== undefined) manifest.exports[name] = { require: required(entry), ...entry };
 }
 writeFileSync(join(MAIN, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
 pack(MAIN);
-
-for (const platform of platforms) {
-  const addon = `holdfast.${platform}.node`;
-  if (!existsSync(join(ROOT, 'build', addon))) continue;
-  const folder = join(OUT, 'platforms', platform);
-  copyFileSync(join(ROOT, 'build', addon), join(folder, addon));
-  writeFileSync(join(folder, 'LICENSE'), licenses);
-  pack(folder);
-}

@@ -1,7 +1,7 @@
-/** The tarball of the main package: what it contains, and what its package.json lacks. */
+/** The tarballs to publish. `libraries/installation.test.ts` installs the tarball that contains the addon. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ROOT } from './support/markdown.js';
 
@@ -9,7 +9,10 @@ const OUT = join(ROOT, 'build', 'npm');
 const TARBALL_BYTES_MAX = 900_000;
 
 test('the tarball contains the compiled code and the documentation only', { timeout: 120_000 }, () => {
-  const printed = execFileSync(process.execPath, ['release/package.mjs'], { cwd: ROOT, encoding: 'utf8' });
+  const printed = execFileSync(process.execPath, ['release/package.mjs', '--split'], {
+    cwd: ROOT,
+    encoding: 'utf8',
+  });
   const tarball = join(OUT, printed.split('\n').find((line) => /^holdfast-\d/.test(line)) ?? '');
   expect(statSync(tarball).size).toBeLessThan(TARBALL_BYTES_MAX);
 
@@ -34,5 +37,20 @@ test('the tarball contains the compiled code and the documentation only', { time
     manifest.exports['./ioredis'].require.types,
   ];
   expect(entries.filter((path) => !existsSync(join(OUT, 'holdfast', path)))).toEqual([]);
-  expect(manifest.optionalDependencies).toHaveProperty('@holdfast/native-linux-x64-gnu', manifest.version);
+  const built = readdirSync(join(ROOT, 'build')).flatMap(
+    (name) => /^holdfast\.(.+)\.node$/.exec(name)?.[1] ?? [],
+  );
+  expect(manifest.optionalDependencies).toEqual(
+    Object.fromEntries(built.map((platform) => [`@holdfast/native-${platform}`, manifest.version])),
+  );
+
+  const links = paths
+    .filter((path) => path.endsWith('.md'))
+    .flatMap((path) => {
+      const page = join(OUT, path.replace('package', 'holdfast'));
+      const targets = readFileSync(page, 'utf8').matchAll(/\]\((?!\w+:)([^)#\s]+)/g);
+      return [...targets].map(([, target = '']) => join(dirname(page), target));
+    });
+  expect(links.length).toBeGreaterThan(100);
+  expect(links.filter((path) => !existsSync(path))).toEqual([]);
 });

@@ -18,8 +18,6 @@ jobs:
           - { os: macos-latest, target: x86_64-apple-darwin }
           - { os: macos-latest, target: aarch64-apple-darwin }
     runs-on: ${{ matrix.os }}
-    env:
-      CARGO_PROFILE_RELEASE_STRIP: symbols
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
@@ -31,7 +29,7 @@ jobs:
           python3 -m venv "$RUNNER_TEMP/zig" && "$RUNNER_TEMP/zig/bin/pip" install cargo-zigbuild
           echo "$RUNNER_TEMP/zig/bin" >> "$GITHUB_PATH"
       - run: npm ci --ignore-scripts
-      - run: node native/build.mjs --target ${{ matrix.target }}${{ matrix.suffix }} ${{ matrix.flags }}
+      - run: node native/build.mjs --dist --target ${{ matrix.target }}${{ matrix.suffix }} ${{ matrix.flags }}
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}
@@ -51,7 +49,7 @@ jobs:
         with:
           path: build
           merge-multiple: true
-      - run: node release/package.mjs
+      - run: node release/package.mjs --split
       - run: npm run build:ts && npx vitest run test/versions/golden.test.ts
       - name: try the packages
         run: |
