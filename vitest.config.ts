@@ -30,7 +30,7 @@ const SLOW = [
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',
   'test/monitoring/{cluster,serve}.test.ts',
-  'test/package.test.ts',
+  'test/{package,setup}.test.ts',
   'test/upstream/{follow,interruptions,random}.test.ts',
   'test/redis-engine/*.test.ts',
   'test/replication/*.test.ts',

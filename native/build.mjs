@@ -1,6 +1,6 @@
 // Builds the addon into build/. Run by `npm ci` through the package's own `prepare`. `--dev` builds in seconds after a
-// change, without optimization across crates: for tests, not for measurements. Other arguments are passed to `napi build`,
-// such as `--target aarch64-unknown-linux-gnu --use-napi-cross`.
+// change, with little optimization: for tests, not for measurements. `--dist` is the slowest build, for packages. Other
+// arguments are passed to `napi build`, such as `--target aarch64-unknown-linux-gnu --use-napi-cross`.
 import { spawnSync } from 'node:child_process';
 import { delimiter, resolve } from 'node:path';
 
@@ -11,12 +11,13 @@ if (spawnSync('cargo', ['--version'], { stdio: 'ignore' }).status !== 0) {
   process.exit(1);
 }
 
+const PROFILES = { '--dev': [], '--dist': ['--profile', 'dist'] };
 const args = process.argv.slice(2);
 const flags = [
   'build',
   '--platform',
-  ...(args.includes('--dev') ? [] : ['--release']),
-  ...args.filter((arg) => arg !== '--dev'),
+  ...(PROFILES[args.find((arg) => arg in PROFILES)] ?? ['--release']),
+  ...args.filter((arg) => !(arg in PROFILES)),
   '--features',
   'node',
   '--manifest-path',

@@ -1,0 +1,59 @@
+/** `tools/setup.mjs` in a copy of the files that it reads. `.ci/run` starts with its real installation and build. */
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { temporaryDirectory } from './support/cluster.js';
+import { ROOT } from './support/markdown.js';
+
+const LONG = { timeout: 60_000 };
+
+function newClone() {
+  const dir = temporaryDirectory();
+  for (const name of ['tools', 'package.json', 'package-lock.json', 'native/Cargo.toml'])
+    cpSync(join(ROOT, name), join(dir.path, name), { recursive: true });
+  return dir;
+}
+
+const setUp = (cwd: string, env = process.env) =>
+  spawnSync(process.execPath, ['tools/setup.mjs', '--test'], { cwd, env, encoding: 'utf8' });
+
+test('npm start and npm test begin with it', () => {
+  const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  for (const name of ['start', 'test']) expect(scripts[name]).toMatch(/^node tools\/setup\.mjs/);
+});
+
+test('names each missing tool, before it installs anything', LONG, () => {
+  using clone = newClone();
+  symlinkSync(process.execPath, join(clone.path, 'node'));
+  const { status, stderr } = setUp(clone.path, { PATH: clone.path });
+  expect(status).toBe(1);
+  expect(stderr.match(/^- \w+/gm)).toEqual(['- Rust', '- a', '- rustfmt', '- OpenSSL']);
+});
+
+test('names a version that is too old', LONG, () => {
+  using clone = newClone();
+  writeFileSync(join(clone.path, 'native/Cargo.toml'), 'rust-version = "1.1000"\n');
+  expect(setUp(clone.path).stderr).toMatch(/cargo 1\.1000 or later, but found 1\.\d+/);
+});
+
+test('installs packages only if they differ from the lock file, and always builds', LONG, () => {
+  using clone = newClone();
+  const write = (name: string, json: object) => writeFileSync(join(clone.path, name), JSON.stringify(json));
+  // A project with one local package, which needs no registry.
+  mkdirSync(join(clone.path, 'local'));
+  const project = { engines: { node: '>=20' }, scripts: { build: 'echo built' } };
+  write('package.json', { ...project, dependencies: { local: 'file:local' } });
+  const lockVersion = (version: string) => {
+    write('local/package.json', { name: 'local', version });
+    const local = { 'node_modules/local': { resolved: 'local', link: true }, local: { version } };
+    const packages = { '': { dependencies: { local: 'file:local' } }, ...local };
+    write('package-lock.json', { lockfileVersion: 3, packages });
+  };
+  const steps = () => setUp(clone.path).stdout.match(/^(added|built)\b/gm);
+
+  lockVersion('1.0.0');
+  expect([steps(), steps()]).toEqual([['added', 'built'], ['built']]);
+  lockVersion('2.0.0');
+  expect(steps()).toEqual(['added', 'built']);
+});

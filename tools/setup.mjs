@@ -1,0 +1,73 @@
+// Makes a checkout ready, so that `npm start` and `npm test` each work as the first command after a clone or a pull. It
+// names missing tools, installs the packages if they differ from the lock file, and builds what is outdated. `--test`
+// also asks for the tools of the tests. It imports only from Node.js, because no package may be installed yet.
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = new URL('../', import.meta.url);
+const cwd = fileURLToPath(ROOT);
+const read = (path) => readFileSync(new URL(path, ROOT), 'utf8');
+
+const NODE = JSON.parse(read('package.json')).engines.node.replace('>=', '');
+const RUST = /^rust-version = "(.*)"/m.exec(read('native/Cargo.toml'))[1];
+const COMPILER = process.env.CC ?? 'cc';
+
+/** `probe` prints the version of the tool. */
+const FOR_BUILDS = [
+  { name: 'Node.js', probe: 'node --version', oldest: NODE, remedy: 'see https://nodejs.org' },
+  { name: 'Rust with cargo', probe: 'cargo --version', oldest: RUST, remedy: 'see https://rustup.rs' },
+  {
+    name: 'a C compiler',
+    probe: `${COMPILER} --version`,
+    remedy: 'Debian: apt-get install build-essential, macOS: xcode-select --install',
+  },
+];
+const FOR_TESTS = [
+  { name: 'rustfmt', probe: 'cargo fmt --version', remedy: 'rustup component add rustfmt' },
+  { name: 'OpenSSL', probe: 'openssl version', remedy: 'Debian: apt-get install openssl' },
+];
+
+/** Returns a line for the user if the tool is missing or too old. */
+function problemsOf({ name, probe, oldest, remedy }) {
+  const { status, stdout } = spawnSync(probe, { cwd, shell: true, encoding: 'utf8' });
+  const needed = oldest === undefined ? name : `${name} ${oldest} or later`;
+  if (status !== 0) return [`${needed}, but "${probe}" fails (${remedy})`];
+  const found = /\d+\.\d+/.exec(stdout)?.[0] ?? '';
+  const isOld = oldest !== undefined && found.localeCompare(oldest, 'en', { numeric: true }) < 0;
+  return isOld ? [`${needed}, but found ${found} (${remedy})`] : [];
+}
+
+/**
+ * Compares versions with the record that npm keeps of an installation. Times of files would not do: git also changes
+ * them when it switches between branches with the same packages. Optional packages are those of other platforms.
+ */
+function arePackagesInstalled() {
+  const record = 'node_modules/.package-lock.json';
+  if (!existsSync(new URL(record, ROOT))) return false;
+  const installed = JSON.parse(read(record)).packages;
+  return Object.entries(JSON.parse(read('package-lock.json')).packages).every(
+    ([path, { version, optional }]) => path === '' || optional || installed[path]?.version === version,
+  );
+}
+
+function run(commandLine) {
+  const { status } = spawnSync(commandLine, { cwd, shell: true, stdio: 'inherit' });
+  if (status === 0) return;
+  console.error(`holdfast is not ready, because "${commandLine}" failed: see its output above.`);
+  process.exit(status ?? 1);
+}
+
+const problems = [...FOR_BUILDS, ...(process.argv.includes('--test') ? FOR_TESTS : [])].flatMap(problemsOf);
+if (problems.length > 0) {
+  console.error(
+    ['Install these tools, and run the command again. holdfast needs:', ...problems].join('\n- '),
+  );
+  process.exit(1);
+}
+// With scripts, `prepare` would build too. NODE_ENV=production would omit the compiler.
+if (!arePackagesInstalled()) run('npm ci --ignore-scripts --include=dev --no-audit --no-fund');
+if (!existsSync(new URL('build', ROOT)))
+  console.log('The first build of the native part takes a few minutes.');
+// cargo compiles only what has changed, and TypeScript takes about a second.
+run('npm run --silent build');
