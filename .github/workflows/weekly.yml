@@ -1,0 +1,46 @@
+# Checks that take too long for each change, or whose result changes without one: new advisories appear at any time.
+name: weekly
+on:
+  schedule:
+    - cron: '17 3 * * 1'
+  workflow_dispatch:
+jobs:
+  fuzz:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: rustup toolchain install nightly && cargo install --locked cargo-fuzz
+      - run: npm ci
+      - run: npm run fuzz -- 120
+      - run: npm run fuzz:resp
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz-artifacts
+          path: native/fuzz/artifacts
+  sanitizers:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        checker: [address, thread]
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup toolchain install nightly
+      - run: bash native/sanitize ${{ matrix.checker }}
+  advisories:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+      - run: npm audit --omit=dev
+      # Neither tool knows faults in the C source of Lua, which the addon contains.
+      - if: ${{ !cancelled() }}
+        run: cargo install --locked cargo-audit && cargo audit --file native/Cargo.lock
