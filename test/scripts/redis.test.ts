@@ -105,6 +105,9 @@ function withoutKnownDifferences(program: string, argv: readonly string[], reply
   // A payload ends with the RDB version of the server, a checksum of both, and the end of the line.
   if (server !== 'Redis 7.0' && argv.join(' ') === 'FUNCTION DUMP') return reply.slice(0, -12);
   if (server !== 'Valkey') return reply;
+  // Valkey hashes long strings in another way, so a table with such keys has another order.
+  if (/t\[\('k'\):rep\(.*cjson\.encode\(t\)$/.test(argv[1] ?? ''))
+    return String(reply.match(/"k+\w+":\d+/g)?.sort());
   return VALKEY_TEXTS.reduce((text, [changed, common]) => text.replace(changed, common), reply);
 }
 
