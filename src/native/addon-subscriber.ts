@@ -10,6 +10,13 @@ export interface NativeSubscriber {
   readonly id: number;
   /** The memory of the messages in the inbox. */
   readonly unreadBytes: number;
+  /**
+   * The number of the oldest message. The messages of all inboxes are numbered in the order of their arrival. An
+   * empty inbox has the lowest number that its next message can have.
+   */
+  readonly nextNumber: number;
+  /** Sets the memory above which the inbox overflows. Default: 32 MiB. */
+  setLimit(bytes: number): void;
   /** Returns false if the subscriptions need too much memory. */
   subscribe(topic: Topic, name: Uint8Array): boolean;
   /** Subscribes to the next change of each key of a request. Returns false like `subscribe`. */
@@ -17,8 +24,11 @@ export interface NativeSubscriber {
   unsubscribe(topic: Topic, name: Uint8Array): void;
   /** Sets whether the writes of this thread cause no invalidations. */
   mute(isMuted: boolean): void;
-  /** Removes about 64 KiB of messages, as RESP arrays or pushes. Returns `null` after an overflow. */
-  take(asPush: boolean): Buffer | null;
+  /**
+   * Removes about 64 KiB of messages, as RESP arrays or pushes. With `before`, only messages with a lower number are
+   * removed. Returns `null` after an overflow.
+   */
+  take(asPush: boolean, before?: number): Buffer | null;
   /**
    * Returns a RESP array with `[position, key]` for each change, and with the `[position]` of the next page. Without
    * `after`, the page is empty. Throws `POSITION_LOST`.

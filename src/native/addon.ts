@@ -480,6 +480,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   lockFile(descriptor: number): number;
   /** Whether the other side has closed a connected socket, even if the event loop has not noticed it yet. */
   isDisconnected(descriptor: number): boolean;
+  /** Returns the number of file descriptors that this process may have at present (`ulimit -n`). */
+  descriptorLimit(): number;
   /** Creates a temporary file next to `path`. */
   newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
   /**

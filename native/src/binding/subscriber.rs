@@ -54,6 +54,18 @@ impl Subscriber {
         self.inbox.bytes() as f64
     }
 
+    /// See [`Inbox::next_number`].
+    #[napi(getter, catch_unwind)]
+    pub fn next_number(&self) -> f64 {
+        self.inbox.next_number() as f64
+    }
+
+    /// See [`Inbox::set_limit`]. Infinity removes the limit.
+    #[napi(catch_unwind)]
+    pub fn set_limit(&self, bytes: f64) {
+        self.inbox.set_limit(bytes as usize);
+    }
+
     /// See [`Broker::subscribe`].
     #[napi(catch_unwind)]
     pub fn subscribe(&self, topic: u32, name: &[u8]) -> bool {
@@ -82,11 +94,12 @@ impl Subscriber {
         Inbox::mute(is_muted.then(|| self.inbox.id()));
     }
 
-    /// Removes the oldest messages. Returns null after an overflow.
+    /// See [`Inbox::take`]. Returns null after an overflow.
     #[napi(catch_unwind)]
-    pub fn take(&self, as_push: bool) -> Option<Buffer> {
+    pub fn take(&self, as_push: bool, before: Option<f64>) -> Option<Buffer> {
+        let before = before.map_or(u64::MAX, |number| number as u64);
         self.inbox
-            .take(if as_push { b'>' } else { b'*' })
+            .take(if as_push { b'>' } else { b'*' }, before)
             .map(Buffer::from)
     }
 

@@ -5,13 +5,18 @@ use parking_lot::Mutex;
 use std::cell::Cell;
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-/// An inbox with more bytes overflows at the next message. This is the limit of Redis for subscribers.
+/// The default of [`Inbox::set_limit`]. This is the limit of Redis for subscribers.
 const BYTES_MAX: usize = 32 * 1024 * 1024;
 /// [`Inbox::take`] adds no message to a result of this size.
 const TAKEN_BYTES: usize = 64 * 1024;
 /// The approximate memory of a message in addition to its bytes.
 const OVERHEAD_BYTES: usize = 32;
+
+/// The number of the next message in this process. A connection can have several inboxes, and sends their messages
+/// in the order of these numbers. A number is drawn while the queue that receives the message is locked.
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
 
 /// A RESP array of bulk strings without its first byte, which depends on the protocol. Subscribers share it.
 pub(super) type Message = Arc<[u8]>;
@@ -31,7 +36,7 @@ pub(super) fn encode(parts: &[&[u8]]) -> Message {
 
 #[derive(Debug, Default)]
 struct Queue {
-    messages: VecDeque<Message>,
+    messages: VecDeque<(u64, Message)>,
     bytes: usize,
     has_overflowed: bool,
 }
@@ -46,6 +51,7 @@ pub struct Inbox {
     id: WaiterId,
     socket: Arc<WakeupSocket>,
     queue: Mutex<Queue>,
+    bytes_max: AtomicUsize,
 }
 
 impl Inbox {
@@ -55,12 +61,18 @@ impl Inbox {
             id: next_waiter_id(),
             socket,
             queue: Mutex::default(),
+            bytes_max: AtomicUsize::new(BYTES_MAX),
         })
     }
 
     /// The id that the wake-up socket reports.
     pub fn id(&self) -> WaiterId {
         self.id
+    }
+
+    /// Sets the size above which the inbox overflows at the next message.
+    pub fn set_limit(&self, bytes: usize) {
+        self.bytes_max.store(bytes, Ordering::Relaxed);
     }
 
     /// Wakes the thread.
@@ -82,27 +94,36 @@ impl Inbox {
         if queue.has_overflowed {
             return;
         }
-        if queue.bytes > BYTES_MAX {
+        if queue.bytes > self.bytes_max.load(Ordering::Relaxed) {
             *queue = Queue {
                 has_overflowed: true,
                 ..Queue::default()
             };
         } else {
             queue.bytes += message.len() + OVERHEAD_BYTES;
-            queue.messages.push_back(message.clone());
+            let number = NEXT_NUMBER.fetch_add(1, Ordering::SeqCst);
+            queue.messages.push_back((number, message.clone()));
         }
         if queue.messages.len() <= 1 {
             self.wake();
         }
     }
 
-    /// Removes the oldest messages, and returns each after the byte `marker`. Returns `None` after an overflow.
-    /// The thread is woken again only after the inbox was empty.
-    pub fn take(&self, marker: u8) -> Option<Vec<u8>> {
+    /// Returns the number of the oldest message. An empty inbox returns the lowest number that its next message can
+    /// have. So the caller can take all lower numbers from other inboxes while writers continue.
+    pub fn next_number(&self) -> u64 {
+        let queue = self.queue.lock();
+        let oldest = queue.messages.front().map(|(number, _)| *number);
+        oldest.unwrap_or_else(|| NEXT_NUMBER.load(Ordering::SeqCst))
+    }
+
+    /// Removes the oldest messages with a number below `before`, and returns each after the byte `marker`. Returns
+    /// `None` after an overflow. The thread is woken again only after the inbox was empty.
+    pub fn take(&self, marker: u8, before: u64) -> Option<Vec<u8>> {
         let mut queue = self.queue.lock();
         let mut bytes = Vec::new();
         while bytes.len() < TAKEN_BYTES
-            && let Some(message) = queue.messages.pop_front()
+            && let Some((_, message)) = queue.messages.pop_front_if(|(number, _)| *number < before)
         {
             queue.bytes -= message.len() + OVERHEAD_BYTES;
             bytes.push(marker);
