@@ -41,6 +41,7 @@ const SLOW = [
   'test/log/{directory-lock,power}.test.ts',
   'test/resp/{administration,clients,cluster,sentinel}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
+  'test/resp/{client-limits,message-order,misuse}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',
 ];

@@ -147,6 +147,12 @@ export interface StoreEvents {
    * Without a listener, the command returns an error.
    */
   shutdown: [{ readonly client: string }];
+  /**
+   * The store has refused or disconnected the Redis client with the address `client`, because of a limit. `code` is
+   * `BUSY` for too many clients, and `OVERFLOW` for too much input or unread output. `message` names the setting to
+   * change. Each thread for Redis clients reports at most 10 a second.
+   */
+  clientDropped: [{ readonly client: string; readonly code: string; readonly message: string }];
   /** An invariant is broken or the disk has failed. All further calls reject with this error. */
   fault: [HoldfastError];
 }
@@ -171,5 +177,6 @@ export const EVENTS = [
   'backupFailed',
   'snapshotFailed',
   'shutdown',
+  'clientDropped',
   'fault',
 ] as const satisfies readonly (keyof StoreEvents)[];

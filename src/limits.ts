@@ -6,7 +6,7 @@
 const KiB = 1024;
 const MiB = 1024 * KiB;
 
-/** The limits of a process. They cannot be changed. */
+/** The limits of a process. They cannot be changed, except those that are described as defaults. */
 export const limits = {
   /** Number of databases that Redis clients can select. */
   databases: 16,
@@ -96,8 +96,10 @@ export const limits = {
   everysecSyncMs: 1_000,
   /** Length of the path of a Unix domain socket. Linux allows 107 bytes, macOS 103. */
   socketPathBytesMax: 103,
-  /** Connected Redis clients, as the default of Redis. */
+  /** The default of `resp.maxClients`, as in Redis. */
   respConnectionsMax: 10_000,
+  /** The part of the file descriptors of the process that Redis clients leave for the store and the application. */
+  respSpareDescriptorsFraction: 0.25,
   /** Arguments of a request. The log has the same limit. */
   respRequestArgumentsMax: 1024 * 1024,
   /** Size of an argument, and so of a value. */
@@ -110,16 +112,19 @@ export const limits = {
   respPendingMax: 2_048,
   /** Size of these requests, and estimated size of their replies. */
   respPendingBytesMax: 32 * MiB,
-  /**
-   * Bytes that a blocked client can send in advance. Above this, nothing is read, and a disconnect is not
-   * noticed.
-   */
-  respBlockedInputBytesMax: 1 * MiB,
-  /** Replies that a client has not read. Above this, no more requests are read. */
+  /** The default of `resp.maxInputBytes`, as in Redis. A request of the greatest size fits. */
+  respInputBytesMax: 1024 * MiB,
+  /** The lowest value of `resp.maxInputBytes`, and the limit of a client before `AUTH`. */
+  respInputBytesMin: 1 * MiB,
+  /** Input of a connection that runs before other connections get their turn. */
+  respTurnBytes: 1 * MiB,
+  /** The same before `AUTH`. It allows about 100 failed logins. */
+  respAnonymousTurnBytes: 1 * KiB,
+  /** Replies that a client has not read. Above this, its further requests wait as input. */
   respOutputBytesMax: 1 * MiB,
   /** The same before `AUTH`. A socket only emits `drain` after its high-water mark, so the value must not be lower. */
   respAnonymousOutputBytesMax: 64 * KiB,
-  /** Unread bytes above which a subscriber or monitor is disconnected, as the hard limit of Redis. */
+  /** Unread bytes above which a feed fails. Also the default limit of subscribers and monitors, as in Redis. */
   respPushBytesMax: 32 * MiB,
   /** How long a request of a light client waits for a changed key. */
   respChangesWaitMs: 500,
@@ -127,11 +132,11 @@ export const limits = {
   respReplicasMax: 16,
   /** A Redis replica is disconnected if it neither reads nor acknowledges for this time. */
   respReplicaTimeoutMs: 60_000,
-  /** Size of the commands between `MULTI` and `EXEC`, with {@link limits.respArgumentBytes} for each argument. */
-  respTransactionBytesMax: 64 * MiB,
-  /** Size of the keys that a transaction watches, counted in the same way. */
+  /** Size of the commands between `MULTI` and `EXEC` in RESP. With a log, they are one request. */
+  respTransactionBytesMax: 513 * MiB,
+  /** Size of the keys that a transaction watches, with {@link limits.respArgumentBytes} for each key. */
   watchedBytesMax: 16 * MiB,
-  /** Estimated overhead of a queued argument. */
+  /** Estimated overhead of a watched key. */
   respArgumentBytes: 64,
   /** How long `close()` waits for pending requests of Redis clients. */
   respCloseMs: 2_000,

@@ -92,6 +92,13 @@ export const performance = {
   timeOrigin: nodePerformance.timeOrigin,
 };
 
+const { nodeTiming, eventLoopUtilization } = nodePerformance;
+
+/** Returns the turns of this thread's event loop, and the time in which it was not idle. Node.js 22.0 to 22.7 count no turns. */
+export function eventLoopUsage(): { turns: number; busyMs: number } {
+  return { turns: nodeTiming.uvMetricsInfo?.loopCount ?? 0, busyMs: eventLoopUtilization().active };
+}
+
 /** Returns a signal that aborts after `delayMs`, as `AbortSignal.timeout`. It does not keep the process alive. */
 export function timeoutSignal(delayMs: number): AbortSignal {
   const controller = new AbortController();

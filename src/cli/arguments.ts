@@ -8,6 +8,7 @@ import {
   redisNameOf,
 } from '../native/collection-limits.js';
 import { parseAddress } from '../net/address.js';
+import { parseSize } from '../option-checks.js';
 import { isRedisAddress } from '../rdb-tools/remote/redis-address.js';
 import { FileError } from './failure.js';
 
@@ -20,22 +21,9 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
   };
 }
 
-/** Units of sizes, as in `redis.conf`: `k` is 1,000 and `kb` is 1,024. */
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  k: 1_000,
-  kb: 1_024,
-  m: 1_000 ** 2,
-  mb: 1_024 ** 2,
-  g: 1_000 ** 3,
-  gb: 1_024 ** 3,
-};
-
 /** A positive number of bytes with an optional unit, such as `512mb`. */
 export function size(text: string): number {
-  const [, digits, unit = ''] = /^(\d{1,15})([a-z]{0,2})$/i.exec(text) ?? [];
-  const bytes = Number(digits) * (SIZE_UNITS[unit.toLowerCase()] ?? Number.NaN);
+  const bytes = parseSize(text) ?? 0;
   if (bytes >= 1 && bytes <= Number.MAX_SAFE_INTEGER) return bytes;
   throw new InvalidArgumentError('It must be a number of bytes above 0, as 512mb (b, k, kb, m, mb, g, gb).');
 }

@@ -159,6 +159,22 @@ function withDiscovery(command: Command): Command {
     );
 }
 
+function withClientLimits(command: Command): Command {
+  return command
+    .addOption(
+      withVariable(
+        '--resp-max-clients <n>',
+        'Redis clients that can be connected (default: 10000)',
+      ).argParser(wholeNumber(1, 2 ** 31 - 1)),
+    )
+    .addOption(
+      withVariable(
+        '--resp-max-input <size>',
+        'requests that a client can send in advance (default: 1gb)',
+      ).argParser(size),
+    );
+}
+
 function withMonitoring(command: Command): Command {
   return command
     .addOption(
@@ -215,7 +231,9 @@ function serve(finish: Finish): Command {
       ),
     )
     .option('--json', 'log lines as JSON');
-  return withBackups(withLimits(withMonitoring(withLog(withListenerSecurity(withDiscovery(command))))))
+  return withBackups(
+    withLimits(withMonitoring(withLog(withListenerSecurity(withDiscovery(withClientLimits(command)))))),
+  )
     .addHelpText(
       'after',
       examples(

@@ -34,6 +34,8 @@ export interface ServeOptions extends MonitoringOptions, ListenerFlags {
   respAnnouncePort?: number;
   respMasterName?: string;
   respCluster?: boolean;
+  respMaxClients?: number;
+  respMaxInput?: number;
   maxMemory?: number;
   maxMemoryPolicy?: MaxMemoryPolicy;
   maxMemorySamples?: number;
@@ -139,6 +141,8 @@ function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 're
       announcePort: options.respAnnouncePort,
       masterName: options.respMasterName,
       cluster: options.respCluster,
+      maxClients: options.respMaxClients,
+      maxInputBytes: options.respMaxInput,
       ...(options.protectedMode === false && { protectedMode: false }),
       tls: respTlsOf(options),
       ...(respPort !== undefined && { port: respPort, host: respHost }),

@@ -2,7 +2,7 @@
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
-import { text } from '../options.js';
+import { text } from '../option-checks.js';
 import { sleep, timeoutSignal } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-changes.js';
 

@@ -5,15 +5,8 @@ import type { Logger } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { checkClientTls } from '../net/tls-options.js';
-import {
-  checkListeners,
-  checkLogger,
-  type OpenOptions,
-  type StoreListeners,
-  socketPath,
-  text,
-  whole,
-} from '../options.js';
+import { socketPath, text, whole } from '../option-checks.js';
+import { checkListeners, checkLogger, type OpenOptions, type StoreListeners } from '../options.js';
 import { isSocketPath } from './connection.js';
 
 /** Options of a light client with all defaults. */

@@ -71,6 +71,12 @@ export const LIMITS_BY_REDIS_NAME: ReadonlyMap<string, Name> = new Map(
   NAMES.map((name) => [redisNameOf(name), name]),
 );
 
+/** Returns the greatest value of the limit with this Redis name, or `undefined` if there is no such limit. */
+export function greatestLimit(redisName: string): number | undefined {
+  const name = LIMITS_BY_REDIS_NAME.get(redisName);
+  return name && RANGES[name].max;
+}
+
 function checkLimit(name: Name, given: unknown): number {
   const { byDefault, min, max } = RANGES[name];
   if (given === undefined) return byDefault;

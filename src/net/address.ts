@@ -44,6 +44,20 @@ export function formatAddress({ host, port }: Address): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
+/**
+ * Formats an address for `MOVED` and `CLUSTER NODES`. Redis Cluster writes IPv6 addresses without brackets there, and
+ * its clients would take brackets for a part of the host.
+ */
+export function formatNodeAddress({ host, port }: Address): string {
+  return `${host}:${port}`;
+}
+
+/** Splits the result of {@link formatAddress} or {@link formatNodeAddress}. Unlike {@link parseAddress}, it checks nothing. */
+export function splitAddress(text: string): Address {
+  const colon = text.lastIndexOf(':');
+  return { host: text.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(text.slice(colon + 1)) };
+}
+
 const LOOPBACK = new BlockList();
 LOOPBACK.addSubnet('127.0.0.0', 8);
 LOOPBACK.addAddress('::1', 'ipv6');

@@ -3,12 +3,17 @@
 import type { StoreStatus } from '../cluster/engine.js';
 import type { MemberReply } from '../cluster/member-changes.js';
 import type { EncodedExecutor } from '../commands/executor.js';
+import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
-import type { Discovery } from '../options.js';
+import type { Discovery } from '../resp-options.js';
 import type { User } from './acl/rules.js';
 import type { Users } from './acl/users.js';
+import type { ClientLimits } from './client-limits.js';
+import type { ClientSettings } from './client-settings.js';
+import type { Inbox } from './inbox.js';
 import type { ReplicaOfSettings, UpstreamServices } from './replicaof.js';
 import type { SharedCounters } from './shared-counters.js';
+import type { SharedValue } from './shared-value.js';
 import type { Subscriptions } from './subscriptions.js';
 import type { Topology } from './topology/view.js';
 import type { Tracking } from './tracking.js';
@@ -20,6 +25,10 @@ export type UnblockKind = 'TIMEOUT' | 'ERROR';
 export interface ClientConnection {
   /** Bytes that the client has not read yet. */
   readonly outputBytes: number;
+  /** A number that changes whenever the client reads output. */
+  readonly outputProgress: number;
+  /** Whether a request of the client waits for its turn or its reply. */
+  readonly isBusy: boolean;
   /** Bytes of received requests that have not started yet. */
   readonly inputBytes: number;
   /** Whether the connection accepts no further requests and messages. */
@@ -28,7 +37,7 @@ export interface ClientConnection {
   readonly descriptor: number;
   /**
    * Sends a message that is not a reply. It follows the replies of all accepted requests, except that of a
-   * blocking command. A client with more than `respPushBytesMax` unread bytes is disconnected.
+   * blocking command. A client with too much unread output is disconnected instead.
    */
   push(message: Encoded): void;
   /** Resolves when the socket accepts more output, or is closed. */
@@ -58,6 +67,8 @@ export class Client {
   user: Pick<User, 'id' | 'name'> | undefined;
   /** Whether its address is beyond loopback. */
   isRemote = false;
+  /** Whether it has no socket, because it runs on the application's thread. */
+  isInProcess = false;
   /** False for an in-process client, and on the Unix domain socket. */
   usesPort = false;
   /** The selected database. */
@@ -82,8 +93,10 @@ export class Client {
   readsAnyShard = false;
   /** Whether its next request waits because of `CLIENT PAUSE`. */
   isPaused = false;
-  /** Whether `CLIENT KILL` has begun to close its connection. */
+  /** Whether `CLIENT KILL` or a limit has begun to close its connection. */
   isKilled = false;
+  /** Whether it has asked for the debugger with `SCRIPT DEBUG`, and has not sent its script yet. */
+  expectsDebugger = false;
   /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
   replica: { acknowledge(offset: number): void } | undefined;
   /** Ends `MONITOR`. `undefined` if the client is no monitor. */
@@ -100,6 +113,10 @@ export class Client {
   tracking: Tracking | undefined;
   /** While a request is dispatched: the trace that collects the commands of its scripts for `MONITOR`, or 0. */
   trace = 0;
+  /** The inboxes of this thread with messages for this client, including those of clients that redirect to it. */
+  readonly inboxes = new Set<Inbox>();
+  /** While it is set, it collects the messages that must follow a reply which the connection does not have yet. */
+  heldMessages: Encoded[] | undefined;
   /** The server sets it before the first request. */
   connection!: ClientConnection;
 
@@ -118,6 +135,11 @@ export class Client {
     else this.connection.destroy();
   }
 
+  /** Sends a message from one of its {@link inboxes}. */
+  deliver(message: Encoded): void {
+    (this.heldMessages ?? this.connection).push(message);
+  }
+
   /** Ends all messages that are not replies. */
   stopListening(): void {
     this.subscriptions?.close();
@@ -134,6 +156,7 @@ export class Client {
     this.noEvict = false;
     this.noTouch = false;
     this.readsAnyShard = false;
+    this.expectsDebugger = false;
     this.stopMonitor?.();
   }
 }
@@ -151,6 +174,8 @@ export interface StoreServices extends UpstreamServices {
   transferTo(name: string): Promise<MemberReply>;
   /** Emits the event `shutdown`. Returns false if it has no listener. */
   requestShutdown(client: string): Promise<boolean>;
+  /** Emits the event `clientDropped`. */
+  reportDropped(detail: StoreEvents['clientDropped'][0]): Promise<void>;
   status(): Promise<StoreStatus>;
 }
 
@@ -166,6 +191,8 @@ export interface ServerContext {
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
   readonly counters: SharedCounters;
+  readonly clientSettings: SharedValue<ClientSettings>;
+  readonly clientLimits: ClientLimits;
   readonly users: Users;
   /** Runs a task of `onEveryThread` on the other thread, if the store has a port. */
   readonly otherThread?: ((name: string, args: readonly unknown[]) => Promise<unknown>) | undefined;

@@ -1,15 +1,20 @@
 /** `CONFIG GET`, `SET` and `REWRITE`, with the names of Redis. */
 
+import { storedStatus } from '../cluster/upstream-status.js';
 import { requestOf } from '../commands/client-api.js';
 import { REDACTED } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import type { SlowThresholds } from '../native/addon-activity.js';
-import type { CheckedRespOptions } from '../options.js';
+import { greatestLimit } from '../native/collection-limits.js';
+import { parseSize } from '../option-checks.js';
+import type { CheckedRespOptions } from '../resp-options.js';
 import { ACL_SETTINGS } from './acl/settings.js';
 import type { Client, ServerContext, Settings } from './client.js';
+import { CLIENT_SETTINGS, withChanges } from './client-settings.js';
 import { integerOf } from './command.js';
 import * as encode from './encode.js';
+import { updateInboxLimits } from './inbox.js';
 import { activityId } from './statistics.js';
 
 interface LocalSetting {
@@ -46,7 +51,7 @@ const LOCAL_SETTINGS = new Map([
 /** The checked options of a store that Redis has a setting for, and that never change. */
 export interface StoreConfig {
   readonly dir: string | undefined;
-  readonly resp?: Pick<CheckedRespOptions, 'access' | 'discovery'> | undefined;
+  readonly resp?: CheckedRespOptions | undefined;
   readonly fsync: 'always' | 'everysec';
 }
 
@@ -78,20 +83,45 @@ export function settingsOf({ dir, fsync, resp }: StoreConfig): Settings {
     ['dir', dir ?? ''],
     ['dbfilename', 'dump.rdb'],
     ['databases', String(limits.databases)],
-    ['maxclients', String(limits.respConnectionsMax)],
     ['proto-max-bulk-len', String(limits.respBulkBytesMax)],
-    ['timeout', '0'],
+    ['bind', resp?.tcp?.host ?? ''],
+    ['unixsocket', resp?.path ?? ''],
+    ['maxmemory-clients', '0'],
+    ['lfu-log-factor', '10'],
+    ['lfu-decay-time', '1'],
+    ['rdbchecksum', 'yes'],
+    ['io-threads', '1'],
+    ['daemonize', 'no'],
+    ['logfile', ''],
     ['aclfile', resp?.access.aclFile ?? ''],
     ['acl-pubsub-default', 'resetchannels'],
     ['cluster-enabled', resp?.discovery.isCluster ? 'yes' : 'no'],
   ]);
 }
 
+/** Returns the settings that `CONFIG SET` cannot change, including those that are only known while the store runs. */
+function immutableSettings({ settings, port, discovery, keyspaces }: ServerContext): Settings {
+  const followed = storedStatus(keyspaces);
+  const master = followed === undefined ? '' : `${followed.host} ${followed.port}`;
+  return new Map([
+    ...settings,
+    ['port', String(discovery?.isTls ? 0 : port)],
+    ['tls-port', String(discovery?.isTls ? port : 0)],
+    ['replicaof', master],
+    ['slaveof', master],
+  ]);
+}
+
 function allSettings(server: ServerContext): Settings {
   const id = activityId(server);
-  const settings = new Map([...server.settings, ...server.replicaOf.visible, ...native.settings(id)]);
+  const settings = new Map([
+    ...immutableSettings(server),
+    ...server.replicaOf.visible,
+    ...native.settings(id),
+  ]);
   for (const [name, local] of LOCAL_SETTINGS) settings.set(name, String(local.get(id)));
   for (const [name, { get }] of ACL_SETTINGS) settings.set(name, get(server.users));
+  for (const [name, { get }] of CLIENT_SETTINGS) settings.set(name, get(server.clientSettings.get()));
   for (const [old, name] of OLD_NAMES) settings.set(old, settings.get(name) ?? '');
   return settings;
 }
@@ -112,17 +142,29 @@ export function configGet(argv: readonly Buffer[], { protocol }: Client, server:
 }
 
 /** Returns why a fixed or local setting cannot have this value, or `undefined` if it can. */
-function refusalOf(name: string, value: string, { settings }: ServerContext): string | undefined {
+function refusalOf(name: string, value: string, server: ServerContext): string | undefined {
+  const settings = immutableSettings(server);
   if (ALWAYS_OFF.has(name) && value !== '0') return `only 0 is supported, because ${ALWAYS_OFF.get(name)}`;
   // Tools set values such as `save ""` without reading them first.
   if (settings.has(name)) return settings.get(name) === value ? undefined : "can't set immutable config";
   if (name === 'tls-replication' && !/^(yes|no)$/.test(value)) return "argument must be 'yes' or 'no'";
+  const parsed = CLIENT_SETTINGS.get(name)?.parse(value, server.clientSettings.get());
+  if (typeof parsed === 'string') return parsed;
   const local = LOCAL_SETTINGS.get(name);
   if (local === undefined) return ACL_SETTINGS.get(name)?.refusalOf(value);
   const number = integerOf(Buffer.from(value));
   if (number === undefined) return "argument couldn't be parsed into an integer";
   const { min, max } = local;
   return number < min || number > max ? `argument must be between ${min} and ${max} inclusive` : undefined;
+}
+
+/**
+ * Redis has no upper bound for the limits of compact encodings. A larger collection only gets another encoding here, so
+ * a value above the range is replaced by the greatest one instead of being refused.
+ */
+function capped(name: string, value: string): string {
+  const greatest = greatestLimit(name);
+  return greatest !== undefined && (parseSize(value) ?? 0) > greatest ? String(greatest) : value;
 }
 
 /** Returns the new values by name, or an error reply. */
@@ -143,7 +185,7 @@ function changesOf(argv: readonly Buffer[], server: ServerContext): Settings | s
     if (refusal !== undefined) {
       return encode.error(`ERR CONFIG SET failed (possibly related to argument '${given}') - ${refusal}`);
     }
-    changes.set(name, value);
+    changes.set(name, capped(name, value));
   }
   return changes;
 }
@@ -161,6 +203,8 @@ export async function configSet(argv: readonly Buffer[], _: Client, server: Serv
   }
   for (const [name, value] of changes) ACL_SETTINGS.get(name)?.set(server.users, value);
   server.replicaOf.change(changes);
+  server.clientSettings.update((settings) => withChanges(settings, changes));
+  if (changes.has('client-output-buffer-limit')) updateInboxLimits(server);
   const id = activityId(server);
   for (const [name, local] of LOCAL_SETTINGS) {
     if (changes.has(name)) local.set(id, Number(changes.get(name)));

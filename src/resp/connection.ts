@@ -1,6 +1,6 @@
 /**
  * The connection of a Redis client. Requests run as they arrive, and replies are sent in the order of the requests. If a
- * client has too many pending requests or does not read its replies, nothing more is read from it.
+ * client has too many pending requests or does not read its replies, its further requests wait.
  */
 import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../errors.js';
@@ -12,7 +12,7 @@ import type { Dispatcher } from './dispatcher.js';
 import * as encode from './encode.js';
 import { ProtocolError } from './protocol-error.js';
 import { RequestParser } from './request-parser.js';
-import { descriptorOf, writeText } from './socket-io.js';
+import { descriptorOf, unwrittenBytesOf, writeText } from './socket-io.js';
 
 /** The replies to a request or a pipeline that cannot be sent yet. `undefined` until they have run. */
 interface PendingReply {
@@ -26,6 +26,10 @@ export interface ConnectionEvents {
   onInput(bytes: number): void;
   /** The connection has written to the socket. */
   onOutput(bytes: number): void;
+  /** Called when received requests cannot run yet. May destroy the connection. */
+  checkInput(): void;
+  /** Called before a message is added to the output. May destroy the connection. */
+  checkPush(): void;
   /** The socket is closed. */
   onClosed(): void;
 }
@@ -53,8 +57,12 @@ export class Connection implements ClientConnection {
   /** No further requests are accepted. The socket is closed after the last reply. */
   #ended = false;
   #advancing = false;
-  /** Bytes received while the client was blocked. */
-  #blockedInputBytes = 0;
+  /** Bytes of the requests that have run without a break for other connections. */
+  #turnBytes = 0;
+  /** Whether further requests wait for the next turn of the event loop. */
+  #isYielding = false;
+  /** Bytes that were ever passed to the socket. */
+  #writtenBytes = 0;
   readonly #closeListeners: (() => void)[] = [];
   #linger: NodeJS.Timeout | undefined;
 
@@ -87,6 +95,14 @@ export class Connection implements ClientConnection {
     return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
   }
 
+  get outputProgress(): number {
+    return this.#writtenBytes - this.#socket.writableLength - unwrittenBytesOf(this.#socket);
+  }
+
+  get isBusy(): boolean {
+    return this.#pendingCount > 0 || this.#deferred !== undefined || this.#hasWaits;
+  }
+
   get inputBytes(): number {
     return this.#parser.bufferedBytes;
   }
@@ -100,9 +116,9 @@ export class Connection implements ClientConnection {
   }
 
   push(message: Encoded): void {
+    if (!this.#ended) this.#events.checkPush();
     if (this.#ended) return;
-    if (this.outputBytes > limits.respPushBytesMax) this.destroy();
-    else if (this.#dispatcher.blocked && this.#pendingCount === 1) this.#send(message);
+    if (this.#dispatcher.blocked && this.#pendingCount === 1) this.#send(message);
     else this.#addReply(message, []);
     this.#advanceSoon();
   }
@@ -154,6 +170,7 @@ export class Connection implements ClientConnection {
   get #mayAccept(): boolean {
     return (
       !this.#ended &&
+      !this.#isYielding &&
       this.#pendingCount < limits.respPendingMax &&
       this.#requestBytes < limits.respPendingBytesMax &&
       !this.#isOutputFull
@@ -171,8 +188,8 @@ export class Connection implements ClientConnection {
     if (this.#ended) return;
     this.#events.onInput(piece.length);
     this.#parser.push(piece);
-    this.#blockedInputBytes = this.#dispatcher.blocked ? this.#blockedInputBytes + piece.length : 0;
     this.#advance();
+    if (this.inputBytes > 0) this.#events.checkInput();
   }
 
   /** Runs the requests that can run now, and sends the replies that are ready. */
@@ -197,16 +214,32 @@ export class Connection implements ClientConnection {
     this.#sendAll();
     if (this.#socket.writableCorked > 0) this.#socket.uncork();
     // If the socket has taken all output at once, there is no 'drain'.
-    const hasMore = wasFull && this.#mayAccept;
-    if (hasMore) setImmediate(() => this.#advance());
-    if (this.#mayRead && !hasMore) this.#socket.resume();
+    if (wasFull && this.#mayAccept) this.#yield();
+    if (this.#mayRead) this.#socket.resume();
     else this.#socket.pause();
   }
 
+  /** Lets the other connections run before the next request. */
+  #yield(): void {
+    this.#isYielding = true;
+    setImmediate(() => {
+      this.#isYielding = false;
+      this.#turnBytes = 0;
+      this.#advance();
+    });
+  }
+
+  /**
+   * The socket only pauses for waits that the store ends by itself, such as that for the log. This slows down a bulk
+   * load to the speed of the store.
+   *
+   * It must not pause if the wait depends on a client. A synchronous client writes its whole pipeline before it reads a
+   * reply, or before it pushes the element that its `BLPOP` waits for. If its write blocked, each side would wait for
+   * the other one forever. So the input is kept as bytes, up to the limit of `checkInput`.
+   */
   get #mayRead(): boolean {
-    if (this.#ended) return true;
-    // Without reading, the end of the connection would not be noticed.
-    if (this.#dispatcher.blocked) return this.#blockedInputBytes < limits.respBlockedInputBytesMax;
+    if (this.#ended || this.#dispatcher.awaitsClients) return true;
+    if (this.#isOutputFull && this.#socket.writableLength > 0) return true;
     return this.#deferred === undefined && this.#mayAccept;
   }
 
@@ -221,18 +254,32 @@ export class Connection implements ClientConnection {
     if (this.#inputEnd && (this.#dispatcher.blocked || this.#hasWaits)) this.end();
   }
 
+  /** Runs one request or pipeline. Returns false if the input has no complete one, or if it has to wait. */
+  #acceptNext(): boolean {
+    if (this.#deferred === undefined && this.#acceptPipeline()) return true;
+    const argv = this.#deferred ?? this.#nextRequest();
+    if (argv === undefined) return false;
+    const reply = this.#dispatcher.dispatch(argv);
+    this.#deferred = reply === undefined ? argv : undefined;
+    if (reply === undefined) return false;
+    this.#addReply(reply, argv);
+    if (this.#dispatcher.ended) this.#ended = true;
+    // If the client had already closed its side, a blocking command makes a single attempt and does not wait.
+    this.#leaveIfGone();
+    return true;
+  }
+
   #acceptAll(): void {
-    while (this.#mayAccept) {
-      if (this.#deferred === undefined && this.#acceptPipeline()) continue;
-      const argv = this.#deferred ?? this.#nextRequest();
-      if (argv === undefined) break;
-      const reply = this.#dispatcher.dispatch(argv);
-      this.#deferred = reply === undefined ? argv : undefined;
-      if (reply === undefined) break;
-      this.#addReply(reply, argv);
-      if (this.#dispatcher.ended) this.#ended = true;
-      // If the client had already closed its side, a blocking command makes a single attempt and does not wait.
-      this.#leaveIfGone();
+    // A socket can deliver many pieces in one turn. For a client without a password, they count together.
+    if (!this.#dispatcher.isAnonymous) this.#turnBytes = 0;
+    for (let hasRun = true; hasRun && this.#mayAccept; ) {
+      const unreadBytes = this.inputBytes;
+      hasRun = this.#acceptNext();
+      this.#turnBytes += unreadBytes - this.inputBytes;
+      const turnBytesMax = this.#dispatcher.isAnonymous
+        ? limits.respAnonymousTurnBytes
+        : limits.respTurnBytes;
+      if (this.#turnBytes >= turnBytesMax) this.#yield();
     }
     // If more requests could run, the remaining bytes are an incomplete request.
     if (this.#inputEnd && this.#deferred === undefined && this.#mayAccept) this.#ended = true;
@@ -344,20 +391,26 @@ export class Connection implements ClientConnection {
     // `#exchange` writes all Buffers with one system call.
     if (this.#socket.writableCorked === 0) this.#socket.cork();
     this.#sendText();
-    this.#events.onOutput(reply.length);
+    this.#countOutput(reply.length);
     this.#socket.write(reply);
   }
 
   #sendText(): void {
     if (this.#output === '') return;
-    this.#events.onOutput(this.#output.length);
+    this.#countOutput(this.#output.length);
     writeText(this.#socket, this.#output);
     this.#output = '';
+  }
+
+  #countOutput(bytes: number): void {
+    this.#writtenBytes += bytes;
+    this.#events.onOutput(bytes);
   }
 
   #closed(): void {
     clearTimeout(this.#linger);
     this.#ended = true;
+    this.#parser.discard();
     this.#replies = [];
     this.#first = 0;
     this.#deferred = undefined;

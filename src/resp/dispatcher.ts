@@ -3,7 +3,7 @@
  * can run at the same time, but they take effect in their order.
  */
 
-import { parseBlocking } from '../commands/blocking-request.js';
+import { mayBlock, parseBlocking } from '../commands/blocking-request.js';
 import {
   addressedArgv,
   type EncodedExecutor,
@@ -11,17 +11,18 @@ import {
   type Request,
 } from '../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../commands/script-caller.js';
-import { factOf } from '../commands/table.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import { limits } from '../limits.js';
 import type { CommandFact, Encoded } from '../native/addon.js';
 import { TRUSTED } from './acl/users.js';
 import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
 import type { Client, ServerContext } from './client.js';
-import { fitsArity, nameOf, wrongArity } from './command.js';
+import { fitsArity, nameOf, storeCommandOf, wrongArity } from './command.js';
 import { type BoundCommand, connectionCommand, databaseOf } from './connection-commands.js';
+import { noteDebugRequest } from './debugger-gate.js';
 import * as encode from './encode.js';
 import { GATES } from './gates.js';
+import { MessageBarrier } from './message-barrier.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { SUBSCRIPTION_COMMANDS, subscriberReply } from './subscriptions.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
@@ -74,6 +75,11 @@ const ORDERED = new Set([
 ]);
 /** Commands of the server that block the client. */
 const WAITING = ['wait', 'holdfast.waitreplicas', 'debug|sleep'];
+/**
+ * What a Redis replica may send after `PSYNC`. Other commands could write into its stream, or replace the user that
+ * is allowed to receive it. The stream has no place for an error, so they close the connection.
+ */
+const FROM_REPLICAS = ['REPLCONF', 'PING', 'PSYNC', 'SYNC'];
 const NOT_IN_TRANSACTIONS = ['SAVE', 'SHUTDOWN', 'PSYNC', 'SYNC', 'REPLCONF'];
 
 /** The dispatcher of a connection. */
@@ -86,6 +92,7 @@ export class Dispatcher {
   readonly #client: Client;
   readonly #server: ServerContext;
   readonly #watched: WatchedKeys;
+  readonly #messageBarrier: MessageBarrier;
   #queue: TransactionQueue | undefined;
   /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
   #logRequests = 0;
@@ -100,6 +107,7 @@ export class Dispatcher {
   constructor(executor: EncodedExecutor, client: Client, server: ServerContext) {
     this.#executor = executor;
     this.#watched = new WatchedKeys(executor);
+    this.#messageBarrier = new MessageBarrier(client, server);
     this.#client = client;
     this.#server = server;
     this.#pipelines = new Pipelines(executor, client, (shard) => !redirectionOf(shard, client, server));
@@ -124,6 +132,11 @@ export class Dispatcher {
   /** Whether the client waits for a blocking command. No other request runs meanwhile. */
   get blocked(): boolean {
     return this.#blocked !== undefined;
+  }
+
+  /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
+  get awaitsClients(): boolean {
+    return this.#blocked !== undefined || this.#client.isPaused;
   }
 
   /** Ends the waits and watches of a client that has disconnected. */
@@ -157,6 +170,16 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
+    if (this.#client.replica !== undefined && !FROM_REPLICAS.includes(nameOf(argv[0]))) {
+      this.#client.connection.destroy();
+      return '';
+    }
+    const reply = this.#dispatchChecked(argv);
+    if (this.#client.lastCommand === 'script|debug') noteDebugRequest(argv, this.#client);
+    return reply;
+  }
+
+  #dispatchChecked(argv: readonly Buffer[]): Dispatched {
     const refusal = this.#refusalOf(argv);
     if (refusal !== undefined)
       return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, refusal));
@@ -179,8 +202,11 @@ export class Dispatcher {
   }
 
   #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
-    const { subscriptions, protocol } = this.#client;
-    subscriptions?.inbox.flush();
+    const { subscriptions, tracking, protocol } = this.#client;
+    if (this.#queue === undefined && this.#messageBarrier.defers(name)) return undefined;
+    // `tracking` has flushed the inboxes before it tracked the keys of this request. Another flush could send the
+    // invalidation of such a key before the reply, and the client would cache a value that is no longer tracked.
+    if (tracking === undefined) subscriptions?.inbox.flush();
     const restricted =
       subscriptions !== undefined && protocol === 2 ? subscriberReply(name, argv) : undefined;
     if (restricted !== undefined) return restricted;
@@ -198,7 +224,7 @@ export class Dispatcher {
     if (typeof own === 'string') return this.#refuse(own);
     if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
     if (own !== undefined) return this.#runOwn(name, argv, own);
-    const fact = factOf(name);
+    const fact = storeCommandOf(name);
     if (fact === undefined) return this.#refuse(unknownCommand(argv, this.#server));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
     return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
@@ -227,7 +253,7 @@ export class Dispatcher {
     switch (name) {
       case 'MULTI':
         if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
-        this.#setQueue(new TransactionQueue(this.#client));
+        this.#setQueue(new TransactionQueue(this.#client, this.#server));
         return encode.OK;
       case 'EXEC':
         return this.#exec();
@@ -282,10 +308,8 @@ export class Dispatcher {
     argv: readonly Buffer[],
     step: Parameters<TransactionQueue['add']>[1],
   ): string {
-    if (!queue.add(argv, step)) {
-      const text = `ERR transactions are limited to ${limits.respTransactionBytesMax} bytes`;
-      return this.#refuse(encode.error(text));
-    }
+    const refusal = queue.add(argv, step);
+    if (refusal !== undefined) return this.#refuse(encode.error(refusal));
     this.#client.queued = queue.length;
     return encode.status('QUEUED');
   }
@@ -361,7 +385,7 @@ export class Dispatcher {
 
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
   #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
-    const [database, command] = [databaseOf(index), factOf(nameOf(argv[0]))];
+    const [database, command] = [databaseOf(index), storeCommandOf(nameOf(argv[0]))];
     if (command?.name !== 'restore' || this.#queue !== undefined)
       return this.#refuse(unknownCommand(argv, this.#server));
     return typeof database === 'string' ? database : this.#execute(argv, command, database);
@@ -388,8 +412,8 @@ export class Dispatcher {
   /** Starts a blocking command that does not block the connection. All earlier requests must have ended. */
   #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
-    const command = factOf(argv[0] ?? '');
-    if (command === undefined) return unknownCommand(argv, this.#server);
+    const command = storeCommandOf(nameOf(argv[0]));
+    if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.#server);
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
     this.waits.add(
       String(id),
@@ -429,7 +453,7 @@ export class Dispatcher {
 function malformed(name: string, argv: readonly Buffer[], server: ServerContext): string | undefined {
   const own = connectionCommand(name, argv);
   if (own !== undefined) return typeof own === 'string' ? own : undefined;
-  const arity = CONTROLS.get(name) ?? factOf(name)?.arity;
+  const arity = CONTROLS.get(name) ?? storeCommandOf(name)?.arity;
   if (arity === undefined) return unknownCommand(argv, server);
   return fitsArity(arity, argv.length) ? undefined : wrongArity(name);
 }

@@ -4,7 +4,7 @@
  */
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
-import type { ReplyEncoding } from '../native/addon.js';
+import type { Encoded, ReplyEncoding } from '../native/addon.js';
 
 export const OK = '+OK\r\n';
 
@@ -12,6 +12,10 @@ export const OK = '+OK\r\n';
 function byteCharacters(text: string): string {
   return Buffer.from(text, 'utf8').toString('latin1');
 }
+
+/** Returns an encoded reply as a Buffer. */
+export const bytesOf = (reply: Encoded): Buffer =>
+  typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
 
 export function status(text: string): string {
   return `+${text}\r\n`;

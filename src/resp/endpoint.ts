@@ -8,11 +8,13 @@ import type { Attachment, Engine } from '../cluster/engine.js';
 import { HoldfastError } from '../errors.js';
 import { formatAddress } from '../net/address.js';
 import type { TlsMaterial } from '../net/tls.js';
-import type { CheckedRespOptions } from '../options.js';
+import type { CheckedRespOptions } from '../resp-options.js';
 import type { StoreServices } from './client.js';
+import { sharedClientSettings } from './client-settings.js';
 import { MemorySocket } from './memory-socket.js';
 import { RespServer, type SharedSetup } from './server.js';
 import { SharedCounters } from './shared-counters.js';
+import type { ValueMemory } from './shared-value.js';
 import { ThreadLink } from './thread-link.js';
 
 /** The address for Redis clients. */
@@ -28,6 +30,7 @@ export interface RespWorkerSetup {
   readonly shared: SharedSetup;
   readonly attachment: Attachment;
   readonly counters: SharedArrayBuffer;
+  readonly clientSettings: ValueMemory;
 }
 
 /** What the worker can call on the application's thread. */
@@ -53,6 +56,7 @@ export class Endpoint {
   readonly #store: StoreServices;
   readonly #shared: SharedSetup;
   readonly #counters = new SharedCounters();
+  readonly #clientSettings = sharedClientSettings();
   readonly #server: RespServer;
   #worker: Worker | undefined;
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
@@ -66,6 +70,7 @@ export class Endpoint {
       ...shared,
       store,
       counters: this.#counters,
+      clientSettings: this.#clientSettings,
       executor: engine.encodedExecutor(),
       status: () => engine.status(),
       otherThread: async (name, args) => this.#link?.call('task', name, args),
@@ -78,9 +83,16 @@ export class Endpoint {
    * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
    */
   async listen(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
+    const { maxClients, maxInputBytes } = addresses;
+    this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
     const { keyspaces, shardPorts = [] } = this.#engine;
     const attachment = { keyspaces, shardPorts, status: await this.#engine.status() };
-    const setup: RespWorkerSetup = { attachment, shared: this.#shared, counters: this.#counters.memory };
+    const setup: RespWorkerSetup = {
+      attachment,
+      shared: this.#shared,
+      counters: this.#counters.memory,
+      clientSettings: this.#clientSettings.memory,
+    };
     const worker = new Worker(new URL('./worker.js', import.meta.url), {
       name: 'holdfast-resp',
       workerData: setup,

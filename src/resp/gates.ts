@@ -2,6 +2,7 @@
 
 import { ACL_GATE } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
+import { DEBUGGER_GATE } from './debugger-gate.js';
 import { REDIRECT_GATE } from './topology/redirect.js';
 
 /** A request for a known command with a valid number of arguments. */
@@ -24,4 +25,4 @@ export interface Gate {
 }
 
 /** The gates, in the order of their checks. */
-export const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE];
+export const GATES: readonly Gate[] = [ACL_GATE, REDIRECT_GATE, DEBUGGER_GATE];

@@ -17,7 +17,8 @@ const DEFAULTS: Readonly<Record<string, string>> = {
     evicted_clients latest_fork_usec total_forks migrate_cached_sockets slave_expires_tracked_keys
     active_defrag_hits active_defrag_misses active_defrag_key_hits active_defrag_key_misses
     total_active_defrag_time current_active_defrag_time unexpected_error_replies io_threaded_reads_processed
-    io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands`,
+    io_threaded_writes_processed reply_buffer_shrinks reply_buffer_expands
+    instantaneous_eventloop_cycles_per_sec instantaneous_eventloop_duration_usec`,
   Replication: `master_failover_state=no-failover master_replid2=${'0'.repeat(40)} second_repl_offset=-1`,
   CPU: 'used_cpu_sys_children=0.000000 used_cpu_user_children=0.000000',
 };

@@ -4,9 +4,12 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname, machine, release, type } from 'node:os';
 import type { StoreStatus } from '../cluster/engine.js';
-import { limits } from '../limits.js';
+import { parseBlocking } from '../commands/blocking-request.js';
+import { keyId } from '../commands/watch.js';
 import { native } from '../native/addon.js';
 import type { Client, ServerContext } from './client.js';
+import { maxClientsOf } from './client-settings.js';
+import { nameOf, storeCommandOf } from './command.js';
 import { array, bulk, integer } from './encode.js';
 import { withDefaults } from './info-defaults.js';
 import { memoryFields } from './memory.js';
@@ -111,7 +114,18 @@ function serverFields(server: ServerContext, { name }: StoreStatus, client: Clie
     lru_clock: Math.floor(native.wallMs() / 1000) % 2 ** 24,
     executable: process.execPath,
     config_file: '',
+    ...listenerFields(server),
   });
+}
+
+/** As in Redis, each kind of listener has a fixed number. */
+function listenerFields({ settings, port, discovery }: ServerContext): Record<string, string> {
+  const [host, path] = [settings.get('bind'), settings.get('unixsocket')];
+  const [field, name] = discovery?.isTls ? ['listener2', 'tls'] : ['listener0', 'tcp'];
+  return {
+    ...(host && { [field]: `name=${name},bind=${host},port=${port}` }),
+    ...(path && { listener1: `name=unix,bind=${path}` }),
+  };
 }
 
 /** Returns the CPU time of the application's thread. As in Redis, only Linux has these fields. */
@@ -171,20 +185,39 @@ function keyspace({ keyspaces }: ServerContext): Field[] {
   });
 }
 
-/** Buffers and timeouts are those of this thread, so that `INFO` does not wait for the other one. */
-function clientCounts({ counters, clients }: ServerContext, { name, peers }: StoreStatus): readonly Field[] {
+/** Counts the keys that clients wait for. Readers of a consumer group also stop waiting when their key is deleted. */
+function blockingKeyFields(clients: readonly Client[]): Field[] {
+  const [all, ofGroups] = [new Set<string>(), new Set<string>()];
+  for (const { blockingRequests, database } of clients) {
+    for (const argv of blockingRequests) {
+      const command = storeCommandOf(nameOf(argv[0]));
+      for (const key of (command && parseBlocking({ argv, command })?.keys) ?? []) {
+        all.add(`${database} ${keyId(key)}`);
+        if (command?.name === 'xreadgroup') ofGroups.add(`${database} ${keyId(key)}`);
+      }
+    }
+  }
+  return Object.entries({ total_blocking_keys: all.size, total_blocking_keys_on_nokey: ofGroups.size });
+}
+
+/** Buffers, timeouts and keys are those of this thread, so that `INFO` does not wait for the other one. */
+function clientCounts(
+  { counters, clients, clientSettings }: ServerContext,
+  { name, peers }: StoreStatus,
+): readonly Field[] {
   const own = [...clients.values()];
   const largest = (buffer: 'inputBytes' | 'outputBytes') =>
     Math.max(0, ...own.map(({ connection }) => connection[buffer]));
   return [
     ['connected_clients', counters.get('connectedClients')],
-    ['maxclients', limits.respConnectionsMax],
+    ['maxclients', maxClientsOf(clientSettings.get())],
     ['cluster_connections', peers.filter((peer) => peer.up && peer.name !== name).length],
     ['client_recent_max_input_buffer', largest('inputBytes')],
     ['client_recent_max_output_buffer', largest('outputBytes')],
     ['clients_in_timeout_table', own.filter(({ hasTimeout }) => hasTimeout).length],
     ['blocked_clients', counters.get('blockedClients')],
     ['tracking_clients', counters.get('trackingClients')],
+    ...blockingKeyFields(own),
   ];
 }
 

@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
+import { formatAddress } from '../net/address.js';
 import { sleep } from '../timers.js';
 
 /** Interval and number of attempts to lock a directory. Another holdfast process needs the lock for about a millisecond. */
@@ -15,7 +16,7 @@ const LOCK_ATTEMPTS_MAX = 200;
 
 /** Listens on a port. */
 export function listenOnPort({ host, port }: { host: string; port: number }): Promise<Server> {
-  return listen({ host, port }, `${host}:${port}`);
+  return listen({ host, port }, formatAddress({ host, port }));
 }
 
 /**

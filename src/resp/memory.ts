@@ -5,6 +5,7 @@ import type { KeyspaceCounters } from '../native/addon-activity.js';
 import type { Client, ServerContext } from './client.js';
 import type { CommandTable } from './command.js';
 import * as encode from './encode.js';
+import { withDefaults } from './info-defaults.js';
 import { activityId, type Field, sum } from './statistics.js';
 
 const UNITS = 'BKMGT';
@@ -81,21 +82,63 @@ export function memoryFields(server: ServerContext): Field[] {
   });
 }
 
-function stats(_: readonly Buffer[], { protocol }: Client, server: ServerContext): string {
-  const { keys, used, peak, dataset, resident } = measure(server);
+/** The fields of `MEMORY STATS`, each with the field of `INFO` that has its value. */
+const STATS_FROM_INFO: Readonly<Record<string, string>> = {
+  'peak.allocated': 'used_memory_peak',
+  'total.allocated': 'used_memory',
+  'startup.allocated': 'used_memory_startup',
+  'replication.backlog': 'mem_replication_backlog',
+  'clients.slaves': 'mem_clients_slaves',
+  'clients.normal': 'mem_clients_normal',
+  'cluster.links': 'mem_cluster_links',
+  'aof.buffer': 'mem_aof_buffer',
+  'lua.caches': 'used_memory_scripts_eval',
+  'functions.caches': 'used_memory_functions',
+  'overhead.total': 'used_memory_overhead',
+  'dataset.bytes': 'used_memory_dataset',
+  'dataset.percentage': 'used_memory_dataset_perc',
+  'peak.percentage': 'used_memory_peak_perc',
+  'allocator.allocated': 'allocator_allocated',
+  'allocator.active': 'allocator_active',
+  'allocator.resident': 'allocator_resident',
+  'allocator-fragmentation.ratio': 'allocator_frag_ratio',
+  'allocator-fragmentation.bytes': 'allocator_frag_bytes',
+  'allocator-rss.ratio': 'allocator_rss_ratio',
+  'allocator-rss.bytes': 'allocator_rss_bytes',
+  'rss-overhead.ratio': 'rss_overhead_ratio',
+  'rss-overhead.bytes': 'rss_overhead_bytes',
+  fragmentation: 'mem_fragmentation_ratio',
+  'fragmentation.bytes': 'mem_fragmentation_bytes',
+};
+
+/** Returns a field `db.N` for each database with keys. The tables are not measured for each database, so they are 0. */
+function databaseStats({ keyspaces }: ServerContext, { protocol }: Client): [string, string][] {
+  const tables = {
+    'overhead.hashtable.main': encode.integer(0),
+    'overhead.hashtable.expires': encode.integer(0),
+  };
+  const shards = keyspaces.map((id) => native.databaseSizes(id));
+  return (shards[0] ?? []).flatMap((_, database): [string, string][] =>
+    shards.some((sizes) => sizes[database]?.[0]) ? [[`db.${database}`, encode.record(tables, protocol)]] : [],
+  );
+}
+
+function stats(_: readonly Buffer[], client: Client, server: ServerContext): string {
+  const info = new Map(withDefaults('Memory', memoryFields(server)));
+  const fromInfo = Object.entries(STATS_FROM_INFO).map(([name, field]) => {
+    const value = Number.parseFloat(String(info.get(field)));
+    return [
+      name,
+      /_(perc|ratio)$/.test(field) ? encode.double(value, client.protocol) : encode.integer(value),
+    ];
+  });
+  const { keys, used } = measure(server);
   const fields = {
-    'peak.allocated': encode.integer(peak),
-    'total.allocated': encode.integer(used),
-    'overhead.total': encode.integer(used - dataset),
+    ...Object.fromEntries([...fromInfo, ...databaseStats(server, client)]),
     'keys.count': encode.integer(keys),
     'keys.bytes-per-key': encode.integer(keys === 0 ? 0 : Math.floor(used / keys)),
-    'dataset.bytes': encode.integer(dataset),
-    'dataset.percentage': encode.double((100 * dataset) / used, protocol),
-    'peak.percentage': encode.double((100 * used) / peak, protocol),
-    fragmentation: encode.double(resident / used, protocol),
-    'fragmentation.bytes': encode.integer(resident - used),
   };
-  return encode.record(fields, protocol);
+  return encode.record(fields, client.protocol);
 }
 
 function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContext): string {

@@ -6,7 +6,7 @@ import { nameOf, timeoutOf, wrongSubcommand } from './command.js';
 import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';
 
-/** How often a paused client checks whether it is still connected. Its socket is not read meanwhile. */
+/** How often a paused client checks whether it is still connected. The end of its input does not end its wait. */
 const CHECK_EVERY_MS = 1_000;
 
 /** Runs `CLIENT PAUSE`. It never shortens a pause. */

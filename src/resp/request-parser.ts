@@ -16,6 +16,10 @@ const DIGITS_MAX = 10;
 /** The limits of Redis for requests before authentication. */
 const ANONYMOUS_ARGUMENTS_MAX = 10;
 const ANONYMOUS_BULK_BYTES_MAX = 16_384;
+/** The usual size of a piece from a socket. */
+const PIECE_BYTES = 64 * 1024;
+/** After this number of pieces, short ones are merged. */
+const MERGED_PIECES = 256;
 
 /** The parser of a connection. */
 export class RequestParser {
@@ -25,6 +29,8 @@ export class RequestParser {
   /** Later input. It is only joined with `#buffer` when `#minBytes` are available, so a long bulk string is copied once. */
   #pieces: Buffer[] = [];
   #pieceBytes = 0;
+  /** The number of the pieces at the end of `#pieces` that `#mergeShortPieces` has not seen. */
+  #newPieces = 0;
   /** Number of unread bytes that the next step needs at least. */
   #minBytes = 1;
   /** The arguments that were read of the current request, and their final number. It is 0 between requests. */
@@ -49,6 +55,22 @@ export class RequestParser {
     }
     this.#pieces.push(piece);
     this.#pieceBytes += piece.length;
+    if (++this.#newPieces === MERGED_PIECES) this.#mergeShortPieces();
+  }
+
+  /** Frees the input that is not parsed yet. */
+  discard(): void {
+    this.#buffer = Buffer.alloc(0);
+    this.#pieces = [];
+    this.#position = this.#pieceBytes = this.#newPieces = 0;
+  }
+
+  /** Each piece is an object on the heap. Input that waits in very short pieces would need many times its size there. */
+  #mergeShortPieces(): void {
+    const recent = this.#pieces.splice(-this.#newPieces);
+    const bytes = recent.reduce((sum, { length }) => sum + length, 0);
+    this.#pieces.push(...(bytes <= 16 * PIECE_BYTES ? [Buffer.concat(recent)] : recent));
+    this.#newPieces = 0;
   }
 
   /**
@@ -95,10 +117,17 @@ export class RequestParser {
     const unread = this.#buffer.length - this.#position;
     if (unread >= this.#minBytes) return true;
     if (unread + this.#pieceBytes < this.#minBytes) return false;
-    this.#buffer = Buffer.concat([this.#buffer.subarray(this.#position), ...this.#pieces]);
+    // Much input can wait. Joining all of it would double its memory, and each argument would keep all of it alive.
+    let [count, bytes] = [0, 0];
+    for (const piece of this.#pieces) {
+      if (bytes >= this.#minBytes - unread + PIECE_BYTES) break;
+      bytes += piece.length;
+      count++;
+    }
+    this.#buffer = Buffer.concat([this.#buffer.subarray(this.#position), ...this.#pieces.splice(0, count)]);
     this.#position = 0;
-    this.#pieces = [];
-    this.#pieceBytes = 0;
+    this.#pieceBytes -= bytes;
+    this.#newPieces = Math.min(this.#newPieces, this.#pieces.length);
     return true;
   }
 

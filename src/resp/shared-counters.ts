@@ -6,6 +6,8 @@ const NAMES = [
   'port',
   'connectionsReceived',
   'connectionsRejected',
+  'inputDisconnections',
+  'outputDisconnections',
   'blockedClients',
   'trackingClients',
   'monitors',

@@ -8,7 +8,7 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 
 /** Node.js has no public access to the handle of a socket. */
-type WithHandle = Duplex & { _handle?: { fd: number } | null };
+type WithHandle = Duplex & { _handle?: { fd: number; writeQueueSize: number } | null };
 
 /** All sockets of a thread read into this buffer. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
@@ -16,6 +16,11 @@ const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
 /** Returns the file descriptor of an open socket, or a negative number. */
 export function descriptorOf(socket: WithHandle): number {
   return socket._handle?.fd ?? -1;
+}
+
+/** Returns the bytes of a started write that the system has not taken. `writableLength` only falls when the write ends. */
+export function unwrittenBytesOf(socket: WithHandle): number {
+  return socket._handle?.writeQueueSize ?? 0;
 }
 
 /**

@@ -2,6 +2,7 @@
 import { native } from '../native/addon.js';
 import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.js';
 import { Topic } from '../native/addon-subscriber.js';
+import { eventLoopUsage } from '../timers.js';
 import type { ServerContext } from './client.js';
 import { OK } from './encode.js';
 
@@ -30,6 +31,8 @@ export function totalFields(server: ServerContext): Field[] {
   const { total, perSecond, errorReplies, reads, writes } = native.activity(activityId(server));
   const shards = shardTotals(server);
   const { exceededMs, totalExceededMs, trackedItems } = native.keyspaceCounters(activityId(server));
+  const loop = eventLoopUsage();
+  const commands = commandStatistics(server);
   const names = (topic: Topic) => native.subscribedNames(activityId(server), topic);
   return Object.entries({
     total_connections_received: server.counters.get('connectionsReceived'),
@@ -63,9 +66,14 @@ export function totalFields(server: ServerContext): Field[] {
     acl_access_denied_cmd: server.counters.get('deniedCommands'),
     acl_access_denied_key: server.counters.get('deniedKeys'),
     acl_access_denied_channel: server.counters.get('deniedChannels'),
-    dump_payload_sanitizations: commandStatistics(server).find(({ name }) => name === 'restore')?.calls ?? 0,
+    dump_payload_sanitizations: commands.find(({ name }) => name === 'restore')?.calls ?? 0,
     total_reads_processed: reads,
     total_writes_processed: writes,
+    client_query_buffer_limit_disconnections: server.counters.get('inputDisconnections'),
+    client_output_buffer_limit_disconnections: server.counters.get('outputDisconnections'),
+    eventloop_cycles: loop.turns,
+    eventloop_duration_sum: Math.round(loop.busyMs * 1000),
+    eventloop_duration_cmd_sum: Math.round(sum(commands.map(({ micros }) => micros))),
   });
 }
 
@@ -112,6 +120,8 @@ export function resetStatistics({ keyspaces, counters }: ServerContext): string 
   for (const id of keyspaces) native.resetActivity(id, 'counts');
   counters.set('connectionsReceived', 0);
   counters.set('connectionsRejected', 0);
+  counters.set('inputDisconnections', 0);
+  counters.set('outputDisconnections', 0);
   for (const name of ['fullSyncs', 'partialSyncs', 'refusedPartialSyncs', 'replicationBytes'] as const)
     counters.set(name, 0);
   return OK;

@@ -7,6 +7,7 @@ import { clearTimeout, setTimeout } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import * as encode from './encode.js';
 import { Inbox } from './inbox.js';
+import { withOwnEvents } from './topology/per-node.js';
 
 /** The first letter of the commands for each kind of subscription. */
 const PREFIXES = { channel: '', pattern: 'p', shardChannel: 's' } as const;
@@ -23,12 +24,11 @@ export class Subscriptions {
   readonly inbox: Inbox;
   readonly #client: Client;
 
-  constructor(client: Client, { keyspaces }: ServerContext) {
+  constructor(client: Client, server: ServerContext) {
     this.#client = client;
-    this.inbox = new Inbox(keyspaces, {
+    this.inbox = new Inbox(client, server, {
       asPush: () => client.protocol !== 2,
-      onMessages: (messages) => client.connection.push(messages),
-      onLoss: () => client.connection.destroy(),
+      onMessages: (messages) => client.deliver(withOwnEvents(messages, client, server)),
     });
   }
 

@@ -8,7 +8,7 @@ import { splitArray } from '../native/reply.js';
 import { logScriptDenial } from './acl/log.js';
 import { withoutPasswords } from './acl/redact.js';
 import type { Client, ServerContext } from './client.js';
-import { descriptionOf, fitsArity, nameOf } from './command.js';
+import { carriedRequest, descriptionOf, fitsArity, nameOf } from './command.js';
 import { databaseOf } from './connection-commands.js';
 import * as encode from './encode.js';
 import { feedMonitors, feedScript } from './monitor.js';
@@ -60,12 +60,13 @@ export class Supervisor {
   run(argv: readonly Buffer[], refuse?: Dispatch): Dispatched {
     const client = this.#client;
     const name = nameOf(argv[0]);
-    const command = descriptionOf(argv, name);
+    const carried = carriedRequest(argv, name);
+    const command = descriptionOf(carried, carried === argv ? name : undefined);
     client.lastCommand = command?.name ?? 'NULL';
     if (
       refuse === undefined &&
       this.#pause.isActive &&
-      mayPause(name, argv, command) &&
+      mayPause(name, carried, command) &&
       client.replica === undefined &&
       this.#pause.defers(this.#writes(name))
     ) {
@@ -87,15 +88,16 @@ export class Supervisor {
 
   #runRecorded(
     name: string,
-    argv: readonly Buffer[],
+    sent: readonly Buffer[],
     command: Description | undefined,
     refuse?: Dispatch,
   ): Dispatched {
     const client = this.#client;
+    const argv = carriedRequest(sent, name);
     const { queued } = client;
     const startedAtMs = this.#server.nowMs();
     const trace = this.#openTrace(command);
-    const reply = refuse ? refuse(name, argv) : this.#tryDispatch(name, argv);
+    const reply = refuse ? refuse(name, sent) : this.#tryDispatch(name, sent);
     const scripts = trace === 0 ? [] : this.#scriptsOf(trace, reply);
     if (reply === undefined) return undefined;
     if (refuse || command === undefined || !fitsArity(command.arity, argv.length)) {
@@ -107,7 +109,9 @@ export class Supervisor {
       this.#queued.push({ command, argv, database: typeof selected === 'number' ? selected : before });
       client.queuedBytes += sum(argv.map(({ length }) => length));
     } else {
-      this.#observe({ command, argv, database: client.database }, reply, startedAtMs, scripts);
+      const named = name === 'HOLDFAST.DB' ? databaseOf(sent[1]) : undefined;
+      const database = typeof named === 'number' ? named : client.database;
+      this.#observe({ command, argv, database }, reply, startedAtMs, scripts);
     }
     if (queued >= 0 && (client.queued < 0 || name === 'EXEC')) {
       this.#queued.length = 0;

@@ -37,7 +37,7 @@ const sendOnThreads = onEveryThread(
   'invalidate',
   ({ clients }, id: number, invalidations: readonly Invalidation[]) => {
     const client = clients.get(id);
-    client?.connection.push(encodeFor(client, invalidations));
+    client?.deliver(encodeFor(client, invalidations));
     return client?.connection.isEnded === false;
   },
 );
@@ -69,14 +69,16 @@ export class Tracking {
   #queued: (readonly Buffer[])[] = [];
   /** Whether the keys of the request that is being dispatched are tracked. */
   #isWanted = false;
-  /** Collects the invalidations that are sent together with a reply. */
-  #appended: string[] | undefined;
 
   constructor(client: Client, server: ServerContext) {
     this.#client = client;
     this.#server = server;
     this.#inbox = this.#open();
     server.counters.add('trackingClients', 1);
+  }
+
+  get inbox(): Inbox {
+    return this.#inbox;
   }
 
   /** With `NOLOOP`, the id that marks the requests of this client in the log. */
@@ -93,6 +95,7 @@ export class Tracking {
   configure(options: TrackingOptions): boolean {
     this.options = { ...options, prefixes: [...this.options.prefixes, ...options.prefixes] };
     this.isRedirectBroken = false;
+    this.#inbox.joinInboxesOf(this.#receiver);
     return options.prefixes.every((prefix) => this.#inbox.subscriber.subscribe(Topic.prefix, prefix));
   }
 
@@ -101,6 +104,7 @@ export class Tracking {
     const name = nameOf(argv[0]);
     const { queued } = this.#client;
     this.#inbox.flush();
+    this.#client.subscriptions?.inbox.flush();
     if (queued < 0) this.#track([argv]);
     else if (name === 'EXEC') this.#track(this.#queued);
     // A write can serve blocked clients of this thread at once. Their changes must be reported.
@@ -126,15 +130,20 @@ export class Tracking {
     this.#server.counters.add('trackingClients', -1);
   }
 
+  /** The client that receives the invalidations, unless it belongs to the other thread. */
+  get #receiver(): Client {
+    return this.#server.clients.get(this.options.redirect) ?? this.#client;
+  }
+
   #open(): Inbox {
-    const inbox = new Inbox(this.#server.keyspaces, {
+    const inbox = new Inbox(this.#client, this.#server, {
       asPush: () => false,
       onMessages: (messages) => {
         const changes = this.#combine(decodeReplies(messages, true) as Buffer[][]);
         this.#send(changes.map((keys) => (keys.length === 0 ? null : encode.array(keys.map(encode.bulk)))));
       },
-      onLoss: () => this.#client.connection.destroy(),
     });
+    inbox.joinInboxesOf(this.#receiver);
     inbox.subscriber.subscribe(Topic.flush, Buffer.alloc(0));
     return inbox;
   }
@@ -170,21 +179,21 @@ export class Tracking {
 
   /** The client must not read its cache between the reply to its write and the invalidation. */
   #withInvalidations(reply: Encoded): Encoded {
-    this.#appended = [];
-    this.#inbox.flush();
-    const appended = this.#appended.join('');
-    this.#appended = undefined;
-    if (appended === '') return reply;
-    return typeof reply === 'string'
-      ? reply + appended
-      : Buffer.concat([reply, Buffer.from(appended, 'latin1')]);
+    const parts = [reply];
+    this.#client.heldMessages = parts;
+    try {
+      this.#inbox.flush();
+    } finally {
+      this.#client.heldMessages = undefined;
+    }
+    return parts.length === 1 ? reply : Buffer.concat(parts.map(encode.bytesOf));
   }
 
   #send(invalidations: readonly Invalidation[]): void {
     const { connection, protocol } = this.#client;
     const id = this.options.redirect;
     if (id === 0) {
-      if (protocol === 3) (this.#appended ?? connection).push(encodeFor(this.#client, invalidations));
+      if (protocol === 3) this.#client.deliver(encodeFor(this.#client, invalidations));
       return;
     }
     const sent = (exists: boolean): void => {

@@ -1,4 +1,5 @@
 /** The commands of a client between MULTI and EXEC. */
+import { getHeapStatistics } from 'node:v8';
 import type { Request } from '../commands/executor.js';
 import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
@@ -6,12 +7,22 @@ import { splitArray } from '../native/reply.js';
 import type { Client, ServerContext } from './client.js';
 import { nameOf } from './command.js';
 import { type BoundCommand, databaseOf } from './connection-commands.js';
-import { nilArray } from './encode.js';
+import { bytesOf, nilArray } from './encode.js';
 
 const ARRAY = '*'.charCodeAt(0);
 
-const bytesOf = (reply: Encoded): Buffer =>
-  typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply;
+/**
+ * The limit of the heap that each queued argument needs. An argument is an object on the heap, and with its copies
+ * during `EXEC` takes up to half of this. A full heap would end the thread, or the application for an in-process client.
+ */
+const HEAP_BYTES_PER_ARGUMENT = 1024;
+const ARGUMENTS_MAX = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_ARGUMENT);
+
+/** Returns the size of a request in RESP. */
+function requestBytes(argv: readonly Buffer[]): number {
+  const headerBytes = (count: number): number => String(count).length + '*\r\n'.length;
+  return argv.reduce((sum, { length }) => sum + headerBytes(length) + length + 2, headerBytes(argv.length));
+}
 
 export class TransactionQueue {
   /** The commands of the store. */
@@ -23,11 +34,14 @@ export class TransactionQueue {
   /** All commands in order; `undefined` for those of the store. */
   readonly #steps: (BoundCommand | undefined)[] = [];
   #bytes = 0;
+  #argumentCount = 0;
+  readonly #bytesMax: number;
   /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
   #database: number;
   readonly #origin: number | undefined;
 
-  constructor({ database, tracking }: Client) {
+  constructor({ database, tracking }: Client, { clientSettings }: ServerContext) {
+    this.#bytesMax = Math.min(clientSettings.get().maxInputBytes, limits.respTransactionBytesMax);
     this.#origin = tracking?.origin;
     this.#database = database;
   }
@@ -41,10 +55,19 @@ export class TransactionQueue {
     return this.requests.some(({ command }) => command.write);
   }
 
-  /** Queues a command of the store or the connection. Returns false if the transaction would be too large. */
-  add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): boolean {
-    this.#bytes += argv.reduce((sum, argument) => sum + argument.length + limits.respArgumentBytes, 0);
-    if (this.#bytes > limits.respTransactionBytesMax) return false;
+  /** Queues a command of the store or the connection. Returns the text of an error if the transaction is too large. */
+  add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): string | undefined {
+    this.#bytes += requestBytes(argv);
+    this.#argumentCount += argv.length;
+    if (this.#bytes > this.#bytesMax) {
+      const canRise = this.#bytesMax < limits.respTransactionBytesMax;
+      const advice = canRise ? ', or raise resp.maxInputBytes (client-query-buffer-limit)' : '';
+      return `ERR transactions are limited to ${this.#bytesMax} bytes; split this one${advice}`;
+    }
+    if (this.#argumentCount > ARGUMENTS_MAX) {
+      const advice = 'split this one, or raise --max-old-space-size of Node.js';
+      return `ERR transactions are limited to ${ARGUMENTS_MAX} arguments by the size of the heap; ${advice}`;
+    }
     if (typeof step !== 'function')
       this.requests.push({ argv, command: step, database: this.#database, origin: this.#origin });
     else if (nameOf(argv[0]) === 'SELECT') {
@@ -53,7 +76,7 @@ export class TransactionQueue {
     }
     this.argvs.push(argv);
     this.#steps.push(typeof step === 'function' ? step : undefined);
-    return true;
+    return undefined;
   }
 
   /**

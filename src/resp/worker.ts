@@ -5,10 +5,11 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { attachEngine } from '../cluster/attached-engine.js';
 import { limits } from '../limits.js';
 import { Acceptor, startsTls } from '../net/acceptor.js';
-import { isLoopback } from '../net/address.js';
+import { formatAddress, isLoopback } from '../net/address.js';
 import type { TlsMaterial } from '../net/tls.js';
-import type { CheckedRespOptions } from '../options.js';
+import type { CheckedRespOptions } from '../resp-options.js';
 import type { StoreServices } from './client.js';
+import { sharedClientSettings } from './client-settings.js';
 import * as encode from './encode.js';
 import type { ApplicationFunctions, RespAddress, RespWorkerSetup, WorkerFunctions } from './endpoint.js';
 import { listenOnPath, listenOnPort } from './listen.js';
@@ -18,13 +19,13 @@ import { withSharedReadBuffer, writeText } from './socket-io.js';
 import { ThreadLink } from './thread-link.js';
 import { TopologyWatcher } from './topology/watcher.js';
 
-const KEEP_ALIVE_MS = 300_000;
 const HANDSHAKE_LIMITS = { timeoutMs: 10_000, pendingMax: limits.respConnectionsMax };
 
 if (parentPort === null) throw new Error('this file is the entry of a worker thread');
 const setup: RespWorkerSetup = workerData;
 const engine = attachEngine(setup.attachment);
 const counters = new SharedCounters(setup.counters);
+const clientSettings = sharedClientSettings(setup.clientSettings);
 const listeners: Server[] = [];
 /** Set if the port uses TLS. */
 let acceptor: Acceptor | undefined;
@@ -38,6 +39,7 @@ const link = new ThreadLink<WorkerFunctions, ApplicationFunctions>(parentPort, {
 const server: RespServer = new RespServer({
   ...setup.shared,
   counters,
+  clientSettings,
   executor: engine.executor,
   status: () => engine.status(),
   store: new Proxy({} as StoreServices, {
@@ -70,19 +72,27 @@ async function listen({ tcp, path, tls }: CheckedRespOptions<TlsMaterial>): Prom
 /** `path`: the address in `CLIENT LIST`, if the sockets have no port. */
 function serve(listener: Server, path?: string): void {
   listeners.push(listener);
+  const remoteOf = (socket: Socket): string => path ?? addressOf(socket.remoteAddress, socket.remotePort);
   const admit = (socket: Socket): void => {
-    socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    const remote = path ?? `${socket.remoteAddress}:${socket.remotePort}`;
+    const { keepAliveSeconds } = clientSettings.get();
+    if (keepAliveSeconds > 0) socket.setKeepAlive(true, keepAliveSeconds * 1000);
     const origin = isLoopback(socket.remoteAddress ?? '') ? 'loopback' : 'network';
-    const local = path ?? `${socket.localAddress}:${socket.localPort}`;
-    server.accept(socket, remote, local, path === undefined ? origin : 'path');
+    const local = path ?? addressOf(socket.localAddress, socket.localPort);
+    server.accept(socket, remoteOf(socket), local, path === undefined ? origin : 'path');
   };
   listener.on('connection', (socket) => {
+    if (server.refuseWithoutDescriptors(socket, remoteOf(socket))) return;
     if (acceptor === undefined || path !== undefined) admit(refusingTls(withSharedReadBuffer(socket)));
     else acceptor.accept(socket, { admit, refuse: ({ message }) => encode.error(`TLS ${message}`) });
   });
-  // A connection could not be accepted. The server continues, and the client can try again.
+  // A connection could not be accepted, for example because the application has used all file descriptors. The server
+  // continues, and the client can try again.
   listener.on('error', () => {});
+}
+
+/** A port on `::` sees an IPv4 client as `::ffff:192.0.2.1`. Redis shows the plain address, and tools search for that. */
+function addressOf(host = '', port = 0): string {
+  return formatAddress({ host: host.replace(/^::ffff:(?=\d+\.)/, ''), port });
 }
 
 /** A TLS handshake looks like an incomplete inline command, so its client would wait for a timeout. */

@@ -45,7 +45,8 @@ describe('authentication', () => {
       // It only turns off redirections, which each user of a light client needs.
       if (name === 'HOLDFAST.FORWARD' && code === 'NOPERM') continue;
       const argv = Array.from({ length: Math.abs(arity) }, (_, at) => name.split('|')[at] ?? '1');
-      expect(await client.ask(argv), name).toContain(code);
+      const isHidden = /^holdfast\.(?!(un)?watch$|waitreplicas$)/.test(name);
+      expect(await client.ask(argv), name).toContain(isHidden ? 'unknown command' : code);
     }
   });
 
@@ -164,7 +165,7 @@ describe('permissions', () => {
     const detours = `GET k; BLPOP app:1 k 0; SORT app:1 STORE k GET store ALPHA; SORT app:1 GET *; ßUBSCRIBE app:1;
       CLIENT TRACKING ON BCAST; CLIENT TRACKING ON BCAST PREFIX ap; HOLDFAST.CHANGES *; HOLDFAST.CHANGES app*;
       HOLDFAST.BLOCK 1 BLPOP k 0; HOLDFAST.BLOCK 1 EVAL return 0; HOLDFAST.DB 1 RESTORE k 0 x; HOLDFAST.WATCH 1 k;
-      HOLDFAST.AS +* - - eval return 0; HOLDFAST.CONFIG maxmemory 1; HOLDFAST.STATUS`;
+      HOLDFAST.STATUS`;
     for (const line of detours.split(/;\s*/))
       expect(await client.ask(line.split(' ')), line).toMatch(/^-.* permissions/);
     await client.ask(['CLIENT', 'TRACKING', 'ON']);

@@ -1,5 +1,6 @@
 /** `CONFIG`, and the settings in `INFO`. */
 import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -28,7 +29,7 @@ async function get(...patterns: [string, ...string[]]): Promise<Record<string, s
 
 describe('CONFIG GET', () => {
   test('returns the options of the store', async () => {
-    expect(await get('maxmemory*')).toEqual({
+    expect(await get('maxmemory', 'maxmemory-[ps]*')).toEqual({
       ...{ maxmemory: '50000000', 'maxmemory-policy': 'allkeys-lfu', 'maxmemory-samples': '5' },
     });
     expect(await get('set-max-*', 'list-max-listpack-size')).toEqual({
@@ -52,6 +53,36 @@ describe('CONFIG GET', () => {
     expect(await get(`${'*a'.repeat(60)}x`)).toEqual({});
     expect(Object.keys(await get('*')).length).toBeGreaterThan(20);
   });
+});
+
+test('CONFIG GET describes the port', async () => {
+  const port = String(store.respAddress?.port);
+  expect(await get('port', 'tls-port', 'bind', 'unixsocket', 'replicaof')).toEqual({
+    ...{ port, 'tls-port': '0', bind: '127.0.0.1', unixsocket: '', replicaof: '' },
+  });
+  await expect(redis.config('SET', 'port', 1)).rejects.toThrow('immutable');
+});
+
+test.each([
+  ['timeout', '300', '300', '-1'],
+  ['tcp-keepalive', '60', '60', 'x'],
+  ['client-query-buffer-limit', '2GB', '2147483648', '1kb'],
+  [
+    'client-output-buffer-limit',
+    'pubsub 64mb 16mb 60 replica 0 0 0',
+    'normal 0 0 0 slave 0 0 0 pubsub 67108864 16777216 60',
+    'master 0 0 0',
+  ],
+  ['stop-writes-on-bgsave-error', 'YES', 'yes', '1'],
+  ['lazyfree-lazy-user-del', 'yes', 'yes', ''],
+  ['auto-aof-rewrite-min-size', '1mb', '1048576', 'no'],
+  ['hash-max-listpack-entries', '100000', '32767', '-1'],
+  ['zset-max-ziplist-value', '1mb', '16384', 'x'],
+])('CONFIG SET accepts %s %s', async (name, value, stored, invalid) => {
+  expect(await redis.config('SET', name, value)).toBe('OK');
+  await expect(redis.config('SET', name, invalid)).rejects.toThrow('CONFIG SET failed');
+  // The other thread sees the same value.
+  expect(await createRedis(store).config('GET', name)).toEqual([name, stored]);
 });
 
 test('INFO contains the limit', async () => {

@@ -23,7 +23,7 @@ function setUp(...replies: readonly Dispatched[]) {
   let taken = 0;
   const dispatch = () => replies[Math.min(taken++, replies.length - 1)];
   const dispatcher = { dispatch, startPipeline() {}, leave() {}, waits: new Waits() };
-  const events = { onInput() {}, onOutput() {}, onClosed() {} };
+  const events = { onInput() {}, onOutput() {}, checkInput() {}, checkPush() {}, onClosed() {} };
   const connection = new Connection(socket, dispatcher as unknown as Dispatcher, events);
   return {
     connection,
@@ -73,9 +73,9 @@ test('texts that come together leave in pieces of a bounded length', async () =>
   expect(written).toEqual([5 + 900 * KB, 900 * KB, 900 * KB]);
 });
 
-test('a pushed message follows the pending replies, and too many end the connection', async () => {
+test('a pushed message follows the pending replies', async () => {
   const first = later();
-  const { connection, socket, written, ask, turn } = setUp(first.reply, later().reply);
+  const { connection, written, ask, turn } = setUp(first.reply, later().reply);
   ask(1);
   await turn();
   connection.push(Buffer.alloc(7));
@@ -83,8 +83,4 @@ test('a pushed message follows the pending replies, and too many end the connect
   ask(1);
   await turn();
   expect(written).toEqual([5, 7]);
-  connection.push(Buffer.allocUnsafe(limits.respPushBytesMax + 1));
-  expect(socket.destroyed).toBe(false);
-  connection.push('x');
-  expect(socket.destroyed).toBe(true);
 });

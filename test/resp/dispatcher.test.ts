@@ -4,11 +4,12 @@ import { describe, expect, test } from 'vitest';
 import { BlockedClients } from '../../src/commands/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
-import { limits } from '../../src/limits.js';
 import { type Encoded, native } from '../../src/native/addon.js';
 import { decodeReply } from '../../src/native/reply.js';
 import { Users } from '../../src/resp/acl/users.js';
 import { Client, type StoreServices } from '../../src/resp/client.js';
+import { ClientLimits } from '../../src/resp/client-limits.js';
+import { sharedClientSettings } from '../../src/resp/client-settings.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
 import { failure, thrownBy } from '../../src/resp/encode.js';
 import { ReplicaOfSettings } from '../../src/resp/replicaof.js';
@@ -55,6 +56,7 @@ function connection() {
     store: {} as StoreServices,
     users: new Users(),
     counters: new SharedCounters(),
+    clientSettings: sharedClientSettings(),
     ...{
       keyspaces: [],
       replicaOf: new ReplicaOfSettings(),
@@ -64,7 +66,7 @@ function connection() {
       startedAtMs: 0,
     },
   };
-  const dispatcher = new Dispatcher(executor, client, around);
+  const dispatcher = new Dispatcher(executor, client, { ...around, clientLimits: new ClientLimits(around) });
   const ask = (line: string): Dispatched =>
     dispatcher.dispatch(line.split(' ').map((argument) => Buffer.from(argument)));
   return { executor, client, dispatcher, ask };
@@ -125,16 +127,6 @@ describe('requests take effect in their order', () => {
     expect(ask('PING')).toBe('+PONG\r\n');
     expect(ask('MULTI')).toBe('+OK\r\n');
   });
-});
-
-test('a transaction that grows too large is refused', () => {
-  const { ask, dispatcher } = connection();
-  ask('MULTI');
-  const value = Buffer.alloc(limits.respTransactionBytesMax / 2);
-  const argv = [Buffer.from('SET'), Buffer.from('k'), value];
-  expect(dispatcher.dispatch(argv)).toBe('+QUEUED\r\n');
-  expect(dispatcher.dispatch(argv)).toBe('-ERR transactions are limited to 67108864 bytes\r\n');
-  expect(ask('EXEC')).toMatch(/^-EXECABORT/);
 });
 
 describe('failures', () => {

@@ -271,7 +271,7 @@ describe('bad input', () => {
   });
 });
 
-test('a client that does not read is not read from', async () => {
+test('few replies wait for a client that does not read', async () => {
   await store.set('big', 'x'.repeat(100_000));
   client.socket.pause();
   const count = 2000;

@@ -29,6 +29,43 @@ test.runIf(redisVersion()?.startsWith('7.0.'))('each field of Redis is in its se
   expect(own.filter((name) => expected.includes(name)).sort()).toEqual(expected.sort());
 });
 
+test('INFO has the fields that Redis 7.2 has added', async () => {
+  await using store = await open({ resp: { port: 0 } });
+  await store.call('XGROUP', 'CREATE', 'stream', 'group', '$', 'MKSTREAM');
+  for (const line of ['BLPOP a b 0', 'BLPOP b 0', 'XREADGROUP GROUP group c BLOCK 0 STREAMS stream >'])
+    void ask(createRedis(store), line);
+  const redis = createRedis(store);
+  const positive = expect.stringMatching(/^[1-9]\d*$/);
+  await expect
+    .poll(() => infoOf(redis), { timeout: 10_000 })
+    .toMatchObject({
+      listener0: `name=tcp,bind=127.0.0.1,port=${store.respAddress?.port}`,
+      ...{ total_blocking_keys: '3', total_blocking_keys_on_nokey: '1' },
+      ...{
+        eventloop_cycles: positive,
+        eventloop_duration_sum: positive,
+        eventloop_duration_cmd_sum: positive,
+      },
+      ...{ instantaneous_eventloop_cycles_per_sec: '0', instantaneous_eventloop_duration_usec: '0' },
+    });
+});
+
+test.runIf(redisVersion()?.startsWith('7.0.'))(
+  'MEMORY STATS has a number for each field of Redis',
+  async () => {
+    await using redis = await startRedis();
+    await using store = await open({ resp: { port: 0 } });
+    const [own = [], expected = []] = await Promise.all(
+      [store.respAddress?.port, redis.port].map((port) => repliesOf(port, 'SET k v; MEMORY STATS')),
+    );
+    // Only Redis 7.0 has the field for slots outside of a cluster.
+    const names = (lines: string[]) =>
+      lines.filter((line) => /^[a-z]/i.test(line) && !line.includes('slot')).sort();
+    expect(names(own)).toEqual(names(expected));
+    expect(own.join()).not.toMatch(/NaN|Infinity|undefined/);
+  },
+);
+
 test('scripts, caches, timeouts and the memory limit change their fields', async () => {
   await using store = await open();
   const redis = createRedis(store);

@@ -9,10 +9,11 @@ import type { SourceFile } from './tree.js';
 const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
   ['raft', 'errors', 'limits', 'kinds', 'histogram'],
-  ['native'],
+  ['native', 'option-checks'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds'],
   ['keyspace', 'backups', 'net'],
+  ['resp-options'],
   ['options', 'rdb-tools'],
   ['cluster'],
   ['resp'],

@@ -1,6 +1,7 @@
 /** Parses `redis://` and `rediss://` addresses. */
 import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../../errors.js';
+import { formatAddress, splitAddress } from '../../net/address.js';
 import { type ClientTlsOptions, checkClientTls } from '../../net/tls-options.js';
 
 /** Address and credentials of a Redis server. */
@@ -58,23 +59,17 @@ export async function redisAt(text: string, tls: ClientTlsOptions | undefined): 
 }
 
 /** Returns `host:port`, without credentials. */
-export function redisLabel({ host, port }: { readonly host: string; readonly port: number }): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-}
+export const redisLabel = formatAddress;
 
 /** Returns the address of another server of the same cluster, with the same credentials. */
 export function serverAt(seed: RedisAddress, server: string): RedisAddress {
-  const colon = server.lastIndexOf(':');
-  const host = server.slice(0, colon).replace(/^\[|\]$/g, '');
-  return { ...seed, host, port: Number(server.slice(colon + 1)) };
+  return { ...seed, ...splitAddress(server) };
 }
 
 /** Returns the server of a redirection. Without a host, it is another port of the server that replied. */
 export function serverOf(to: string, server: string): string {
-  const colon = to.lastIndexOf(':');
-  const host = to.slice(0, colon).replace(/^\[|\]$/g, '');
-  const own = server.slice(0, server.lastIndexOf(':')).replace(/^\[|\]$/g, '');
-  return redisLabel({ host: host === '' ? own : host, port: Number(to.slice(colon + 1)) });
+  const { host, port } = splitAddress(to);
+  return redisLabel({ host: host || splitAddress(server).host, port });
 }
 
 /** The error for a server that requires a password. */

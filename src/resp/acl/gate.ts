@@ -96,6 +96,11 @@ export function auth([, ...credentials]: readonly Buffer[], client: Client, serv
   return logIn(credentials, client, server) ?? encode.OK;
 }
 
+/** Whether the server sends a client anything without a further request. */
+function isReceiving({ subscriptions, stopMonitor, blockingRequests, tracking, replica }: Client): boolean {
+  return (subscriptions ?? stopMonitor ?? tracking ?? replica) !== undefined || blockingRequests.size > 0;
+}
+
 /** Whether a client may still receive what it waits for. */
 function mayContinue(
   { subscriptions, stopMonitor, blockingRequests, tracking, replica }: Client,
@@ -118,7 +123,9 @@ function mayContinue(
 export const disconnectDenied = onEveryThread('disconnectDenied', ({ clients, users }, caller: number) => {
   for (const client of clients.values()) {
     const permissions = users.permissionsOf(client);
-    if (client.user === undefined || (permissions && mayContinue(client, permissions))) continue;
-    client.kill(caller);
+    // A client can lose its user while it still receives something, for example an in-process subscriber that sends a
+    // wrong password. It has no permissions left. Other clients without a user may still log in.
+    const mayStay = permissions ? mayContinue(client, permissions) : !client.user && !isReceiving(client);
+    if (!mayStay) client.kill(caller);
   }
 });

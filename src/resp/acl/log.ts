@@ -1,10 +1,14 @@
-/** `ACL LOG`: the recent denials and failed logins of this process. */
+/**
+ * `ACL LOG`: the recent denials and failed logins of this process. A client without a password can cause any number of
+ * them, so they must be cheap. Each thread therefore changes its own entries in place, and `ACL LOG` collects them.
+ */
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import type { Client, ServerContext } from '../client.js';
 import { describeClient } from '../client-list.js';
 import { integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
 import { array, bulk, double, error, integer, OK, record } from '../encode.js';
+import { onEveryThread } from '../threads.js';
 
 /** An entry counts repetitions that follow each other within this time. */
 const GROUP_MS = 60_000;
@@ -20,14 +24,14 @@ const SCRIPT_DENIAL = /^-ERR ACL failure in script: No permissions to \w+ the '(
 
 export interface LogEntry {
   readonly id: number;
-  readonly count: number;
+  count: number;
   readonly reason: keyof typeof COUNTERS;
   readonly context: string;
   readonly object: string;
   readonly username: string;
-  readonly client: string;
+  client: string;
   readonly createdAtMs: number;
-  readonly updatedAtMs: number;
+  updatedAtMs: number;
 }
 
 /** Counts and logs a denial or a failed login. */
@@ -39,22 +43,39 @@ export function logDenial(
 ): void {
   const reason = kind === 'lookup' ? 'key' : kind;
   const object = kind === 'lookup' ? '*' : name.slice(0, NAME_CHARACTERS_MAX);
-  const subject = { reason, context, object, username: user.slice(0, NAME_CHARACTERS_MAX) };
-  const updatedAtMs = Math.floor(native.wallMs());
-  const line = describeClient(client, nowMs()).trimEnd().slice(0, CLIENT_CHARACTERS_MAX);
-  const isRepeated = (entry: LogEntry) =>
-    updatedAtMs - entry.updatedAtMs <= GROUP_MS &&
-    Object.entries(subject).every(([field, value]) => entry[field as keyof LogEntry] === value);
-  counters.add(COUNTERS[reason], 1);
-  users.log.update((entries) => {
-    const earlier = entries.find(isRepeated) ?? {
-      id: counters.add('aclLogEntries', 1) - 1,
+  const username = user.slice(0, NAME_CHARACTERS_MAX);
+  const wallMs = native.wallMs();
+  const { entries } = users.log;
+  const at = entries.findIndex(
+    (entry) =>
+      entry.object === object &&
+      entry.username === username &&
+      entry.reason === reason &&
+      entry.context === context &&
+      wallMs - entry.updatedAtMs <= GROUP_MS,
+  );
+  let [entry] = at < 0 ? [] : entries.splice(at, 1);
+  if (entry === undefined) {
+    users.log.createdCount++;
+    const id = counters.add('aclLogEntries', 1) - 1;
+    entry = {
+      id,
+      reason,
+      context,
+      object,
+      username,
       count: 0,
-      createdAtMs: updatedAtMs,
+      client: '',
+      createdAtMs: wallMs,
+      updatedAtMs: 0,
     };
-    const entry = { ...earlier, ...subject, count: earlier.count + 1, client: line, updatedAtMs };
-    return [entry, ...entries.filter((other) => other !== earlier)].slice(0, users.state.get().logEntriesMax);
-  });
+  }
+  entry.count++;
+  entry.updatedAtMs = wallMs;
+  entry.client = describeClient(client, nowMs()).trimEnd().slice(0, CLIENT_CHARACTERS_MAX);
+  entries.unshift(entry);
+  entries.splice(users.state.get().logEntriesMax);
+  counters.add(COUNTERS[reason], 1);
 }
 
 /** Logs the denial that has ended a script, if `reply` contains one. */
@@ -63,11 +84,25 @@ export function logScriptDenial(reply: string, client: Client, server: ServerCon
   if (reason !== undefined) logDenial([reason as Denial[0], object], client, server, { context: 'lua' });
 }
 
+/** Usually only the port has entries. `ACL LOG` then does not wait for a busy application. */
+const otherHasLogged = ({ counters, users }: ServerContext): boolean =>
+  counters.get('aclLogEntries') > users.log.createdCount;
+const readEntries = onEveryThread('readAclLog', ({ users }) => users.log.entries, otherHasLogged);
+const clearEntries = onEveryThread(
+  'clearAclLog',
+  ({ users }) => void users.log.entries.splice(0),
+  otherHasLogged,
+);
+
 /** Runs `ACL LOG`. */
-export function showLog(argv: readonly Buffer[], { protocol }: Client, { users }: ServerContext): string {
+export async function showLog(
+  argv: readonly Buffer[],
+  { protocol }: Client,
+  server: ServerContext,
+): Promise<string> {
   if (argv.length > 3) return wrongSubcommand(argv);
   if (nameOf(argv[2]) === 'RESET') {
-    users.log.update(() => []);
+    await clearEntries(server);
     return OK;
   }
   const count = argv.length === 2 ? 10 : integerOf(argv[2]);
@@ -81,9 +116,13 @@ export function showLog(argv: readonly Buffer[], { protocol }: Client, { users }
     'age-seconds': double(Math.floor(native.wallMs() - entry.updatedAtMs) / 1000, protocol),
     'client-info': bulk(entry.client),
     'entry-id': integer(entry.id),
-    'timestamp-created': integer(entry.createdAtMs),
-    'timestamp-last-updated': integer(entry.updatedAtMs),
+    'timestamp-created': integer(Math.floor(entry.createdAtMs)),
+    'timestamp-last-updated': integer(Math.floor(entry.updatedAtMs)),
   });
-  const entries = users.log.get().slice(0, Math.max(0, Number(count)));
+  const lists = await readEntries(server);
+  // As in Redis, a lower `acllog-max-len` only removes entries at the next denial.
+  const kept = Math.max(server.users.state.get().logEntriesMax, ...lists.map(({ length }) => length));
+  const newestFirst = lists.flat().sort((a, b) => b.updatedAtMs - a.updatedAtMs);
+  const entries = newestFirst.slice(0, Math.max(0, Math.min(kept, Number(count))));
   return array(entries.map((entry) => record(fieldsOf(entry), protocol)));
 }

@@ -1,11 +1,10 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
-import { mayBlock } from '../../commands/blocking-request.js';
 import type { Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { factOf } from '../../commands/table.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
-import { descriptionOf, excerpt, nameOf } from '../command.js';
+import { carriedRequest, descriptionOf, excerpt, nameOf } from '../command.js';
 import { COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.js';
 
@@ -50,12 +49,6 @@ function encodeSelectors(selectors: readonly Selector[], known: readonly Descrip
 /** Converts a request of a light client to the request of Redis that needs the same permissions. */
 function equivalentOf(argv: readonly Buffer[]): readonly Buffer[] {
   switch (nameOf(argv[0])) {
-    case 'HOLDFAST.BLOCK':
-    case 'HOLDFAST.DB': {
-      const inner = factOf(nameOf(argv[2]));
-      return inner !== undefined && (mayBlock(inner) || inner.name === 'restore') ? argv.slice(2) : argv;
-    }
-    case 'HOLDFAST.WATCH':
     case 'HOLDFAST.UNWATCH':
       return [Buffer.from('WATCH'), ...argv.slice(2)];
     case 'HOLDFAST.CHANGES':
@@ -65,7 +58,7 @@ function equivalentOf(argv: readonly Buffer[]): readonly Buffer[] {
     case 'HOLDFAST.WAITREPLICAS':
       return [Buffer.from('WAIT')];
     default:
-      return argv;
+      return carriedRequest(argv);
   }
 }
 

@@ -2,7 +2,7 @@
 import { REDACTED } from '../../errors.js';
 import type { Users } from './users.js';
 
-/** The entries of a longer log might not fit into its shared memory. */
+/** Each denial searches the log for an earlier one of its kind. */
 const LOG_ENTRIES_MAX = 512;
 
 interface AclSetting {

@@ -2,11 +2,12 @@
 import { readFile } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import type { CheckedRespOptions } from '../../options.js';
+import type { CheckedRespOptions } from '../../resp-options.js';
+import { type ValueMemory, valueMemory } from '../shared-value.js';
 import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';
 
-/** Pages of shared memory only count when they are written. */
-const SHARED_BYTES = 4 * 1024 * 1024;
+/** Size of all users as JSON. */
+const STATE_BYTES_MAX = 4 * 1024 * 1024;
 const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
 
 /** Everything about users that commands can change. */
@@ -22,8 +23,7 @@ export interface AclSetup {
   readonly file: string | undefined;
   /** The digest of `resp.password`. */
   readonly passwordHash: string | undefined;
-  readonly stateMemory: SharedArrayBuffer;
-  readonly logMemory: SharedArrayBuffer;
+  readonly stateMemory: ValueMemory;
 }
 
 const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
@@ -76,8 +76,7 @@ export function openSetup(): AclSetup {
     initial: { users: [withRules(newUser('default'), EVERYTHING)], protectedMode: true, logEntriesMax: 128 },
     file: undefined,
     passwordHash: undefined,
-    stateMemory: new SharedArrayBuffer(SHARED_BYTES),
-    logMemory: new SharedArrayBuffer(SHARED_BYTES),
+    stateMemory: valueMemory(STATE_BYTES_MAX),
   };
 }
 

@@ -18,15 +18,14 @@ const NO_HASH = '-'.repeat(64);
 export class Users {
   readonly setup: AclSetup;
   readonly state: SharedValue<AclState>;
-  /** The entries of `ACL LOG`, newest first. */
-  readonly log: SharedValue<readonly LogEntry[]>;
+  /** The entries of `ACL LOG` that clients of this thread have caused, newest first, and how many were ever created. */
+  readonly log = { entries: [] as LogEntry[], createdCount: 0 };
   #indexed: readonly User[] = [];
   #byName = new Map<string, User>();
 
   constructor(setup = openSetup()) {
     this.setup = setup;
     this.state = new SharedValue(setup.stateMemory, setup.initial);
-    this.log = new SharedValue<readonly LogEntry[]>(setup.logMemory, []);
   }
 
   get all(): readonly User[] {

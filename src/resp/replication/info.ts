@@ -1,12 +1,13 @@
 /** The Redis replicas of this peer in `INFO` and `ROLE`. Their offsets count bytes, not log entries. */
 import { native } from '../../native/addon.js';
+import { splitAddress } from '../../net/address.js';
 import type { ServerContext } from '../client.js';
 import { activityId, type Field } from '../statistics.js';
 
 /** A line `slave0` of `INFO`. */
 export interface ReplicaRow {
   readonly host: string;
-  readonly port: number | string;
+  readonly port: number;
   readonly offset: number;
   readonly state?: string;
   readonly lagSeconds?: number;
@@ -15,8 +16,7 @@ export interface ReplicaRow {
 /** Returns the replicas. A replica is online from its first acknowledgement on. */
 export function redisReplicas(server: ServerContext): ReplicaRow[] {
   return native.backlogState(activityId(server)).replicas.map(({ address, offset, lagSeconds = 0 }) => ({
-    host: address.slice(0, address.lastIndexOf(':')),
-    port: address.slice(address.lastIndexOf(':') + 1),
+    ...splitAddress(address),
     state: offset === undefined ? 'send_bulk' : 'online',
     offset: offset ?? 0,
     lagSeconds,

@@ -8,6 +8,7 @@ import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { NativeBacklogReader } from '../../native/addon-backlog.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import { formatAddress, splitAddress } from '../../net/address.js';
 import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import * as encode from '../encode.js';
@@ -102,10 +103,16 @@ export class ReplicaLink {
 
   #attach(newId: string): NativeBacklogReader {
     const { address, connection } = this.#client;
-    const { host = address.replace(/:\d+$/, ''), port = 0, hasFieldExpiries = false } = this.#options;
+    const { host = splitAddress(address).host, port = 0, hasFieldExpiries = false } = this.#options;
     return wakeUpSocket.register(
       (socket) =>
-        native.backlogAttach(activityId(this.#server), socket, `${host}:${port}`, newId, hasFieldExpiries),
+        native.backlogAttach(
+          activityId(this.#server),
+          socket,
+          formatAddress({ host, port }),
+          newId,
+          hasFieldExpiries,
+        ),
       { ready: () => this.#wake(), failed: () => connection.destroy() },
     );
   }

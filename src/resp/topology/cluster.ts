@@ -1,6 +1,7 @@
 /** `CLUSTER`, `READONLY`, `READWRITE` and `ASKING`. */
 import { firstSlotOf, SLOTS } from '../../cluster/router.js';
 import { native } from '../../native/addon.js';
+import { formatNodeAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
@@ -79,7 +80,15 @@ function nodeLine(topology: Topology, node: Node): string {
   const role = node.shards.length > 0 ? 'master' : 'slave';
   const flags = `${node === topology.self ? 'myself,' : ''}${role}${up ? '' : ',fail'}`;
   return [
-    ...[id, `${host}:${port}@${peerPort}`, flags, master?.id ?? '-', 0, 0, epochOf(topology)],
+    ...[
+      id,
+      `${formatNodeAddress({ host, port })}@${peerPort}`,
+      flags,
+      master?.id ?? '-',
+      0,
+      0,
+      epochOf(topology),
+    ],
     up ? 'connected' : 'disconnected',
     ...rangesOf(topology, node).map(({ first, last }) => `${first}-${last}`),
   ].join(' ');

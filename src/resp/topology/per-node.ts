@@ -1,6 +1,7 @@
 /**
  * Commands that cluster clients send to each master. With the option `resp.cluster`, they only use the shards of this
- * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail.
+ * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail. The same holds for
+ * keyspace events, to which cluster clients subscribe on each master.
  */
 import { shardOfSlot } from '../../cluster/router.js';
 import { requestOf } from '../../commands/client-api.js';
@@ -8,7 +9,7 @@ import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';
-import { decodeReply } from '../../native/reply.js';
+import { decodeReplies, decodeReply } from '../../native/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { ClientRequest } from '../blocked.js';
 import type { Client, ServerContext } from '../client.js';
@@ -22,6 +23,7 @@ const FUNCTION_WRITES = ['DELETE', 'FLUSH', 'LOAD', 'RESTORE'];
 const CURSOR_SHARDS = BigInt(limits.shardsMax);
 /** The `COUNT` of each step of {@link keysInSlot}. */
 const STEP_KEYS = 1_000;
+const EVENT_CHANNEL = /^__key(space|event)@\d+__:/;
 const NO_SHARDS = encode.error(
   "READONLY You can't write against a read only replica. This peer leads no shard",
 );
@@ -55,6 +57,31 @@ export function executeOnOwnShards(
   const cursor = nextCursor(argv[1]?.toString('latin1', 0, 32) ?? '', shards);
   if (cursor === undefined) return encode.array([encode.bulk('0'), encode.array([])]);
   return run({ argv: [argv[0], cursor, ...argv.slice(2)] });
+}
+
+/**
+ * Removes the keyspace events of other masters from encoded messages for a cluster client. As in Redis Cluster, a replica
+ * has the events of its master. The events of a shard without a master stay, because no peer would send them otherwise.
+ */
+export function withOwnEvents(messages: Buffer, client: Client, server: ServerContext): Encoded {
+  const topology = client.isClusterClient ? server.recentTopology?.() : undefined;
+  if (topology === undefined || !messages.includes('\n__key')) return messages;
+  const { self, masters } = topology;
+  const isOwn = (parts: readonly Buffer[]): boolean => {
+    const key = keyOfEvent(parts);
+    const master = key && masters[shardOfSlot(native.slotOf(key), masters.length)];
+    return master === undefined || master === (self.master ?? self);
+  };
+  const own = (decodeReplies(messages, true) as Buffer[][]).filter(isOwn);
+  return own.map((parts) => encode.push(parts.map(encode.bulk), client.protocol)).join('');
+}
+
+/** Returns the key of a keyspace event, and `undefined` for other messages. A message ends with its channel and text. */
+function keyOfEvent(parts: readonly Buffer[]): Buffer | undefined {
+  const [channel, text] = parts.slice(-2);
+  const [prefix, form] = EVENT_CHANNEL.exec(channel?.toString('latin1', 0, 32) ?? '') ?? [];
+  if (prefix === undefined || String(parts[0]) === 'smessage') return undefined;
+  return form === 'event' ? text : channel?.subarray(prefix.length);
 }
 
 /** Skips the shards of other masters, but completes a shard that the scan has begun. Returns `undefined` at the end. */

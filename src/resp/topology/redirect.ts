@@ -4,6 +4,7 @@
  */
 import { shardOfSlot } from '../../cluster/router.js';
 import { native } from '../../native/addon.js';
+import { formatNodeAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';
 import { descriptionOf } from '../command.js';
 import * as encode from '../encode.js';
@@ -46,6 +47,6 @@ export const REDIRECT_GATE: Gate = {
     const node = redirectionOf(shard, client, server);
     if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology)}`);
     if (node === undefined || (client.readsAnyShard && onlyReads(command))) return undefined;
-    return encode.error(`MOVED ${slots[0]} ${node.host}:${node.port}`);
+    return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);
   },
 };

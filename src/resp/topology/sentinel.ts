@@ -1,5 +1,6 @@
 /** `SENTINEL`. Each member with a port is a sentinel, and the master is that of shard 0. */
 import type { ReplyEncoding } from '../../native/addon.js';
+import { formatAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';
 import { type ConnectionCommand, family } from '../command.js';
 import { array, bulk, error, map, nilArray, OK, status } from '../encode.js';
@@ -90,7 +91,7 @@ const replicas: Run = async (client, server) => {
   const replies = replicasOf(topology, node).map((replica) => {
     const up = replica.up && node !== undefined;
     const fields = {
-      ...commonFields(`${replica.host}:${replica.port}`, { ...replica, up }, 'slave'),
+      ...commonFields(formatAddress(replica), { ...replica, up }, 'slave'),
       'master-link-down-time': 0,
       'master-link-status': up ? 'ok' : 'err',
       'master-host': (node ?? UNKNOWN).host,

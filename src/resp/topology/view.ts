@@ -4,8 +4,9 @@ import { isIP } from 'node:net';
 import type { StoreStatus } from '../../cluster/engine.js';
 import { onePerName } from '../../cluster/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
+import type { ReadStrategy } from '../../commands/executor.js';
 import type { PeerStatus } from '../../events.js';
-import { type Address, parseAddress } from '../../net/address.js';
+import { type Address, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
@@ -97,7 +98,7 @@ function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreSta
 /** Without an announced host, `client` is sent to the address that it has used. */
 function ownAddress({ discovery, counters }: ServerContext, client: Client | undefined): Address | undefined {
   if (discovery === undefined || counters.get('port') === 0) return undefined;
-  const used = client?.localAddress.replace(/^::ffff:|:\d+$/g, '') ?? '';
+  const used = client === undefined ? '' : splitAddress(client.localAddress).host;
   return {
     host: discovery.host || (isIP(used) === 0 ? '127.0.0.1' : used),
     port: discovery.port ?? counters.get('port'),
@@ -127,20 +128,25 @@ export async function confirmedTopology(
   return topologyOf(server, { ...status, shards }, client);
 }
 
-/** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. */
-async function passesBarrier({ executor }: ServerContext, command: string): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<string>((resolve) => {
-    timer = setTimeout(() => resolve('-'), CONFIRM_MS);
-  });
+/** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. Returns no promise if it needs no barrier. */
+export function passesBarrier(
+  { executor }: ServerContext,
+  command: string,
+  strategy: ReadStrategy = 'barrier',
+): boolean | Promise<boolean> {
+  const isSuccess = (reply: unknown): boolean => !String(reply).startsWith('-');
   try {
-    return !String(
-      await Promise.race([executor.execute(requestOf([command]), 2, 'barrier'), late]),
-    ).startsWith('-');
+    const reply = executor.execute(requestOf([command]), 2, strategy);
+    if (!(reply instanceof Promise)) return isSuccess(reply);
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve(false), CONFIRM_MS);
+      void reply
+        .then(isSuccess, () => false)
+        .then(resolve)
+        .finally(() => clearTimeout(timer));
+    });
   } catch {
     return false;
-  } finally {
-    clearTimeout(timer);
   }
 }
 

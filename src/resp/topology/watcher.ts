@@ -1,5 +1,6 @@
 /** Keeps the topology of the port's thread up to date, and publishes its changes as Sentinel does. */
 import { native } from '../../native/addon.js';
+import { formatAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';
 import * as encode from '../encode.js';
 import { masterNameOf, replicasOf, sentinelsOf } from './sentinel.js';
@@ -79,7 +80,7 @@ function instancesOf(topology: Topology, master: Node, name: string): Map<string
   const isDown = masters[0] === undefined && isLost;
   const instances = new Map<string, Instance>([[group, { type: 'master', text: `master ${group}`, isDown }]]);
   for (const node of replicasOf(topology, master)) {
-    const text = `slave ${node.host}:${node.port} ${placeOf(node)} @ ${group}`;
+    const text = `slave ${formatAddress(node)} ${placeOf(node)} @ ${group}`;
     instances.set(text, { type: 'slave', text, isDown: !node.up });
   }
   for (const node of sentinelsOf(topology)) {
