@@ -73,8 +73,7 @@ export function performHandshake(socket: Socket, options: SocketHandshakeOptions
       verified === undefined
         ? handshake.claimed && options.onHello?.(handshake.claimed)
         : options.accept(verified.role, verified.hello);
-    if (reply !== undefined && (refusal === undefined || refusal instanceof MutualRefusal))
-      connection.send(reply);
+    if (reply !== undefined && allowsReply(refusal)) connection.send(reply);
     if (refusal !== undefined) {
       refuse(refusal);
       return;
@@ -143,6 +142,10 @@ export function withPortHint(error: HoldfastError, claimed: Hello | undefined): 
     error.code,
     `${error.message}; is this a port of \`peers\`, not one for Redis or HTTP?`,
   );
+}
+
+function allowsReply(refusal: HoldfastError | undefined): boolean {
+  return refusal === undefined || refusal instanceof MutualRefusal;
 }
 
 function nameOf(hello: Hello | undefined): string | undefined {

@@ -16,7 +16,7 @@ const CALLS: [name: string, command: string, call: Call][] = [
 let cluster: TestCluster;
 
 beforeAll(async () => {
-  cluster = await TestCluster.open({ timeoutMs: 1_500 });
+  cluster = await TestCluster.open({ durable: true, timeoutMs: 1_500 });
   await cluster.stores[0]?.set('text', 'x');
 });
 afterAll(() => cluster[Symbol.asyncDispose]());

@@ -12,7 +12,7 @@ test('the start ends after --open-timeout-ms', async () => {
     await run(['serve', '--name', 'a', '--peers', peers], { HOLDFAST_OPEN_TIMEOUT_MS: '50' }),
   ).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringContaining('NO_QUORUM: the cluster is not ready after 50 ms'),
+    stderr: expect.stringMatching(/NO_QUORUM: .* has waited for 50 ms/),
   });
 });
 

@@ -177,7 +177,7 @@ describe('while leaders come and go', () => {
   });
 
   test('without a majority, an attempt fails as any call does', { timeout: 60_000 }, async () => {
-    await using cluster = await TestCluster.open({ timeoutMs: 1_000 });
+    await using cluster = await TestCluster.open({ durable: true, timeoutMs: 1_000 });
     const [follower] = await cluster.followers();
     const waits = follower?.blpop('q');
     waits?.catch(() => {});

@@ -31,15 +31,15 @@ test('a surviving peer becomes a new cluster, which the others join', TIMEOUT, a
   await cluster.stop('a');
   expect(await cluster.store('b').get('k1')).toBe('changed');
 
-  // The previous data of b belongs to the previous cluster.
+  // The previous data of b belongs to the previous cluster, so b moves it away and copies the new one (C16).
   await cluster.start('a');
   await cluster.stop('b');
   rmSync(cluster.dir('b'), { recursive: true });
   cpSync(previous, cluster.dir('b'), { recursive: true });
-  await expect(cluster.start('b', { openTimeoutMs: 5_000 })).rejects.toMatchObject({
-    code: 'NO_QUORUM',
-    message: expect.stringContaining('another cluster'),
-  });
+  const repairs: string[] = [];
+  const b = await cluster.start('b', { on: { repair: ({ message }) => repairs.push(message) } });
+  expect(b.local.get('k1')).toBe('changed');
+  expect(repairs).toEqual([expect.stringContaining('was recovered without this peer')]);
 });
 
 test('is refused while a majority can work, and changes nothing', TIMEOUT, async () => {

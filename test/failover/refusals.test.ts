@@ -70,7 +70,7 @@ describe('opening a peer', () => {
     const opening = open({ name: 'a', peers, openTimeoutMs: 5_000 });
     await expect(opening).rejects.toMatchObject({
       code: 'NO_QUORUM',
-      message: expect.stringMatching(/first start needs all peers, so that.*b \(.*ECONNREFUSED.*c \(/),
+      message: expect.stringMatching(/a new cluster needs all peers, so that.*b \(.*ECONNREFUSED.*c \(/),
     });
   });
 
@@ -144,14 +144,10 @@ describe('a directory', () => {
     expect(store.leased.get('k0')).toBe('value 0');
   });
 
-  test('of another peer, or of a cluster with other shards, is refused', async () => {
+  test('of a cluster with other shards or timers is refused', async () => {
     const { path, remove } = temporaryDirectory();
     try {
       await filled(path);
-      await expect(reopen(path, { name: 'other' })).rejects.toMatchObject({
-        code: 'FOREIGN',
-        message: expect.stringContaining('belongs to peer solo'),
-      });
       await expect(reopen(path, { shards: 2 })).rejects.toMatchObject({ code: 'FOREIGN' });
       await expect(reopen(path, { timers: { leaseMs: 200 } })).rejects.toMatchObject({
         code: 'FOREIGN',

@@ -219,7 +219,7 @@ test('a client of a follower sees a longer wait, and no error, when the leader c
 });
 
 test('without a majority clients are told so, in words they know', { timeout: 30_000 }, async () => {
-  await using cluster = await TestCluster.open({ resp, timeoutMs: 1000 });
+  await using cluster = await TestCluster.open({ resp, durable: true, timeoutMs: 1000 });
   const leader = await cluster.leader();
   using client = await RawClient.connect(leader.respAddress);
   expect(await client.ask(['SET', 'k', 'v'])).toBe('+OK\r\n');

@@ -35,7 +35,7 @@ test('a pipeline is one log entry', async () => {
 });
 
 test('without a majority, each request has its own error', async () => {
-  await using cluster = await TestCluster.open({ names: ['a', 'b'], timeoutMs: 300 });
+  await using cluster = await TestCluster.open({ names: ['a', 'b'], durable: true, timeoutMs: 300 });
   await cluster.stop('b');
   const results = await createRedis(cluster.store('a')).pipeline().incr('n').get('n').ping().exec();
   const failed = [{ message: expect.stringMatching(/NO_QUORUM|TIMEOUT/) }];
