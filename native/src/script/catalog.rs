@@ -129,7 +129,10 @@ impl Libraries {
             return false;
         };
         self.bytes -= bytes_of(&library);
-        self.functions.retain(|_, (owner, _)| owner.name != name);
+        for function in &library.functions {
+            self.functions
+                .remove(&function.name.as_bytes().to_ascii_lowercase());
+        }
         true
     }
 }

@@ -141,7 +141,11 @@ impl Reader<'_> {
 
     fn table(self, table: i32) -> Result<Reply> {
         let lua = self.lua;
-        let line = |text: &[u8]| lua.charge(text.len()).map(|()| line_of(text));
+        let line = |text: &[u8]| {
+            lua.charge(text.len())?;
+            let line = line_of(text);
+            lua.hold(line.len()).map(|()| line)
+        };
         if let Value::String(text) = lua.get_field(table, "err") {
             return Ok(Reply::Error(Status::Owned(line(text)?)));
         }
@@ -164,6 +168,7 @@ impl Reader<'_> {
         if lua.get_field(table, "map") == Value::Table {
             let mut pairs = Vec::new();
             lua.for_each(lua.top(), |key, value| {
+                lua.grow(&mut pairs, 1)?;
                 pairs.push((self.reply(key)?, self.reply(value)?));
                 Ok(())
             })?;
@@ -171,10 +176,14 @@ impl Reader<'_> {
         }
         let mut items = Vec::new();
         if lua.get_field(table, "set") == Value::Table {
-            lua.for_each(lua.top(), |key, _| self.reply(key).map(|item| items.push(item)))?;
+            lua.for_each(lua.top(), |key, _| {
+                lua.grow(&mut items, 1)?;
+                self.reply(key).map(|item| items.push(item))
+            })?;
             return Ok(Reply::Set(items));
         }
         while lua.get_item(table, items.len() + 1) != Value::Nil {
+            lua.grow(&mut items, 1)?;
             items.push(self.reply(lua.top())?);
             lua.pop();
         }

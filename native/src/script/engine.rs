@@ -4,11 +4,11 @@
 //! of that state, it starts again in a new one (see [`super::meter`]). Its commands do not run twice: the
 //! second run receives their recorded replies.
 
+use super::library::{JsonSettings, Rand48};
 use super::lua::{self, Error, Lua, REGISTRY, State, Value};
 use super::meter::{Limits, Stop, steps_within};
-use super::source::{Function, Library, Script, line_of};
+use super::source::{Function, Script, line_of};
 use super::{convert, library};
-use crate::random::Rng;
 use crate::reply::Reply;
 use crate::status::Status;
 use parking_lot::Mutex;
@@ -45,6 +45,7 @@ pub struct Call<'a> {
 }
 
 /// The data of a running script.
+#[derive(Default)]
 pub(super) struct Run<'h> {
     host: Option<&'h mut dyn Host>,
     /// The replies of the run in the shared state.
@@ -55,8 +56,11 @@ pub(super) struct Run<'h> {
 }
 
 /// Everything that a script can change outside of Lua.
+#[derive(Default)]
 pub(super) struct Variables {
-    pub rng: Rng,
+    pub rng: Rand48,
+    /// The settings of the global `cjson`.
+    pub json: JsonSettings,
     pub is_resp3: bool,
     /// The registered functions while the top level of a library is running.
     pub functions: Option<Vec<Function>>,
@@ -64,18 +68,6 @@ pub(super) struct Variables {
     pub numbered: usize,
     /// The position of the error that has ended the script.
     position: Option<String>,
-}
-
-impl Default for Variables {
-    fn default() -> Variables {
-        Variables {
-            rng: Rng::new(0),
-            is_resp3: false,
-            functions: None,
-            numbered: 0,
-            position: None,
-        }
-    }
 }
 
 impl Run<'_> {
@@ -100,12 +92,16 @@ impl Run<'_> {
             .as_mut()
             .and_then(Iterator::next)
             .unwrap_or_else(|| host.call(argv));
-        let pushed = convert::push_reply(lua, &reply, self.variables.is_resp3);
-        let succeeded = !matches!(reply, Reply::Error(_));
-        if self.replayed.is_none() {
+        // A stop can unwind out of the conversion. The reply is recorded before it, because the second run would
+        // otherwise run the command again.
+        let reply = if self.replayed.is_none() {
             self.recorded.push((reply, steps));
-        }
-        pushed.and(lua.charge(steps)).map(|()| succeeded)
+            &self.recorded[self.recorded.len() - 1].0
+        } else {
+            &reply
+        };
+        convert::push_reply(lua, reply, self.variables.is_resp3)?;
+        lua.charge(steps).map(|()| !matches!(reply, Reply::Error(_)))
     }
 }
 
@@ -145,27 +141,6 @@ impl Engine {
         self.run(None, |lua| push_compiled(lua, script, false))
     }
 
-    /// Runs the top level of a library, which registers its functions.
-    ///
-    /// # Errors
-    /// If the code is invalid or fails, or if it registers nothing.
-    pub fn library(&self, source: &[u8]) -> Result<Library, Status> {
-        let library = Library::parse(source)?;
-        let functions = self.run(None, |lua| {
-            push_compiled(lua, &library.script, true)?;
-            register_functions(lua).map_err(|error| {
-                Status::Owned(format!(
-                    "ERR Error registering functions: {}",
-                    text_of(lua, error)
-                ))
-            })
-        })?;
-        if functions.is_empty() {
-            return Err(Status::Text("ERR No functions registered"));
-        }
-        Ok(Library { functions, ..library })
-    }
-
     /// Runs a script or a function. `seed` determines `math.random`.
     ///
     /// # Errors
@@ -190,9 +165,7 @@ impl Engine {
         let steps = host.as_ref().map_or(steps_within(0), |host| host.steps_max());
         let mut run = RefCell::new(Run {
             host: host.map(|host| host as &mut dyn Host),
-            recorded: Vec::new(),
-            replayed: None,
-            variables: Variables::default(),
+            ..Run::default()
         });
         let taken = self.shared.lock().take();
         let mut shared = match taken {
@@ -202,10 +175,13 @@ impl Engine {
                 live_bytes: 0,
             },
         };
-        let result = shared.state.limit_steps(steps / 10).run(Some(&run), &work);
-        self.put_back(shared);
-        if !matches!(result, Err(Stop::Steps | Stop::Memory)) {
-            return result.map_err(Stop::status)?;
+        match shared.state.limit_steps(steps / 10).run(Some(&run), &work) {
+            Ok(result) => {
+                self.put_back(shared);
+                return result;
+            }
+            Err(Stop::Steps | Stop::Memory) => drop(shared),
+            Err(stop) => return Err(stop.status(Limits::SCRIPT)),
         }
         let second = run.get_mut();
         second.replayed = Some(std::mem::take(&mut second.recorded).into_iter());
@@ -213,7 +189,7 @@ impl Engine {
         sandbox(Limits::SCRIPT)?
             .limit_steps(steps)
             .run(Some(&run), &work)
-            .map_err(|stop| stop.status_within(steps))?
+            .map_err(|stop| stop.status(Limits::SCRIPT.with_steps(steps)))?
     }
 
     fn put_back(&self, mut shared: Shared) {
@@ -228,17 +204,18 @@ impl Engine {
     }
 }
 
-fn sandbox(limits: Limits) -> Result<State, Status> {
-    let mut state = State::new(limits).map_err(Stop::status)?;
+/// Creates a state with the globals that scripts can use.
+pub(super) fn sandbox(limits: Limits) -> Result<State, Status> {
+    let mut state = State::new(limits).map_err(|stop| stop.status(limits))?;
     state
         .run(None, library::open)
-        .map_err(Stop::status)?
-        .map_err(|_| Stop::SystemMemory.status())?;
+        .map_err(|stop| stop.status(limits))?
+        .map_err(|_| Stop::SystemMemory.status(limits))?;
     Ok(state)
 }
 
 /// Pushes the function of a script. The registry of the state keeps it.
-fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), Status> {
+pub(super) fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), Status> {
     if lua.get_field(REGISTRY, script.sha) == Value::Function {
         lua.restart_serials();
         return Ok(());
@@ -251,7 +228,7 @@ fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), 
     };
     match lua.load(script.body(), name.as_bytes()) {
         Ok(()) => {}
-        Err(Error::Stopped) => return Err(Stop::Steps.status()),
+        Err(Error::Stopped) => return Err(Stop::Steps.status(Limits::SCRIPT)),
         Err(_) => {
             let message = line_of(lua.string(-1).unwrap_or_default());
             return Err(Status::Owned(format!("ERR Error compiling {kind}: {message}")));
@@ -265,14 +242,14 @@ fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), 
 
 /// Runs the library at the top of the stack. Each `FCALL` does so, because variables of a library are not in
 /// snapshots, and so must not outlive a call.
-fn register_functions(lua: Lua<'_>) -> lua::Result<Vec<Function>> {
+pub(super) fn register_functions(lua: Lua<'_>) -> lua::Result<Vec<Function>> {
     lua.push_nil();
     lua.push_nil();
     library::set_arguments(lua);
     lua.push_table(0);
     lua.set_field(REGISTRY, library::CALLBACKS);
     lua.with_run(|run| Ok(run.variables.functions.replace(Vec::new())))?;
-    lua.call(0, 0)?;
+    lua.call_top_level()?;
     lua.with_run(|run| Ok(run.variables.functions.take().unwrap_or_default()))
 }
 
@@ -294,7 +271,7 @@ fn invoke(lua: Lua<'_>, call: &Call<'_>, seed: u64) -> lua::Result<Reply> {
         library::set_arguments(lua);
     }
     lua.with_run(|run| {
-        run.variables.rng = Rng::new(seed);
+        run.variables.rng = Rand48::from_bits(seed);
         Ok(())
     })?;
     lua.call_with_handler(if call.function.is_some() { 2 } else { 0 }, 1, 1)?;
@@ -319,7 +296,7 @@ fn failure_of(lua: Lua<'_>, call: &Call<'_>, error: Error) -> Status {
 }
 
 /// Returns the message of an error, which begins with a code.
-fn text_of(lua: Lua<'_>, error: Error) -> String {
+pub(super) fn text_of(lua: Lua<'_>, error: Error) -> String {
     let message = match error {
         Error::Message(message) | Error::Argument(_, message) => message,
         Error::Stopped => String::new(),

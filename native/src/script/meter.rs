@@ -34,26 +34,60 @@ pub fn steps_within(time_limit_ms: usize) -> usize {
 /// The limits of a Lua state.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    steps: usize,
+    /// What the error calls the code that has exceeded the limits and its steps, and what it advises.
+    subject: &'static str,
+    steps_name: &'static str,
+    advice: &'static str,
+    pub steps: usize,
     bytes: usize,
     block_bytes: usize,
+    /// The least size of Lua's table of strings. Strings in the same bucket count as steps.
+    ///
+    /// A new state starts with the largest table that the shared state can reach, so its buckets are never
+    /// longer. Otherwise a script could be cheap on a peer where earlier scripts have left a large table. On a
+    /// peer that has to use a new state, the same script would exceed its limit.
+    pub string_buckets: usize,
 }
+
+const SHARED_BLOCK_BYTES: usize = 1 << 20;
 
 impl Limits {
     /// The limits of a script.
     pub const SCRIPT: Limits = Limits {
+        subject: "the script",
+        steps_name: "steps (lua-time-limit)",
+        advice: "its earlier writes remain; split the work into several calls",
         steps: if cfg!(fuzzing) { 2_000_000 } else { 500_000_000 },
         bytes: 512 << 20,
         block_bytes: usize::MAX,
+        string_buckets: SHARED_BLOCK_BYTES / size_of::<usize>(),
     };
 
     /// The limits of the shared state. The depth of a stack overflow depends on earlier scripts, too. Such a
-    /// stack is larger than `block_bytes`.
+    /// stack is larger than `block_bytes`. The fuzzer needs enough steps to nest 200 coroutines.
     pub const SHARED: Limits = Limits {
-        steps: Limits::SCRIPT.steps / 100,
+        steps: Limits::SCRIPT.steps / if cfg!(fuzzing) { 20 } else { 100 },
         bytes: FIRST_COLLECTION_BYTES / 4,
-        block_bytes: 1 << 20,
+        block_bytes: SHARED_BLOCK_BYTES,
+        string_buckets: 512,
+        ..Limits::SCRIPT
     };
+
+    /// The limits for compiling a library and running its top level, when it is loaded. An endless loop ends
+    /// after about as long as in Redis, which allows half a second.
+    pub const LIBRARY: Limits = Limits {
+        subject: "loading the library",
+        steps_name: "steps",
+        advice: "move the work from its top level into its functions",
+        steps: Limits::SCRIPT.steps / 10,
+        string_buckets: Limits::SHARED.string_buckets,
+        ..Limits::SCRIPT
+    };
+
+    /// Returns these limits with another number of steps.
+    pub fn with_steps(self, steps: usize) -> Limits {
+        Limits { steps, ..self }
+    }
 }
 
 /// Why a script was stopped. `pcall` cannot catch this.
@@ -63,25 +97,27 @@ pub enum Stop {
     Memory,
     SystemMemory,
     Killed,
+    /// Lua has raised an error where it cannot continue, although the meter had not stopped the script.
+    Defect,
 }
 
 impl Stop {
-    /// The error for the caller of the script.
-    pub fn status(self) -> Status {
-        self.status_within(Limits::SCRIPT.steps)
-    }
-
-    /// Like [`Stop::status`], for a script with a limit of `steps`.
-    pub fn status_within(self, steps: usize) -> Status {
-        let Limits { bytes, .. } = Limits::SCRIPT;
+    /// The error for the caller of code that has run with `limits`.
+    pub fn status(self, limits: Limits) -> Status {
         let limit = match self {
-            Stop::Steps => format!("{steps} steps (lua-time-limit)"),
-            Stop::Memory => format!("{} MiB of memory", bytes >> 20),
+            Stop::Steps => format!("{} {}", limits.steps, limits.steps_name),
+            Stop::Memory => format!("{} MiB of memory", limits.bytes >> 20),
             Stop::SystemMemory => return NO_SYSTEM_MEMORY,
             Stop::Killed => return Status::Text("ERR Script killed by user with SCRIPT KILL..."),
+            Stop::Defect => {
+                return Status::Text(
+                    "ERR a defect of holdfast has stopped the script; its earlier writes remain; please report the script",
+                );
+            }
         };
+        let Limits { subject, advice, .. } = limits;
         Status::Owned(format!(
-            "SCRIPT_LIMIT the script needs more than {limit}; its earlier writes remain; split the work into several calls"
+            "SCRIPT_LIMIT {subject} needs more than {limit}; {advice}"
         ))
     }
 }
@@ -94,6 +130,8 @@ pub struct Meter {
     /// The limit of the running script. It is at most that of `limits`.
     steps_max: Cell<usize>,
     bytes: Cell<usize>,
+    /// The size of the buffers that Rust functions have for the script, such as the text of `cjson.encode`.
+    buffer_bytes: Cell<usize>,
     stop: Cell<Option<Stop>>,
 }
 
@@ -104,6 +142,7 @@ impl Meter {
             steps: Cell::new(0),
             steps_max: Cell::new(limits.steps),
             bytes: Cell::new(0),
+            buffer_bytes: Cell::new(0),
             stop: Cell::new(None),
         }
     }
@@ -117,7 +156,13 @@ impl Meter {
     pub fn reset(&self) -> Option<Stop> {
         self.steps.set(0);
         self.steps_max.set(self.limits.steps);
+        self.buffer_bytes.set(0);
         self.stop.take()
+    }
+
+    /// The steps since the last reset.
+    pub fn steps(&self) -> usize {
+        self.steps.get()
     }
 
     /// The size of the state, including garbage.
@@ -143,10 +188,45 @@ impl Meter {
     /// Counts the steps for a block that grows from `old` to `new` bytes. Returns whether it is within the limits.
     #[inline]
     pub fn may_grow(&self, old: usize, new: usize) -> bool {
-        if new > self.limits.block_bytes || self.bytes().saturating_add(new - old) > self.limits.bytes {
+        if new > self.limits.block_bytes || new - old > self.free_bytes() {
             self.stop(Stop::Memory);
         }
         self.charge(new / BYTES_PER_STEP)
+    }
+
+    fn free_bytes(&self) -> usize {
+        self.limits
+            .bytes
+            .saturating_sub(self.bytes() + self.buffer_bytes.get())
+    }
+
+    /// Counts `bytes` more bytes in a buffer outside of Lua. Returns whether the script may continue.
+    #[inline]
+    pub fn hold(&self, bytes: usize) -> bool {
+        if bytes > self.free_bytes() {
+            self.stop(Stop::Memory);
+        } else {
+            self.buffer_bytes.set(self.buffer_bytes.get() + bytes);
+        }
+        self.stop.get().is_none()
+    }
+
+    /// Runs a native function. Its buffers end with it, so their bytes are released afterwards.
+    #[inline]
+    pub fn with_own_buffers<T>(&self, function: impl FnOnce() -> T) -> T {
+        let outer = self.buffer_bytes.get();
+        let result = function();
+        self.buffer_bytes.set(outer);
+        result
+    }
+
+    /// Leaves at most `steps` more steps in the shared state. Elsewhere a stop would change the reply.
+    #[cfg(fuzzing)]
+    pub fn leave(&self, steps: usize) {
+        if self.limits.steps == Limits::SHARED.steps {
+            let used = self.limits.steps.saturating_sub(steps);
+            self.steps.set(self.steps().max(used));
+        }
     }
 
     /// Records that the size of a block has changed.

@@ -6,7 +6,7 @@
 //! Reading order:
 //!
 //! - `source`, `catalog`: the scripts and libraries of a shard; `mentions`: what they may ask about the process.
-//! - `engine`: runs a script; `meter`: its limits.
+//! - `engine`: runs a script; `loader`: loads a library; `meter`: their limits.
 //! - `lua`: the C API, with all unsafe code; `convert`: replies and Lua values.
 //! - `library`: the functions that scripts can call.
 
@@ -14,6 +14,7 @@ mod catalog;
 mod convert;
 mod engine;
 mod library;
+mod loader;
 mod lua;
 mod mentions;
 mod meter;
@@ -22,6 +23,9 @@ mod source;
 
 pub use catalog::{Catalog, Libraries};
 pub use engine::{Call, Engine, Host};
+pub use loader::LibraryLoader;
+#[cfg(fuzzing)]
+pub use lua::planned_stop::{PlannedStop, with_planned_stop};
 pub use mentions::Mentions;
 pub use meter::{NO_SYSTEM_MEMORY, steps_within};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};

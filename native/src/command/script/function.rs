@@ -10,7 +10,7 @@ use crate::glob;
 use crate::keyspace::Db;
 use crate::rdb::scripts::{dump_libraries, parse_libraries};
 use crate::reply::Reply;
-use crate::script::{Call, Function, Libraries, Library};
+use crate::script::{Call, Function, Libraries, Library, LibraryLoader};
 use crate::status::Status;
 
 const HELP: &[&str] = &[
@@ -86,8 +86,8 @@ fn dump(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
     Ok(Reply::Bulk(dump_libraries(&db.scripts().catalog().libraries)))
 }
 
-fn compile(db: &Db<'_>, source: &[u8]) -> Result<Library, Status> {
-    host::agreed(db, Access::Write, db.scripts().engine.library(source))
+fn compile(db: &Db<'_>, loader: &mut LibraryLoader, source: &[u8]) -> Result<Library, Status> {
+    host::agreed(db, Access::Write, loader.load(source))
 }
 
 fn unknown(message: &str, option: &[u8]) -> CommandResult {
@@ -102,7 +102,7 @@ fn load(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if let Some(option) = options.iter().find(|option| !is_option(option, "REPLACE")) {
         return unknown("Unknown option given:", option);
     }
-    let library = compile(db, source)?;
+    let library = compile(db, &mut LibraryLoader::default(), source)?;
     let name = text(&library.name);
     db.scripts()
         .edit(|catalog| catalog.libraries.add(library, !options.is_empty()))?;
@@ -123,9 +123,10 @@ fn restore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         ));
     }
     let sources = parse_libraries(argv[2])?;
+    let mut loader = LibraryLoader::default();
     let restored: Vec<_> = sources
         .iter()
-        .map(|source| compile(db, source))
+        .map(|source| compile(db, &mut loader, source))
         .collect::<Result<_, _>>()?;
     db.scripts().edit(|catalog| {
         let mut libraries = if flush {

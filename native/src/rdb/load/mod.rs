@@ -21,7 +21,7 @@ use super::format::Magic;
 use super::scripts::SCRIPT_FIELD;
 use super::write::{EXACT_FIELD, SETTING_PREFIX, VERSION_FIELD};
 use crate::keyspace::{DATABASES, Database, Expiry, Keyspace, Scope, StagingPlan, Usage, check_settings};
-use crate::script::{Catalog, Engine, Script};
+use crate::script::{Catalog, LibraryLoader, Script};
 use crate::version;
 use batch::Key;
 use workers::WorkerPool;
@@ -69,7 +69,7 @@ pub struct Loader {
     fidelity: Fidelity,
     aux: Vec<(Vec<u8>, Vec<u8>)>,
     catalog: Catalog,
-    engine: Engine,
+    libraries: LibraryLoader,
     /// Names and values of changed settings, in turn.
     settings: Vec<Vec<u8>>,
     stats: LoadStats,
@@ -100,7 +100,7 @@ impl Loader {
             fidelity: Fidelity::Limits,
             aux: Vec::new(),
             catalog: Catalog::default(),
-            engine: Engine::default(),
+            libraries: LibraryLoader::default(),
             settings: Vec::new(),
             stats: LoadStats::default(),
             bytes: None,
@@ -219,7 +219,11 @@ impl Loader {
     }
 
     fn library(&mut self, source: &[u8]) -> Result<(), String> {
-        let library = self.engine.library(source);
+        // The libraries of a snapshot were accepted one at a time, so a limit for all of them must not refuse it.
+        if self.fidelity == Fidelity::Exact {
+            self.libraries = LibraryLoader::default();
+        }
+        let library = self.libraries.load(source);
         match library.and_then(|library| self.catalog.libraries.add(library, false)) {
             Err(status) if self.fidelity == Fidelity::Exact => return Err(status.text().into()),
             Err(_) => self.stats.functions += 1,

@@ -11,7 +11,7 @@ pub const FUNCTIONS: Functions = &[
     ("loadstring", |lua| compile(lua, lua.string(1)?)),
     ("pcall", pcall),
     ("rawget", rawget),
-    ("rawset", |lua| writable(lua).map(|_| DELEGATE)),
+    ("rawset", |lua| writable(lua).map(|()| DELEGATE)),
     ("tonumber", string::charge_arguments),
     ("tostring", tostring),
     ("unpack", unpack),
@@ -20,30 +20,25 @@ pub const FUNCTIONS: Functions = &[
 
 pub const TABLE_FUNCTIONS: Functions = &[
     ("concat", concat),
-    ("foreach", iterate),
-    ("foreachi", |lua| delegate(lua, 8 * lua.table(1)?)),
     ("insert", |lua| shift(lua, lua.top() > 2)),
-    ("maxn", iterate),
     ("remove", |lua| shift(lua, true)),
-    ("sort", |lua| delegate(lua, 64 * lua.table(1)?)),
 ];
 
 /// The registry's field with the numbers that `tostring` prints instead of addresses.
 const NUMBERS: &str = "numbers";
 
-fn delegate(lua: Lua<'_>, steps: usize) -> Result<i32> {
-    lua.charge(steps).map(|()| DELEGATE)
-}
+/// The name of code appears in each of its error messages, and Lua reads all of it each time.
+const NAME_BYTES_MAX: usize = 256;
 
-/// Checks that the first argument is a table, but no proxy. Returns its length.
-fn writable(lua: Lua<'_>) -> Result<usize> {
-    let length = lua.table(1)?;
+/// Checks that the first argument is a table, but no proxy.
+fn writable(lua: Lua<'_>) -> Result<()> {
+    lua.table(1)?;
     lua.push_copy(1);
     if lua.get(REGISTRY) != Value::Nil {
         refuse_write(lua)?;
     }
     lua.pop();
-    Ok(length)
+    Ok(())
 }
 
 fn rawget(lua: Lua<'_>) -> Result<i32> {
@@ -54,11 +49,6 @@ fn rawget(lua: Lua<'_>) -> Result<i32> {
         _ => lua.pop(),
     }
     Ok(DELEGATE)
-}
-
-fn iterate(lua: Lua<'_>) -> Result<i32> {
-    lua.table(1)?;
-    lua.count_pairs(1).map(|_| DELEGATE)
 }
 
 /// Reads a position in a table. Lua converts it to a C `int`, and its calculations overflow near the limits.
@@ -72,18 +62,16 @@ fn position(lua: Lua<'_>, index: i32, default: usize) -> Result<i64> {
 
 fn unpack(lua: Lua<'_>) -> Result<i32> {
     let count = position(lua, 3, lua.table(1)?)? - position(lua, 2, 1)?;
-    delegate(lua, count.clamp(0, 8000) as usize)
+    lua.charge(count.clamp(0, 8000) as usize).map(|()| DELEGATE)
 }
 
-/// `insert` and `remove` move the items after a position.
+/// `insert` and `remove`. `steps.h` counts the items that they move.
 fn shift(lua: Lua<'_>, has_position: bool) -> Result<i32> {
-    let length = writable(lua)?;
-    let moved = if has_position {
-        length as i64 - position(lua, 2, length)?
-    } else {
-        0
-    };
-    delegate(lua, moved.max(0) as usize)
+    writable(lua)?;
+    if has_position {
+        position(lua, 2, 0)?;
+    }
+    Ok(DELEGATE)
 }
 
 fn concat(lua: Lua<'_>) -> Result<i32> {
@@ -173,6 +161,7 @@ fn load(lua: Lua<'_>) -> Result<i32> {
 
 fn compile(lua: Lua<'_>, source: &[u8]) -> Result<i32> {
     let name = lua.string(2).unwrap_or(source);
+    let name = &name[..name.len().min(NAME_BYTES_MAX)];
     match lua.load(source, &name[..memchr::memchr(0, name).unwrap_or(name.len())]) {
         Err(Error::Value) => {
             lua.push_nil();

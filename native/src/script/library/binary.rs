@@ -144,7 +144,7 @@ impl<'a> Format<'a> {
 fn pack(lua: Lua<'_>) -> Result<i32> {
     let (mut format, mut out, mut index) = (Format::new(lua)?, Vec::new(), 1);
     while let Some(field) = format.field(out.len())? {
-        out.resize(out.len() + field.padding, 0);
+        lua.append(&mut out, &[0; INTEGER_BYTES_MAX][..field.padding])?;
         index += i32::from(field.kind != Kind::Filler);
         match field.kind {
             Kind::Filler => {}
@@ -156,7 +156,7 @@ fn pack(lua: Lua<'_>) -> Result<i32> {
             _ => lua.append(&mut out, &format.encode(&field, canonical(lua.number(index)?)))?,
         }
         if matches!(field.kind, Kind::Filler | Kind::Terminated) {
-            out.push(0);
+            lua.append(&mut out, &[0])?;
         }
     }
     return_string(lua, out)
@@ -178,7 +178,9 @@ fn unpack(lua: Lua<'_>) -> Result<i32> {
         };
         let size = match (field.kind, field.size, lua.value(-1)) {
             (Kind::Terminated, ..) => {
-                memchr::memchr(0, rest).map_or_else(|| fail("unfinished string in data"), Ok)?
+                let end = memchr::memchr(0, rest);
+                lua.charge_bytes(end.unwrap_or(rest.len()))?;
+                end.map_or_else(|| fail("unfinished string in data"), Ok)?
             }
             (Kind::Characters, 0, Value::Number(previous)) => {
                 lua.pop();

@@ -1,14 +1,16 @@
-//! `cjson`, with the default settings and the error messages of the library in Redis.
+//! `cjson`, with the results and the error messages of the library in Redis.
 
-use super::{Functions, array_shape, return_string};
+use super::json_settings::{self, JsonSettings, NULL, OFF, ON, Setting};
+use super::{Functions, add_identity, array_shape, return_string};
 use crate::number::any_float;
 use crate::script::lua::{Error, Lua, Result, Value, fail};
 
-pub const FUNCTIONS: Functions = &[("decode", decode), ("encode", encode)];
+const FUNCTIONS: Functions = &[("decode", decode), ("encode", encode), ("new", new)];
 
-const DEPTH_MAX: usize = 1000;
-/// Longer arrays are refused if more than half of their items are missing.
-const SPARSE_LENGTH_MAX: usize = 10;
+/// The settings cannot allow more nesting than this, because each level needs a part of the thread's stack.
+const DEPTH_MAX: i32 = 1000;
+/// The field of a metatable that makes its table an array.
+const ARRAY_MARK: &str = "__is_cjson_array";
 /// Bytes with a short escape sequence, and the letter after the backslash.
 const ESCAPES: [(u8, u8); 8] = [
     (b'"', b'"'),
@@ -21,6 +23,30 @@ const ESCAPES: [(u8, u8); 8] = [
     (b'\t', b't'),
 ];
 
+/// Makes `table` an instance of `cjson`. Pops the table for its settings, which is nil for the global instance.
+pub fn fill(lua: Lua<'_>, table: i32) {
+    for (name, function) in FUNCTIONS.iter().chain(json_settings::FUNCTIONS) {
+        lua.push_copy(-1);
+        lua.push_closure(*function);
+        lua.set_field(table, name);
+    }
+    lua.pop();
+    lua.push_null();
+    lua.set_field(table, "null");
+    add_identity(lua, table, "cjson", "2.1.0");
+}
+
+fn new(lua: Lua<'_>) -> Result<i32> {
+    let table = lua.push_table(0);
+    lua.push_table(0);
+    fill(lua, table);
+    Ok(1)
+}
+
+fn is_too_deep(depth: usize, setting: i32) -> bool {
+    depth > setting.min(DEPTH_MAX) as usize
+}
+
 fn check_one_argument(lua: Lua<'_>) -> Result<()> {
     match lua.top() {
         1 => Ok(()),
@@ -32,6 +58,7 @@ fn encode(lua: Lua<'_>) -> Result<i32> {
     check_one_argument(lua)?;
     let mut encoder = Encoder {
         lua,
+        settings: JsonSettings::of_function(lua)?,
         out: Vec::with_capacity(128),
     };
     encoder.value(1, 1)?;
@@ -40,6 +67,7 @@ fn encode(lua: Lua<'_>) -> Result<i32> {
 
 struct Encoder<'a> {
     lua: Lua<'a>,
+    settings: JsonSettings,
     out: Vec<u8>,
 }
 
@@ -61,7 +89,7 @@ impl Encoder<'_> {
             Value::Bool(value) => self.put(if value { b"true" } else { b"false" }),
             Value::Number(number) => self.number(index, number),
             Value::String(bytes) => self.string(bytes),
-            Value::Table if depth > DEPTH_MAX => {
+            Value::Table if is_too_deep(depth, self.settings[Setting::EncodeDepth]) => {
                 fail(format!("Cannot serialise, excessive nesting ({depth})"))
             }
             Value::Table => self.table(index, depth + 1),
@@ -69,18 +97,20 @@ impl Encoder<'_> {
         }
     }
 
-    /// Writes 14 digits, as Lua does.
     fn number(&mut self, index: i32, number: f64) -> Result<()> {
         if !number.is_finite() {
-            return self.refuse(index, "must not be NaN or Inf");
+            return match self.settings[Setting::EncodeInvalidNumbers] {
+                OFF => self.refuse(index, "must not be NaN or Inf"),
+                NULL => self.put(b"null"),
+                _ if number.is_nan() => self.put(b"nan"),
+                _ => self.put(if number > 0.0 { b"inf" } else { b"-inf" }),
+            };
         }
-        if number.is_sign_positive() && number < 1e14 && number.fract() == 0.0 {
+        let digits = self.settings[Setting::Precision];
+        if number.is_sign_positive() && number.fract() == 0.0 && (number as u64) < 10u64.pow(digits as u32) {
             return self.put(itoa::Buffer::new().format(number as u64).as_bytes());
         }
-        self.lua.push_number(number);
-        self.put(self.lua.string(-1)?)?;
-        self.lua.pop();
-        Ok(())
+        self.lua.append_number(&mut self.out, number, digits)
     }
 
     fn string(&mut self, mut rest: &[u8]) -> Result<()> {
@@ -103,14 +133,27 @@ impl Encoder<'_> {
     fn table(&mut self, table: i32, depth: usize) -> Result<()> {
         let lua = self.lua;
         lua.reserve()?;
+        if is_marked_as_array(lua, table) {
+            return self.array(table, lua.table(table)?, depth);
+        }
         let (count, Some(length @ 1..)) = array_shape(lua, table)? else {
             return self.object(table, depth);
         };
-        if length > SPARSE_LENGTH_MAX.max(2 * count) {
-            return self.refuse(table, "excessively sparse array");
+        let [ratio, safe] = [Setting::SparseRatio, Setting::SparseSafe].map(|it| self.settings[it] as usize);
+        if ratio == 0 || length <= safe.max(ratio * count) {
+            self.array(table, length, depth)
+        } else if self.settings[Setting::ConvertSparse] == ON {
+            self.object(table, depth)
+        } else {
+            self.refuse(table, "excessively sparse array")
         }
+    }
+
+    fn array(&mut self, table: i32, length: usize, depth: usize) -> Result<()> {
+        let lua = self.lua;
+        self.put(b"[")?;
         for position in 1..=length {
-            self.put(if position == 1 { b"[" } else { b"," })?;
+            self.put(if position == 1 { b"" } else { b"," })?;
             lua.get_item(table, position);
             self.value(lua.top(), depth)?;
             lua.pop();
@@ -143,6 +186,13 @@ impl Encoder<'_> {
     }
 }
 
+fn is_marked_as_array(lua: Lua<'_>, table: i32) -> bool {
+    let top = lua.top();
+    let is_marked = lua.get_metatable(table) && lua.get_field(top + 1, ARRAY_MARK).is_true();
+    lua.set_top(top);
+    is_marked
+}
+
 fn decode(lua: Lua<'_>) -> Result<i32> {
     check_one_argument(lua)?;
     let text = lua.string(1)?;
@@ -155,8 +205,11 @@ fn decode(lua: Lua<'_>) -> Result<i32> {
         text,
         at: 0,
         start: 0,
+        settings: JsonSettings::of_function(lua)?,
         buffer: Vec::new(),
     };
+    // No decoded string is longer than the text.
+    lua.grow(&mut decoder.buffer, text.len())?;
     let first = decoder.token();
     decoder.value(first, 1)?;
     match decoder.token() {
@@ -182,6 +235,7 @@ struct Decoder<'a> {
     at: usize,
     /// The offset of the last token, or of its defect.
     start: usize,
+    settings: JsonSettings,
     buffer: Vec<u8>,
 }
 
@@ -209,10 +263,12 @@ impl Decoder<'_> {
         self.lua.reserve()?;
         match first {
             Token::String | Token::Scalar(_) => Ok(()),
-            Token::Punctuation(b'{' | b'[') if depth > DEPTH_MAX => fail(format!(
-                "Found too many nested data structures ({depth}) at character {}",
-                self.at
-            )),
+            Token::Punctuation(b'{' | b'[') if is_too_deep(depth, self.settings[Setting::DecodeDepth]) => {
+                fail(format!(
+                    "Found too many nested data structures ({depth}) at character {}",
+                    self.at
+                ))
+            }
             Token::Punctuation(b'{') => self.table(b'}', "comma or object end", depth + 1),
             Token::Punctuation(b'[') => self.table(b']', "comma or array end", depth + 1),
             other => self.unexpected("value", other),
@@ -221,6 +277,12 @@ impl Decoder<'_> {
 
     fn table(&mut self, close: u8, after_item: &str, depth: usize) -> Result<()> {
         let table = self.lua.push_table(0);
+        if close == b']' && self.settings[Setting::MarkArrays] == ON {
+            let metatable = self.lua.push_table(0);
+            self.lua.push_bool(true);
+            self.lua.set_field(metatable, ARRAY_MARK);
+            self.lua.set_metatable(table);
+        }
         let mut token = self.token();
         if token == Token::Punctuation(close) {
             return Ok(());
@@ -280,6 +342,7 @@ impl Decoder<'_> {
                 self.start = self.at;
                 Token::Invalid(defect)
             }),
+            b'+' if self.settings[Setting::DecodeInvalidNumbers] == OFF => Token::Invalid("invalid token"),
             b'0'..=b'9' | b'-' | b'+' => self.number().unwrap_or(Token::Invalid("invalid number")),
             first if self.skip(b"true") || self.skip(b"false") => {
                 self.lua.push_bool(first == b't');
@@ -294,11 +357,18 @@ impl Decoder<'_> {
         }
     }
 
-    /// Accepts all numbers of C, such as `0x10`, `+1` and `nan`.
+    /// By default, accepts all numbers of C, such as `0x10`, `+1` and `nan`.
     fn number(&mut self) -> Option<Token> {
         let mut words =
             self.text[self.at..].split(|byte| !byte.is_ascii_alphanumeric() && !b"+-.".contains(byte));
         let word = words.next()?;
+        let is_only_in_c = matches!(
+            word.strip_prefix(b"-").unwrap_or(word),
+            [b'0', b'0'..=b'9' | b'x' | b'X', ..] | [b'i' | b'I' | b'n' | b'N', ..]
+        );
+        if is_only_in_c && self.settings[Setting::DecodeInvalidNumbers] == OFF {
+            return None;
+        }
         let number = str::from_utf8(word)
             .ok()?
             .parse()

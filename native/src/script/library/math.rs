@@ -1,7 +1,6 @@
-//! Replacements for the functions of `math` that depend on the C library of a peer.
+//! Replacements for the functions of `math` that depend on the C library of a peer, and the random numbers of Redis.
 
-use super::{Functions, return_number};
-use crate::random::Rng;
+use super::{Functions, c_int_at, return_number};
 use crate::script::lua::{Error, Lua, Result, fail};
 use crate::script::power::pow;
 
@@ -28,24 +27,48 @@ fn binary(lua: Lua<'_>, function: fn(f64, f64) -> f64) -> Result<i32> {
     return_number(lua, function(lua.number(1)?, lua.number(2)?))
 }
 
+/// The generator that POSIX specifies for `lrand48`. Redis uses it on every platform, so a script that calls
+/// `math.randomseed` to draw a sample or a bucket gets the same numbers here.
+#[derive(Default)]
+pub struct Rand48(u64);
+
+impl Rand48 {
+    /// Starts from the low 48 bits of `bits`. A script that sets no seed gets them from its log entry.
+    pub fn from_bits(bits: u64) -> Rand48 {
+        Rand48(bits)
+    }
+
+    /// Starts as after `srand48`.
+    fn from_seed(seed: i32) -> Rand48 {
+        Rand48(u64::from(seed as u32) << 16 | 0x330e)
+    }
+
+    /// Returns a number from 0 to below 1.
+    fn fraction(&mut self) -> f64 {
+        self.0 = self.0.wrapping_mul(0x5_deec_e66d).wrapping_add(11) & ((1 << 48) - 1);
+        f64::from((self.0 >> 17) as i32 % i32::MAX) / f64::from(i32::MAX)
+    }
+}
+
 fn random(lua: Lua<'_>) -> Result<i32> {
-    let bits = lua.with_run(|run| Ok(run.variables.rng.next_u64() >> 11))?;
-    let fraction = bits as f64 / (1u64 << 53) as f64;
+    let fraction = lua.with_run(|run| Ok(run.variables.rng.fraction()))?;
     let (low, high) = match lua.top() {
         0 => return return_number(lua, fraction),
-        1 => (1.0, lua.number(1)?.trunc()),
-        2 => (lua.number(1)?.trunc(), lua.number(2)?.trunc()),
+        1 => (1, c_int_at(lua, 1)?),
+        2 => (c_int_at(lua, 1)?, c_int_at(lua, 2)?),
         _ => return fail("wrong number of arguments"),
     };
     if low > high {
         return Err(Error::Argument(lua.top(), "interval is empty".into()));
     }
-    return_number(lua, (fraction * (high - low + 1.0)).floor() + low)
+    let count = high.wrapping_sub(low).wrapping_add(1);
+    return_number(lua, (fraction * f64::from(count)).floor() + f64::from(low))
 }
 
 fn randomseed(lua: Lua<'_>) -> Result<i32> {
+    let rng = Rand48::from_seed(c_int_at(lua, 1)?);
     lua.with_run(|run| {
-        run.variables.rng = Rng::new(lua.number(1)? as i64 as u64);
+        run.variables.rng = rng;
         Ok(0)
     })
 }

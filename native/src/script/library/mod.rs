@@ -7,11 +7,15 @@ mod base;
 mod binary;
 mod bit;
 mod json;
+mod json_settings;
 mod math;
 mod msgpack;
 mod pattern;
 mod redis;
 mod string;
+
+pub use json_settings::JsonSettings;
+pub use math::Rand48;
 
 use super::lua::{GLOBALS, Lua, Native, REGISTRY, Result, Value, fail};
 use super::source::line_of;
@@ -24,7 +28,7 @@ type Functions = &'static [(&'static str, Native)];
 
 const LIBRARIES: &[(&str, Functions)] = &[
     ("bit", bit::FUNCTIONS),
-    ("cjson", json::FUNCTIONS),
+    ("cjson", &[]),
     ("cmsgpack", msgpack::FUNCTIONS),
     ("coroutine", &[]),
     ("math", math::FUNCTIONS),
@@ -75,11 +79,14 @@ fn open_library(lua: Lua<'_>, name: &str, functions: Functions) -> Result<()> {
     }
     let table = lua.top();
     add_functions(lua, table, functions);
-    if name == "redis" {
-        redis::add_constants(lua, table);
-    } else if name == "cjson" {
-        lua.push_null();
-        lua.set_field(table, "null");
+    match name {
+        "redis" => redis::add_constants(lua, table),
+        "cjson" => {
+            lua.push_nil();
+            json::fill(lua, table);
+        }
+        "cmsgpack" => add_identity(lua, table, "cmsgpack", "lua-cmsgpack 0.4.0"),
+        _ => {}
     }
     push_proxy(lua, table)?;
     lua.set_field(GLOBALS, name);
@@ -103,6 +110,14 @@ fn add_functions(lua: Lua<'_>, table: i32, functions: Functions) {
         lua.get_field(table, name);
         lua.push_closure(*function);
         lua.set_field(table, name);
+    }
+}
+
+/// Adds the name and the version that the library has in Redis.
+fn add_identity(lua: Lua<'_>, table: i32, name: &str, version: &str) {
+    for (field, text) in [("_NAME", name), ("_VERSION", version)] {
+        lua.push_string(text);
+        lua.set_field(table, field);
     }
 }
 
@@ -142,6 +157,17 @@ fn canonical(number: f64) -> f64 {
         NAN_BITS
     } else {
         number.to_bits()
+    })
+}
+
+/// Reads an argument as Redis on x86-64 reads a C `int`: the low 32 bits of its whole part, or 0 if that part
+/// does not fit into 64 bits.
+fn c_int_at(lua: Lua<'_>, index: i32) -> Result<i32> {
+    let number = lua.number(index)?;
+    Ok(if number < i64::MAX as f64 {
+        number as i64 as i32
+    } else {
+        0
     })
 }
 

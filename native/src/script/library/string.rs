@@ -38,7 +38,7 @@ fn rep(lua: Lua<'_>) -> Result<i32> {
     let (text, count) = (lua.string(1)?, lua.number(2)? as usize);
     let (length, mut out) = (text.len().saturating_mul(count), Vec::new());
     lua.charge(length)?;
-    lua.reserve_bytes(&mut out, length)?;
+    lua.grow(&mut out, length)?;
     out.extend_from_slice(&text[..text.len().min(length)]);
     while out.len() < length {
         out.extend_from_within(..out.len().min(length - out.len()));
@@ -191,7 +191,7 @@ fn expand(lua: Lua<'_>, matcher: &Matcher<'_>, found: &Range<usize>, out: &mut V
                 lua.append(out, lua.string(-1)?)?;
                 lua.pop();
             }
-            other => out.push(other),
+            other => lua.append(out, &[other])?,
         }
         rest = rest.get(at + 2..).unwrap_or_default();
     }

@@ -1,8 +1,9 @@
 //! The part of Lua's C API that scripts need.
 //!
-//! Lua raises errors with `longjmp`, which must not skip Rust frames. So no method here raises an error: tables
+//! Lua raises errors with `longjmp`, which must not skip Rust frames. So the methods here avoid errors: tables
 //! are accessed without metamethods, and functions are called with `lua_pcall`. A [`Native`] function returns
-//! its error, and `state` raises it afterwards.
+//! its error, and `state` raises it afterwards. Lua still raises an error in a method if the script was stopped
+//! or the system has no memory. Then the method unwinds like a panic (see `errors.h`).
 //!
 //! Callers follow the *stack rules* of the C API, which debug builds of Lua check:
 //!
@@ -11,6 +12,8 @@
 //! - The bytes of a string are used only while the string is on the stack.
 
 mod overrides;
+#[cfg(fuzzing)]
+pub mod planned_stop;
 mod state;
 
 pub use ffi::LUA_REGISTRYINDEX as REGISTRY;
@@ -81,7 +84,7 @@ pub struct Lua<'a> {
     context: &'a Context,
 }
 
-/// Calls a function of the C API that raises no error.
+/// Calls a function of the C API that raises no error which a script could catch.
 macro_rules! api {
     ($lua:ident.$name:ident($($argument:expr),*)) => {{
         // SAFETY: the state is running on this thread, and the caller follows the stack rules.
@@ -101,15 +104,20 @@ impl<'a> Lua<'a> {
             .ok_or(Error::Stopped)
     }
 
+    /// The steps that the script has used. In the shared state they depend on earlier scripts.
+    pub fn steps(self) -> usize {
+        self.context.meter.steps()
+    }
+
     /// Counts the steps for reading `bytes` bytes.
     pub fn charge_bytes(self, bytes: usize) -> Result<()> {
         self.charge(1 + bytes / BYTES_PER_STEP)
     }
 
-    /// Appends to a buffer outside of Lua. Each byte counts as a step, which limits the size of such buffers.
+    /// Appends to a buffer outside of Lua. Each byte counts as a step, and as memory.
     pub fn append(self, buffer: &mut Vec<u8>, bytes: &[u8]) -> Result<()> {
         self.charge(bytes.len())?;
-        self.reserve_bytes(buffer, bytes.len())?;
+        self.grow(buffer, bytes.len())?;
         buffer.extend_from_slice(bytes);
         Ok(())
     }
@@ -217,6 +225,24 @@ impl<'a> Lua<'a> {
             Value::Table => Ok(api!(self.lua_objlen(index))),
             _ => self.wrong_type(index, "table"),
         }
+    }
+
+    /// Appends a finite number with at most `digits` significant digits, like `%g` of C. `digits` is at most 17.
+    pub fn append_number(self, buffer: &mut Vec<u8>, number: f64, digits: i32) -> Result<()> {
+        const STEPS_PER_PRINTED_NUMBER: usize = 32;
+        self.charge(STEPS_PER_PRINTED_NUMBER)?;
+        let mut text = [0u8; 32];
+        // SAFETY: the arguments match the format, and the function writes at most `text.len()` bytes.
+        let length = unsafe {
+            libc::snprintf(
+                text.as_mut_ptr().cast(),
+                text.len(),
+                c"%.*g".as_ptr(),
+                digits,
+                number,
+            )
+        };
+        self.append(buffer, &text[..length as usize])
     }
 
     pub fn push_nil(self) {
@@ -359,6 +385,14 @@ impl<'a> Lua<'a> {
     /// Calls the function below the `arguments` top values. With -1 `results`, all of them are kept.
     pub fn call(self, arguments: i32, results: i32) -> Result<()> {
         self.call_with_handler(arguments, results, 0)
+    }
+
+    /// Calls the top level of a library, which is at the top of the stack. See `variables.h` for the difference.
+    pub fn call_top_level(self) -> Result<()> {
+        self.context.link.is_in_top_level.set(true);
+        let result = self.call(0, 0);
+        self.context.link.is_in_top_level.set(false);
+        result
     }
 
     /// As [`Lua::call`]. The function at `handler` converts an error before the stack is unwound.

@@ -1,7 +1,11 @@
-// Makes Lua independent of platforms and addresses, and counts the work inside of its instructions.
-// `lua.h` includes this file as `LUA_USER_H`. Each source file of Lua defines its own name, such as `lvm_c`.
+// Changes Lua without changing its source files, which come from the crate `lua-src`. `lua.h` includes this file as
+// `LUA_USER_H`. Each source file of Lua defines its own name, such as `lvm_c`, so a macro can be replaced in one of them.
+//
+// This file makes Lua independent of platforms and addresses. The files that it includes at its end do the rest.
 
 #include <math.h>
+#include <setjmp.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,9 +15,22 @@
 int holdfast_lua_charge(size_t steps);
 unsigned holdfast_lua_serial(void);
 double holdfast_lua_pow(double base, double exponent);
+unsigned holdfast_lua_hash(const char *bytes, size_t length);
+
+// The data of a state that C and Rust share. `Link` in `state.rs` describes the fields.
+struct Link {
+  struct Handler *handler;
+  int depth;
+  int string_buckets;
+  bool is_in_lua;
+  bool is_in_top_level;
+};
+#define link_of(L) ((struct Link *)G(L)->ud)
 
 // As in `meter.rs`.
 #define BYTES_PER_STEP 16
+// The C library needs about as long to print a number as Lua needs for this number of instructions.
+#define STEPS_PER_PRINTED_NUMBER 32
 
 // The default depends on the C library, and determines allocations, which count as steps.
 #undef LUAL_BUFFERSIZE
@@ -35,55 +52,48 @@ static inline uint64_t to_unsigned(double number) {
 #undef lua_number2integer
 #define lua_number2integer(integer, number) ((integer) = to_signed(number))
 #undef lua_number2str
-#define lua_number2str(text, number) snprintf(text, LUAI_MAXNUMBER2STR, LUA_NUMBER_FMT, canonical(number))
+#define lua_number2str(text, number) \
+  (holdfast_lua_charge(STEPS_PER_PRINTED_NUMBER), snprintf(text, LUAI_MAXNUMBER2STR, LUA_NUMBER_FMT, canonical(number)))
 #undef lua_str2number
 #define lua_str2number(text, end) \
   (holdfast_lua_charge(strlen(text)) ? strtod(text, end) : (*(end) = (char *)(text), 0))
 
-// `string.format` passes its argument number `arg` with a cast.
+// `string.format` passes its argument number `arg` with a cast. A number can have 400 digits, which count as steps.
 #ifdef lstrlib_c
 #undef sprintf
-#define sprintf(text, format, value)                          \
-  snprintf(text, sizeof(text), format, _Generic((value),      \
-    int: (int)to_signed(luaL_checknumber(L, arg)),            \
-    long: to_signed(luaL_checknumber(L, arg)),                \
-    unsigned long: to_unsigned(luaL_checknumber(L, arg)),     \
-    double: canonical(luaL_checknumber(L, arg)),              \
-    default: (value)))
-#endif
-
-// The operators `<` and `..` on strings. The comparison ignores the locale of the process.
-#ifdef lvm_c
-static inline int compare_counted(const char *left, const char *right) {
-  for (;; left += BYTES_PER_STEP, right += BYTES_PER_STEP) {
-    if (!holdfast_lua_charge(1)) return 1;
-    int order = strncmp(left, right, BYTES_PER_STEP);
-    if (order != 0 || strnlen(left, BYTES_PER_STEP) < BYTES_PER_STEP) return order;
-  }
-}
-
-static inline void copy_counted(char *to, const char *from, size_t bytes) {
-  if (bytes >= BYTES_PER_STEP) holdfast_lua_charge(bytes / BYTES_PER_STEP);
-  memcpy(to, from, bytes);
-}
-
-#undef strcoll
-#define strcoll compare_counted
-#undef memcpy
-#define memcpy copy_counted
+#define sprintf(text, format, value)                                                                    \
+  holdfast_lua_charge(STEPS_PER_PRINTED_NUMBER + 2 * snprintf(text, sizeof(text), format, _Generic((value), \
+    int: (int)to_signed(luaL_checknumber(L, arg)),                                                      \
+    long: to_signed(luaL_checknumber(L, arg)),                                                          \
+    unsigned long: to_unsigned(luaL_checknumber(L, arg)),                                               \
+    double: canonical(luaL_checknumber(L, arg)),                                                        \
+    default: (value))))
 #endif
 
 // Each object gets the field `serial`. It replaces the address as the hash of a key.
 #if defined(LUA_CORE) && !defined(lopcodes_c)
+// `lua.h` defines these types only after this file, but the internal headers need them.
 typedef LUA_NUMBER lua_Number;
+typedef struct lua_Debug lua_Debug;
+typedef void (*lua_Hook)(lua_State *L, lua_Debug *frame);
+
 #define marked marked; unsigned serial
 #include "lobject.h"
 #undef marked
 #undef CommonHeader
 #define CommonHeader GCObject *next; lu_byte tt; lu_byte marked; unsigned serial
 
-#ifndef lgc_c
+// A header must be read before a macro replaces one of its names, because the macro would change the declaration.
+#include "ldebug.h"
+#include "ldo.h"
+#include "lfunc.h"
 #include "lgc.h"
+#include "llex.h"
+#include "lopcodes.h"
+#include "lstring.h"
+#include "ltable.h"
+
+#ifndef lgc_c
 #define luaC_link(L, object, type) ((object)->gch.serial = holdfast_lua_serial(), luaC_link(L, object, type))
 #endif
 #endif
@@ -92,9 +102,9 @@ typedef LUA_NUMBER lua_Number;
 // The only light userdata of scripts is `cjson.null`.
 #undef IntPoint
 #define IntPoint(pointer) (iscollectable(key) ? gcvalue(key)->gch.serial : 0)
-
-// `next` takes a step for each empty slot that it skips.
-#undef ttisnil
-#define ttisnil(value) \
-  (ttype(value) == LUA_TNIL && (strcmp(__func__, "luaH_next") != 0 || (holdfast_lua_charge(1), 1)))
 #endif
+
+#include "errors.h"
+#include "steps.h"
+#include "interning.h"
+#include "variables.h"

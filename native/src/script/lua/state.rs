@@ -1,6 +1,7 @@
 //! A Lua state, and the functions that Lua calls: the allocator, the hook, and the entry to native functions.
 
-use super::{BOUND, Error, Lua, Native, Result, api, fail, overrides};
+use super::overrides::{self, Raised};
+use super::{BOUND, Error, Lua, Native, Result, api, fail};
 use crate::script::engine::Run;
 use crate::script::meter::{FIRST_COLLECTION_BYTES, Limits, Meter, Stop};
 use mlua_sys as ffi;
@@ -19,18 +20,73 @@ pub const DELEGATE: i32 = -2;
 const INSTRUCTIONS_PER_HOOK: c_int = 128;
 const STEPS_PER_NATIVE_CALL: usize = 4;
 
-/// The data of a state that its callbacks use.
+unsafe extern "C-unwind" {
+    /// See `errors.h`.
+    fn holdfast_lua_raise_stop() -> !;
+}
+
+/// The data of a state that C and Rust share, as `struct Link` in `overrides.h`.
+#[repr(C)]
+pub(super) struct Link {
+    /// The innermost error handler among all coroutines. Only `errors.h` uses it.
+    handler: Cell<*mut c_void>,
+    /// The number of active error handlers.
+    pub(super) depth: Cell<c_int>,
+    /// [`Limits::string_buckets`].
+    string_buckets: c_int,
+    /// Whether only C frames have begun since the innermost handler, so that an error can use `longjmp`.
+    /// Otherwise the allocator exceeds the limits, and the Rust function ends when it next counts steps.
+    is_in_lua: Cell<bool>,
+    /// Whether the top level of a library is running. See `variables.h`.
+    pub(super) is_in_top_level: Cell<bool>,
+}
+
+/// The data of a state that its callbacks use. C code sees a pointer to it as a pointer to its first field.
+#[repr(C)]
 pub(super) struct Context {
+    pub(super) link: Link,
     pub(super) meter: Meter,
     /// The serial number of the next object.
     pub(super) serial: Cell<u32>,
-    /// Whether Lua code is running. Otherwise the allocator exceeds the limits, so that Lua raises no error.
-    is_in_lua: Cell<bool>,
+    /// The number of [`Frame`]s that exist.
+    frames: Cell<usize>,
     is_collecting: Cell<bool>,
     /// The `RefCell<Run>` of [`State::run`], or null.
     run: Cell<*const c_void>,
     /// A panic must not unwind through C. It continues when Lua has returned.
     panic: Cell<Option<Box<dyn Any + Send>>>,
+}
+
+impl Context {
+    /// Whether the state runs a script or a library, and not its own preparation or a garbage collection.
+    #[cfg(fuzzing)]
+    pub(super) fn is_running_script(&self) -> bool {
+        !self.run.get().is_null()
+    }
+}
+
+/// Exists while Rust code runs below Lua. `longjmp` runs no destructors, so if one remains after a script, an
+/// error has skipped a Rust frame, with all that this frame owns.
+struct Frame<'a> {
+    context: &'a Context,
+    was_in_lua: bool,
+}
+
+impl Frame<'_> {
+    fn begin(context: &Context) -> Frame<'_> {
+        context.frames.set(context.frames.get() + 1);
+        Frame {
+            context,
+            was_in_lua: context.link.is_in_lua.replace(false),
+        }
+    }
+}
+
+impl Drop for Frame<'_> {
+    fn drop(&mut self) {
+        self.context.frames.set(self.context.frames.get() - 1);
+        self.context.link.is_in_lua.set(self.was_in_lua);
+    }
 }
 
 /// A Lua state with a stopped garbage collector.
@@ -52,9 +108,16 @@ impl Drop for State {
 impl State {
     pub fn new(limits: Limits) -> std::result::Result<State, Stop> {
         let context = Rc::new(Context {
+            link: Link {
+                handler: Cell::new(ptr::null_mut()),
+                depth: Cell::new(0),
+                string_buckets: limits.string_buckets as c_int,
+                is_in_lua: Cell::new(false),
+                is_in_top_level: Cell::new(false),
+            },
             meter: Meter::new(limits),
             serial: Cell::new(0),
-            is_in_lua: Cell::new(false),
+            frames: Cell::new(0),
             is_collecting: Cell::new(false),
             run: Cell::new(ptr::null()),
             panic: Cell::new(None),
@@ -81,6 +144,8 @@ impl State {
     }
 
     /// Calls `work` with an empty stack and a new budget of steps. Native functions have access to `run`.
+    ///
+    /// After an error the caller must drop the state, because a stop can interrupt Lua in the middle of a change.
     pub fn run<T>(
         &mut self,
         run: Option<&RefCell<Run<'_>>>,
@@ -92,11 +157,20 @@ impl State {
             .run
             .set(run.map_or(ptr::null(), |run| ptr::from_ref(run).cast()));
         api!(self.lua_sethook(Some(hook), ffi::LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK));
-        overrides::with_context(&self.context, || {
-            api!(self.lua_cpcall(call_body, (&raw mut body).cast()))
+        let lua = Lua {
+            state: self.state,
+            context: &self.context,
+        };
+        let _ = overrides::with_context(&self.context, || {
+            lua.in_rust(|| Ok(api!(self.lua_cpcall(call_body, (&raw mut body).cast()))))
         });
         api!(self.lua_settop(0));
         self.context.run.set(ptr::null());
+        debug_assert_eq!(
+            self.context.frames.get(),
+            0,
+            "an error of Lua has skipped a Rust frame"
+        );
         if let Some(panic) = self.context.panic.take() {
             resume_unwind(panic);
         }
@@ -136,9 +210,17 @@ impl Lua<'_> {
         api!(self.lua_pushcclosure(call_native, 2));
     }
 
-    /// Makes room in a buffer outside of Lua. Stops the script if the system has no memory.
-    pub fn reserve_bytes(self, buffer: &mut Vec<u8>, bytes: usize) -> Result<()> {
-        buffer.try_reserve(bytes).map_err(|_| {
+    /// Counts memory outside of Lua as memory of the script, until the running native function returns.
+    #[inline]
+    pub fn hold(self, bytes: usize) -> Result<()> {
+        self.context.meter.hold(bytes).then_some(()).ok_or(Error::Stopped)
+    }
+
+    /// Makes room for `more` items in a buffer outside of Lua, and counts them with [`Lua::hold`].
+    #[inline]
+    pub fn grow<T>(self, buffer: &mut Vec<T>, more: usize) -> Result<()> {
+        self.hold(more.saturating_mul(size_of::<T>()))?;
+        buffer.try_reserve(more).map_err(|_| {
             self.context.meter.stop(Stop::SystemMemory);
             Error::Stopped
         })
@@ -147,41 +229,43 @@ impl Lua<'_> {
     /// Runs a function of the C API that catches errors, and converts its status.
     pub(super) fn enter(self, protected: impl FnOnce() -> c_int) -> Result<()> {
         self.charge(1)?;
-        self.context.is_in_lua.set(true);
+        let _frame = Frame::begin(self.context);
         let status = protected();
-        self.context.is_in_lua.set(false);
         self.charge(0)?;
         if status == 0 { Ok(()) } else { Err(Error::Value) }
     }
 
-    fn catch_panic<T>(self, work: impl FnOnce() -> Result<T>) -> Result<T> {
-        catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-            self.context.panic.set(Some(panic));
-            self.context.meter.stop(Stop::Killed);
+    /// Runs Rust code that Lua has called. Neither a panic nor an error of Lua leaves `work`: both stop the script.
+    fn in_rust<T>(self, work: impl FnOnce() -> Result<T>) -> Result<T> {
+        let _frame = Frame::begin(self.context);
+        catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|payload| {
+            if !payload.is::<Raised>() {
+                self.context.panic.set(Some(payload));
+                self.context.meter.stop(Stop::Killed);
+            }
             Err(Error::Stopped)
         })
     }
 
     /// Moves an error to the stack. Returns the index of the argument that it is about.
     #[cold]
-    fn push_error(self, error: Error) -> Option<i32> {
-        if !matches!(error, Error::Value) {
-            self.set_top(0);
-        }
+    fn push_error(self, error: Error) -> Result<Option<i32>> {
         match error {
-            Error::Value => {}
-            Error::Stopped => self.push_nil(),
+            Error::Value => Ok(None),
+            Error::Stopped => Err(Error::Stopped),
             Error::Message(message) => {
+                self.set_top(0);
                 api!(self.luaL_where(1));
                 self.push_string(message);
                 api!(self.lua_concat(2));
+                Ok(None)
             }
             Error::Argument(index, message) => {
+                self.set_top(0);
                 self.push_string(message);
-                return Some(index);
+                Ok(Some(index))
             }
         }
-        None
     }
 }
 
@@ -192,7 +276,7 @@ unsafe extern "C-unwind" fn call_body(state: *mut ffi::lua_State) -> c_int {
         (Lua::of(state), &mut *body)
     };
     lua.pop();
-    let _ = lua.catch_panic(|| {
+    let _ = lua.in_rust(|| {
         body(lua);
         Ok(())
     });
@@ -208,18 +292,23 @@ unsafe extern "C-unwind" fn call_native(state: *mut ffi::lua_State) -> c_int {
             std::mem::transmute::<*mut c_void, Native>(function),
         )
     };
-    lua.context.is_in_lua.set(false);
-    let result = lua
-        .catch_panic(|| lua.charge(STEPS_PER_NATIVE_CALL).and_then(|()| function(lua)))
-        .map_err(|error| lua.push_error(error));
-    lua.context.is_in_lua.set(true);
+    let outcome = lua.context.meter.with_own_buffers(|| {
+        lua.in_rust(
+            || match lua.charge(STEPS_PER_NATIVE_CALL).and_then(|()| function(lua)) {
+                Ok(results) => Ok(Ok(results)),
+                Err(error) => lua.push_error(error).map(Err),
+            },
+        )
+        .ok()
+    });
     // SAFETY: this frame has nothing left to drop, so Lua may leave it with `longjmp`.
     unsafe {
-        match result {
-            Ok(DELEGATE) => ffi::lua_tocfunction(state, BOUND).map_or(0, |original| original(state)),
-            Ok(results) => results,
-            Err(Some(index)) => ffi::luaL_argerror(state, index, ffi::lua_tostring(state, -1)),
-            Err(None) => ffi::lua_error(state),
+        match outcome {
+            Some(Ok(DELEGATE)) => ffi::lua_tocfunction(state, BOUND).map_or(0, |original| original(state)),
+            Some(Ok(results)) => results,
+            Some(Err(Some(index))) => ffi::luaL_argerror(state, index, ffi::lua_tostring(state, -1)),
+            Some(Err(None)) => ffi::lua_error(state),
+            None => holdfast_lua_raise_stop(),
         }
     }
 }
@@ -236,9 +325,8 @@ unsafe extern "C-unwind" fn hook(state: *mut ffi::lua_State, _: *mut ffi::lua_De
         meter.stop(Stop::Killed);
     }
     if !meter.charge(INSTRUCTIONS_PER_HOOK as usize) {
-        lua.push_nil();
         // SAFETY: this frame has nothing to drop.
-        unsafe { ffi::lua_error(state) }
+        unsafe { holdfast_lua_raise_stop() }
     }
 }
 
@@ -249,8 +337,11 @@ unsafe extern "C" fn allocate(
     new: usize,
 ) -> *mut c_void {
     // SAFETY: `State::new` has passed the context.
-    let Context { meter, is_in_lua, .. } = unsafe { &*context.cast::<Context>() };
-    if new > old && !meter.may_grow(old, new) && is_in_lua.get() {
+    let context = unsafe { &*context.cast::<Context>() };
+    let Context { meter, link, .. } = context;
+    #[cfg(fuzzing)]
+    super::planned_stop::check(context, new > old);
+    if new > old && !meter.may_grow(old, new) && link.is_in_lua.get() {
         return ptr::null_mut();
     }
     // SAFETY: Lua passes the size of its block, which is 0 for null. The limits keep sizes far below `isize::MAX`.
@@ -267,10 +358,49 @@ unsafe extern "C" fn allocate(
         }
     };
     if resized.is_null() && new > 0 {
-        // Only this error can leave a native function with `longjmp`, which leaks its buffers.
         meter.stop(Stop::SystemMemory);
     } else {
         meter.resized(old, new);
     }
     resized.cast()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Calls `native` from Lua code. Returns why the script was stopped.
+    fn stop_after(native: Native) -> Option<Stop> {
+        let result = State::new(Limits::SHARED).unwrap().run(None, |lua| {
+            lua.load(b"(...)()", b"=test").unwrap();
+            lua.push_function(native);
+            assert!(matches!(lua.call(1, 0), Err(Error::Stopped)));
+        });
+        result.err()
+    }
+
+    #[test]
+    fn an_error_in_a_coroutine_without_a_handler_only_stops_the_script() {
+        let stop = stop_after(|lua| {
+            let coroutine = Lua {
+                state: api!(lua.lua_newthread()),
+                ..lua
+            };
+            coroutine.push_nil();
+            api!(coroutine.lua_error())
+        });
+        assert_eq!(stop, Some(Stop::Defect));
+    }
+
+    #[test]
+    fn an_error_below_a_native_function_drops_its_values() {
+        thread_local!(static OWNED: Rc<()> = Rc::new(()));
+        let stop = stop_after(|lua| {
+            let _owner = OWNED.with(Rc::clone);
+            lua.push_nil();
+            api!(lua.lua_error())
+        });
+        assert_eq!(stop, Some(Stop::Defect));
+        assert_eq!(OWNED.with(Rc::strong_count), 1);
+    }
 }
