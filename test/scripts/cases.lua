@@ -63,3 +63,16 @@ return { bit.band(7, 12, 5), bit.bor(1, 2^31), bit.bxor(-1, 5), bit.bnot(0), bit
 local f = '>bH<i3!4lxfdc2sBc0' local s = struct.pack(f, -1, 513, -2, -3, 1.5, 2.5, 'abc', 'de', 2, 'fg') return { s, struct.size('!bid'), struct.unpack(f, s) }
 return struct.unpack('i', 'a')
 return struct.pack('q', 1)
+-- Random numbers after a seed, and the order of long keys
+local r = {} for _, seed in ipairs({ 0, 7, -1, 2^31, 2^40 + 5, 1.9, 1e30 }) do math.randomseed(seed) r[#r + 1] = { math.random(100), ('%.17g'):format(math.random()), math.random(-5, 5), math.random(2^31 - 1), math.random(1e10), math.random(-2^31, 2^31 - 1) } end return r
+return { { pcall(math.random, 0) }, { pcall(math.random, 2^31) }, { pcall(math.random, 2, 1) }, { pcall(math.random, 1, 2, 3) } }
+local t = {} for i = 1, 50 do t[('k'):rep(4 * i) .. i .. 'x'] = i end return cjson.encode(t)
+-- Settings of cjson. Redis keeps those of the global instance, so a case restores them.
+cjson.encode_sparse_array(true) cjson.encode_number_precision(3) local r = cjson.encode({ [20] = 3.14159, [1] = 12345 }) cjson.encode_sparse_array(false) cjson.encode_number_precision(14) return r
+local c = cjson.new() return { { c.encode_sparse_array() }, c.encode_max_depth(), c.decode_max_depth(), c.encode_number_precision(), c.encode_keep_buffer(), c.encode_invalid_numbers(), c.decode_invalid_numbers(), c._NAME, c._VERSION, c.null == cjson.null, cmsgpack._NAME, cmsgpack._VERSION }
+local c, r = cjson.new(), {} for digits = 1, 14 do c.encode_number_precision(digits) r[digits] = c.encode({ 0, -0.5, 9, 10, 999, 123456.789, 1e14, 1e-7, 2^64 }) end return { r, cjson.encode(1 / 3) }
+local c, r = cjson.new(), {} for _, s in ipairs({ { false, 0 }, { 'on', 1, 0 }, { 'off', 3, 2 }, { nil, nil, 7 } }) do r[#r + 1] = { { c.encode_sparse_array(unpack(s, 1, 3)) }, { pcall(c.encode, { 1, [7] = 2 }) }, { pcall(c.encode, { [12] = 1 }) } } end return r
+local c, r = cjson.new(), {} for _, s in ipairs({ 'null', true, 'off' }) do r[#r + 1] = { c.encode_invalid_numbers(s), pcall(c.encode, { 1 / 0, -1 / 0 }) } end return r
+local c, r = cjson.new(), {} c.decode_invalid_numbers(false) for _, s in ipairs({ '+1', '0x1', '01', '-01', 'inf', '-inf', 'nan', 'Infinity', '1e999', '0.5', '-0', 'null' }) do r[#r + 1] = { (pcall(c.decode, s)), s ~= 'null' and tostring(select(2, pcall(c.decode, s))) } end return r
+local c = cjson.new() c.encode_max_depth(2) c.decode_max_depth(1) return { c.encode({ {} }), { pcall(c.encode, { { {} } }) }, c.decode('[1]'), { pcall(c.decode, '[[1]]') } }
+local c = cjson.new() return { { pcall(c.encode_number_precision, 15) }, { pcall(c.encode_max_depth, 1, 2) }, { pcall(c.encode_keep_buffer, 'null') }, { pcall(c.encode_keep_buffer, {}) }, { pcall(c.encode_sparse_array, true, -1) } }

@@ -40,3 +40,16 @@ test.each(['nil', 'i'])('the order of pairs depends on no address, with objects 
   // The last run starts again in a new state.
   expect(new Set([0, 0, 1, 2e6].map((bytes) => keyspace.eval(script, { args: [bytes] }))).size).toBe(1);
 });
+
+test('a setting of cjson lasts for one call', () => {
+  using keyspace = new Keyspace();
+  expect(keyspace.eval('cjson.encode_number_precision(3) return cjson.encode(1 / 3)')).toBe('0.333');
+  expect(keyspace.eval('return cjson.encode(1 / 3)')).toBe('0.33333333333333');
+});
+
+test('no setting of cjson allows nesting that overflows the stack', () => {
+  using keyspace = new Keyspace();
+  const settings = 'cjson.encode_max_depth(1e9) cjson.decode_max_depth(1e9)';
+  expect(() => keyspace.eval(`${settings} local t = {} t[1] = t cjson.encode(t)`)).toThrow('nesting (1001)');
+  expect(() => keyspace.eval(`${settings} cjson.decode(('['):rep(1e6))`)).toThrow('structures (1001)');
+});

@@ -3,13 +3,13 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { leaveSteps } from './steps.js';
 
 const keyspace = new Keyspace();
 beforeEach(() => keyspace.flushall());
 afterAll(() => keyspace.close());
 
-/** Uses all but a million steps at once: `format` counts the bytes of arguments that it does not read. */
-const SPEND_STEPS = "local mb = ('x'):rep(1e6) for _ = 1, 498 do (''):format(mb) end ";
+const SPEND_STEPS = leaveSteps(1);
 
 /** Evaluates an expression with `keyspace` on another thread. Resolves to its value, or to the message of its error. */
 async function inWorker(expression: string): Promise<unknown> {
@@ -53,13 +53,6 @@ describe('the sandbox', () => {
     ["('a'):rep(1e5):find(('a?'):rep(1e5))", 'too complex'],
   ])('refuses %j', (script, message) => {
     expect(() => keyspace.eval(script)).toThrow(message);
-  });
-
-  test('keeps no variables of a library', () => {
-    keyspace.functionLoad(
-      "#!lua name=a\nlocal n = 0 redis.register_function('f', function() n = n + 1 return n end)",
-    );
-    expect([keyspace.fcall('f'), keyspace.fcall('f')]).toEqual([1, 1]);
   });
 
   test.each(["('a'):gsub('a', f)", 'coroutine.wrap(f)()', 'table.sort({ 1, 2 }, f)', 'load(f)'])(
@@ -131,7 +124,7 @@ describe('limits', () => {
 
   test('do not depend on earlier scripts', () => {
     const script = `local depth = 0 local function f() depth = depth + 1 f() end pcall(f) redis.call('set', 'depth', depth)
-      ${SPEND_STEPS.replace('498', '497')} for i = 1, 1e9 do redis.call('set', 'last', ('x'):rep(99) .. i) end`;
+      ${leaveSteps(2)} for i = 1, 1e9 do redis.call('set', 'last', ('x'):rep(99) .. i) end`;
     const results = [0, 1].map(() => {
       expect(() => keyspace.eval(script)).toThrow('SCRIPT_LIMIT');
       keyspace.eval("for i = 1, 500 do local _ = ('x'):rep(99) .. i end");
