@@ -4,6 +4,9 @@ pub mod blob;
 pub mod memory;
 pub mod rdb;
 pub mod rdb_tools;
+// Only the build for the fuzzer can plan a stop.
+#[cfg(fuzzing)]
+pub mod stops;
 
 use arbitrary::{Arbitrary, Unstructured};
 use holdfast::keyspace::Keyspace;

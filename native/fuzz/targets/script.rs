@@ -1,5 +1,7 @@
 //! Runs the input as a script, and passes it to each parser of the libraries. Nothing may panic. A keyspace
 //! that has run all earlier inputs must return the same reply as a new one.
+//!
+//! The input also runs below nested calls, where the meter stops it at a random moment: see `src/stops.rs`.
 #![no_main]
 
 use holdfast::command::execute;
@@ -25,6 +27,8 @@ const PARSERS: &[u8] = b"
 static USED: LazyLock<Keyspace> = LazyLock::new(|| Keyspace::with_log_clock(NOW_MS));
 
 fuzz_target!(|input: &[u8]| {
+    #[cfg(fuzzing)]
+    holdfast_fuzz::stops::stop_at_random(input);
     let mut parts = input.rsplitn(2, |&byte| byte == b' ');
     let (data, format) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
     let library = [
