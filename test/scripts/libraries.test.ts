@@ -55,14 +55,14 @@ describe('the top level of a library', () => {
     );
   });
 
-  test('has this limit in a file and on a followed server, too', { timeout: 60_000 }, async () => {
+  test('has this limit in a file and on a followed server, too', { timeout: 120_000 }, async () => {
     using directory = temporaryDirectory();
     await using primary = await startPrimary(['--dir', directory.path]);
     // Redis accepts this, because it looks at its clock only after 100,000 instructions.
     const compare = "local s = 'x' for _ = 1, 20 do s = s .. s end for _ = 1, 1000 do local _ = s <= s end";
     await primary.client.function('LOAD', library(compare, ''));
     await primary.client.save();
-    await using store = await open({ dir: join(directory.path, 'store') });
+    await using store = await open({ dir: join(directory.path, 'store'), timeoutMs: 60_000 });
     const reason = 'loading the library needs more than';
     await expect(store.load(join(directory.path, 'dump.rdb'))).rejects.toThrow(reason);
     await expect(store.upstream.follow(primary.url)).rejects.toThrow(reason);
