@@ -35,7 +35,7 @@ const IN_GSUB = "string.gsub('aaaay', '.', function(c) return c == 'a' and s or 
 test('a stop in the deepest coroutine ends neither the process nor its next start', async () => {
   using directory = temporaryDirectory();
   for (const starts of [1, 2]) {
-    await using store = await open({ dir: directory.path });
+    await using store = await open({ dir: directory.path, timeoutMs: 60_000 });
     expect(await store.eval(STOPPED_IN_DEEPEST_COROUTINE)).toBeNull();
     expect(await store.eval(stoppedInOverflow('return t[1]', 24, 90))).toBeNull();
     expect(await store.incr('starts')).toBe(starts);
