@@ -1,8 +1,10 @@
 /** A worker's shards on the way to being there: one peer alone, in memory, on the real clock. */
 import { MessageChannel } from 'node:worker_threads';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/client.js';
+import { type Clock, processClock } from '../../src/cluster/clock.js';
 import { foundingOf } from '../../src/cluster/founding.js';
+import { type Platform, processPlatform } from '../../src/cluster/platform.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import { RelayNetwork } from '../../src/cluster/relay.js';
 import { ShardWorker } from '../../src/cluster/shard-worker.js';
@@ -11,7 +13,10 @@ import { checkLimits } from '../../src/native/collection-limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { TIMERS } from '../../src/raft/limits.js';
 
-test('requests that arrive before the shards are open get their own replies', async () => {
+const WAIT = { timeout: 10_000 };
+
+/** Creates a worker that stops at the end of the test. `begin` opens its shard. */
+function createWorker(platform: Platform = processPlatform) {
   const replica = native.replicaCreate();
   const { port1, port2 } = new MessageChannel();
   const self = { name: 'a', address: '127.0.0.1:1' };
@@ -36,19 +41,17 @@ test('requests that arrive before the shards are open get their own replies', as
   const post = (message: FromWorker): void => {
     if (message.type === 'outcomes') client.outcomes(message.outcomes, message.base);
   };
-  const worker = new ShardWorker(setup, new RelayNetwork(port1, backlog), post);
+  const worker = new ShardWorker(setup, new RelayNetwork(port1, backlog), post, undefined, platform);
   const client = new ShardClient(0, (message) => worker.application(message));
-  try {
-    const early = client.request(['SET', 'early', '1'], decodeText);
-    // Handed over at the end of this turn.
-    await Promise.resolve();
-    const founding = foundingOf([{ ...self, id: 1 }], {
-      shards: 1,
-      timers,
-      version: 1,
-      limits: { ...limits },
-    });
-    await worker.begin({
+  onTestFinished(async () => {
+    await worker.stop();
+    native.replicaClose(replica);
+    port1.close();
+    port2.close();
+  });
+  const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, version: 1, limits: { ...limits } });
+  const begin = () =>
+    worker.begin({
       type: 'founded',
       founding,
       self: 1,
@@ -56,12 +59,34 @@ test('requests that arrive before the shards are open get their own replies', as
       isSameBoot: false,
       incomplete: false,
     });
-    const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
-    expect(await Promise.all([early, late])).toEqual(['OK', 3]);
-  } finally {
-    await worker.stop();
-    native.replicaClose(replica);
-    port1.close();
-    port2.close();
-  }
+  return { worker, client, begin };
+}
+
+test('requests that arrive before the shards are open get their own replies', async () => {
+  const { client, begin } = createWorker();
+  const early = client.request(['SET', 'early', '1'], decodeText);
+  // Handed over at the end of this turn.
+  await Promise.resolve();
+  await begin();
+  const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
+  expect(await Promise.all([early, late])).toEqual(['OK', 3]);
+});
+
+test('a leader resigns after a suspension, but not after a stall between two clock readings (E10)', async () => {
+  let [readings, stalledMs, suspendedMs] = [0, 0, 0];
+  const clock: Clock = {
+    ...processClock,
+    now: () => processClock.now() + stalledMs + suspendedMs,
+    awake() {
+      if (++readings % 3 === 0) stalledMs += 600;
+      return processClock.awake() + stalledMs;
+    },
+  };
+  const { worker, begin } = createWorker({ ...processPlatform, clock });
+  await begin();
+  const status = () => worker.host(0)?.raft.status();
+  await expect.poll(() => readings, WAIT).toBeGreaterThan(12);
+  expect(status()).toMatchObject({ role: 'leader', term: 1 });
+  suspendedMs = 10_000;
+  await expect.poll(() => status()?.term, WAIT).toBe(2);
 });
