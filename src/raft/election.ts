@@ -255,7 +255,9 @@ export class Election {
   }
 
   onPreVoteReply(message: PreVoteReply): VoteResult {
-    if (this.#phase !== 'preVote' || message.round !== this.#round) return this.#lateReply();
+    if (message.round < this.#round) return this.#lateReply();
+    // A refusal with a higher term has just ended its own round, so it is not late.
+    if (this.#phase !== 'preVote' || message.round !== this.#round) return 'pending';
     const result = this.#recordVote(message.from, message.granted);
     // Only the deciding reply counts, so that one slow peer does not lengthen the timeouts of the others.
     if (result !== 'pending') this.#core.delay.observe(this.#core.now - this.#beganAt);

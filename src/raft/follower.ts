@@ -128,6 +128,14 @@ export class Follower {
     this.#echo = { at: echoAt, arrivedAt: now };
   }
 
+  /**
+   * E13: a connection has closed, so the time until the next `echoAt` is an outage and no delay. Otherwise the
+   * timeouts of a follower would grow with each cut, and it would refuse pre-votes for seconds when the leader fails.
+   */
+  peerDown(): void {
+    this.#echo = undefined;
+  }
+
   /** Updates `freshAt` if the commit index of `#confirmedCommit` has been applied. */
   updateFreshAt(): void {
     if (this.#confirmedCommit === undefined || this.#core.applied < this.#confirmedCommit.commit) return;

@@ -218,6 +218,7 @@ export class Raft {
     if (!core.connected.delete(id)) return;
     core.contacts.reset(id);
     this.#leadership?.peerDown(id);
+    this.#follower.peerDown();
     this.#onVoteResult(this.#election.peerDown());
     if (core.leader !== id) return;
     this.#reads.fail();

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { isCurrent } from '../../src/cluster/followers.js';
 import { DELAY, TIMERS } from '../../src/raft/limits.js';
-import type { MemberId, Message } from '../../src/raft/types.js';
+import type { MemberId, Message, PreVote } from '../../src/raft/types.js';
 import { SeededRandom } from '../support/random.js';
 import { Cluster, configurationOf, type Filter, without } from './cluster.js';
 
@@ -89,6 +89,32 @@ describe('timeouts (E13)', () => {
     cluster.passes = () => true;
     cluster.run(3 * electionTimeoutMs);
     expect(cluster.leaders).toHaveLength(1);
+    expect(cluster.timeouts).toEqual(CONFIGURED);
+  });
+
+  it('do not grow on a follower that is cut off again and again', () => {
+    const cluster = led();
+    for (let cuts = 0; cuts < 3; cuts++) {
+      cluster.passes = without(2);
+      cluster.run(2_000);
+      // G8: the peers connect anew when the network returns.
+      cluster.disconnect(2);
+      cluster.passes = () => true;
+      cluster.connect(2);
+      cluster.run(500);
+    }
+    expect(cluster.timeouts).toEqual(CONFIGURED);
+  });
+
+  it('do not grow by a prompt refusal with a higher term, after rounds that were lost', () => {
+    const cluster = new SlowCluster();
+    cluster.passes = () => false;
+    for (const term of [5, 10, 15]) {
+      cluster.run(2_000);
+      while (cluster.wire.length === 0) cluster.pass(5, [1]);
+      const { round } = cluster.wire[0] as PreVote;
+      cluster.give({ type: 'preVoteReply', from: 2, to: 1, term, granted: false, round });
+    }
     expect(cluster.timeouts).toEqual(CONFIGURED);
   });
 
