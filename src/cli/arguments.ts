@@ -117,16 +117,34 @@ export function secretFileOption(): Option {
   ).env('HOLDFAST_SECRET_FILE');
 }
 
+/** The environment variables that contain a secret. Other programs that the command line starts do not get them. */
+export const SECRET_VARIABLES = {
+  peers: 'HOLDFAST_SECRET',
+  resp: 'HOLDFAST_RESP_PASSWORD',
+  redis: 'HOLDFAST_REDIS_PASSWORD',
+} as const;
+
+/**
+ * Removes the variables that Kubernetes and the links of Docker have set for a service. A Service named
+ * `holdfast-http` sets `HOLDFAST_HTTP_PORT=tcp://10.0.0.7:80` in each pod that starts after it. So the usage error
+ * would appear only at the next restart.
+ */
+export function ignoreServiceLinks(): void {
+  for (const [name, value] of Object.entries(process.env)) {
+    if (/^HOLDFAST_\w*PORT$/.test(name) && value?.includes('://')) delete process.env[name];
+  }
+}
+
 /**
  * Reads the secret from the file or, without one, from the environment. Returns `undefined` if there is none.
  */
 export async function readSecret(
   { secretFile }: SecretSource,
-  variable = 'HOLDFAST_SECRET',
+  variable: keyof typeof SECRET_VARIABLES = 'peers',
   noun = 'secret',
 ): Promise<string | undefined> {
   if (secretFile === undefined) {
-    const secret = process.env[variable];
+    const secret = process.env[SECRET_VARIABLES[variable]];
     return secret === '' ? undefined : secret;
   }
   const text = await readFile(secretFile, 'utf8').catch((cause: Error) => {

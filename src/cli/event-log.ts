@@ -1,6 +1,7 @@
 /** The log of `holdfast serve`. */
 import type { Logger, PeerStatus } from '../events.js';
 import { printLine } from './output.js';
+import { printableJson } from './printable.js';
 
 /** The details of an event. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -12,7 +13,7 @@ export function printingLog(json: boolean): Log {
   return (event, fields, level = 'info') => {
     const time = new Date().toISOString();
     printLine(
-      json ? JSON.stringify({ time, level, event, ...fields }) : `${time} ${eventText(event, fields)}`,
+      json ? printableJson({ time, level, event, ...fields }) : `${time} ${eventText(event, fields)}`,
     );
   };
 }
@@ -50,4 +51,4 @@ function textOf(value: unknown): string {
 }
 
 /** Other processes choose some of the texts. They must not be able to add a line. */
-const quoted = (text: string): string => (/[\s"\p{Cc}]/u.test(text) ? JSON.stringify(text) : text);
+const quoted = (text: string): string => (/[\s"\p{Cc}]/u.test(text) ? printableJson(text) : text);

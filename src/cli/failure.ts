@@ -1,6 +1,7 @@
 import { HoldfastError } from '../errors.js';
 import { isMisuse, messageOf } from '../kinds.js';
 import { Interrupted } from './interrupt.js';
+import { printable } from './printable.js';
 
 /** Exit codes. */
 export const EXIT = { fine: 0, failed: 1, usage: 2, unusable: 2 } as const;
@@ -43,8 +44,11 @@ export function exitCodeOf(error: unknown): number {
 
 /** Returns the error as a single line, with `verbose` also its stack. */
 export function describeFailure(error: unknown, verbose: boolean): string {
-  const text = messageOf(error);
-  const line = `holdfast: ${codeOf(error)}: ${text.replaceAll(/\s*\n\s*/g, ' ')}`;
+  const text = messageOf(error)
+    .split('\n')
+    .map((part) => part.trim())
+    .join(' ');
+  const line = `holdfast: ${codeOf(error)}: ${printable(text)}`;
   if (!verbose || !(error instanceof Error)) return line;
   const cause = error.cause === undefined ? '' : `\ncaused by ${stackOf(error.cause)}`;
   return `${line}\n${stackOf(error)}${cause}`;

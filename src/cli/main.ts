@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** Entry point of the command line. */
 import { CommanderError } from 'commander';
+import { ignoreServiceLinks } from './arguments.js';
 import { describeFailure, EXIT, exitCodeOf } from './failure.js';
 import { Interrupted } from './interrupt.js';
 import { ignoreClosedStdout } from './output.js';
@@ -27,6 +28,7 @@ function fail(error: unknown): void {
 
 async function main(): Promise<void> {
   ignoreClosedStdout();
+  ignoreServiceLinks();
   process.stderr.on('error', () => {});
   const commands = program((exitCode) => {
     process.exitCode = exitCode;

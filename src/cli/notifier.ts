@@ -6,6 +6,7 @@ import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreEvents } from '../events.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { SECRET_VARIABLES } from './arguments.js';
 import { eventText, type Log } from './event-log.js';
 import { UsageError } from './failure.js';
 
@@ -115,8 +116,10 @@ function senderOf(target: string): Send {
 /** The shell receives the event as arguments, and never parses it. */
 async function runCommand(command: string, notification: Notification, signal: AbortSignal): Promise<void> {
   const args = ['-c', `${command} "$@"`, 'holdfast-notify', notification.event, notification.text];
+  const env = { ...process.env };
+  for (const name of Object.values(SECRET_VARIABLES)) delete env[name];
   // With its own process group, the children of the command can be ended, too.
-  const child = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'inherit'], detached: true });
+  const child = spawn('/bin/sh', args, { stdio: ['pipe', 'ignore', 'inherit'], detached: true, env });
   const exit = once(child, 'exit', { signal });
   // The command need not read its input.
   child.stdin?.on('error', () => {}).end(`${JSON.stringify(notification)}\n`);

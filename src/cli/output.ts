@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { EXIT } from './failure.js';
+import { printable } from './printable.js';
 
 let gone = false;
 
@@ -54,5 +55,5 @@ export async function printAll(chunks: AsyncIterable<string>, signal: AbortSigna
 
 /** Prints a message to stderr. */
 export function warn(text: string): void {
-  process.stderr.write(`holdfast: ${text}\n`);
+  process.stderr.write(`holdfast: ${printable(text)}\n`);
 }

@@ -126,7 +126,7 @@ async function serve(
 }
 
 function readPassword({ respPasswordFile }: ServeOptions): Promise<string | undefined> {
-  return readSecret({ secretFile: respPasswordFile }, 'HOLDFAST_RESP_PASSWORD', 'password');
+  return readSecret({ secretFile: respPasswordFile }, 'resp', 'password');
 }
 
 function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 'resp'> {

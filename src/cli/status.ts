@@ -6,6 +6,7 @@ import { connectClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
+import { printable } from './printable.js';
 import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from './status-picture.js';
 import { tableOf } from './table.js';
 
@@ -64,7 +65,7 @@ function versionLine({ current, available, blockedBy, rollbackUntilMs }: Version
 
 function render({ shards, peers, version }: ClusterPicture): string {
   const links = peers.map(({ name, address, up, reason }) => {
-    return [name ?? '?', address, up ? 'up' : `down: ${reason ?? 'no answer'}`];
+    return [name ?? '?', address, up ? 'up' : `down: ${printable(reason ?? 'no answer')}`];
   });
   const replicas = shards.flatMap(({ shard, leader, term, replicas }) =>
     replicas.map(({ peer, role, commit, applied, lag }) => {

@@ -1,10 +1,12 @@
 /** Common code of the commands for RDB files: progress, signals, and file errors. */
+
 import { basename } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { closePool, type Watched } from '../../rdb/index.js';
 import type { RdbSource } from '../../rdb/source.js';
 import { FileError, UsageError } from '../failure.js';
 import { Interrupted, onInterrupt } from '../interrupt.js';
+import { printableJson } from '../printable.js';
 import { progressOn } from './progress.js';
 
 /** A command in progress. */
@@ -67,20 +69,14 @@ function asTrouble(error: unknown): unknown {
 export function shownKey(key: Buffer): string {
   const text = key.toString();
   if (/^[\x21-\x7e]+$/.test(text)) return text;
-  if (Buffer.from(text).equals(key)) return quoted(text);
+  if (Buffer.from(text).equals(key)) return printableJson(text);
   const told = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16)}`;
   return JSON.stringify(key.toString('latin1')).replaceAll(/[\x7f-\xff]/g, told);
 }
 
 /** Formats a text from a file. It is quoted if it is empty, or contains control characters. */
 export function shownText(text: string): string {
-  return text === '' || /\p{Cc}/u.test(text) ? quoted(text) : text;
-}
-
-/** `JSON.stringify` does not escape DEL and the control characters from 0x80 on. */
-function quoted(text: string): string {
-  const escaped = (control: string): string => `\\u00${control.charCodeAt(0).toString(16)}`;
-  return JSON.stringify(text).replaceAll(/\p{Cc}/gu, escaped);
+  return text === '' || /\p{Cc}/u.test(text) ? printableJson(text) : text;
 }
 
 /** Returns the number and the noun: `1 key`, `2 keys`. */
