@@ -13,6 +13,8 @@ import { contextOf, peerNameProblem, type TlsMaterial, type TlsRules } from './t
 
 /** The files are compared by content, because `fs.watch` misses replaced symbolic links and network file systems. */
 const POLL_MS = 2_000;
+/** The place before a certificate, with each label that OpenSSL accepts. */
+const BEGIN = /(?=-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----)/;
 const USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
 /** An extended key usage of a certificate. */
@@ -140,19 +142,20 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
   if (!own.checkPrivateKey(parseKey(key, keyFile)))
     throw new Error(`${keyFile} is not the key of ${certFile}`);
   const refusal = (reason: string) => new Error(`the certificate ${certFile} ${reason}`);
-  const chain = chainOf(own, [...authorities, ...intermediates]);
+  const trustedUntilMs = trustedUntil(own, authorities, intermediates);
   if (peerName !== undefined) {
     const problem = peerNameProblem(own, peerName);
     if (problem !== undefined) throw refusal(problem);
-    const root = chain.at(-1) ?? own;
-    if (root.subject !== root.issuer || !authorities.some(({ raw }) => raw.equals(root.raw)))
+    if (trustedUntilMs === Number.NEGATIVE_INFINITY)
       throw refusal(`does not lead to a root authority in ${caFile}; add its authority on all peers first`);
   }
   const missing = usages.find((usage) => own.keyUsage?.includes(USAGES[usage]) === false);
   if (missing !== undefined) throw refusal(`needs the extended key usage ${missing}`);
   if (native.wallMs() < Date.parse(own.validFrom))
     throw refusal(`is not valid before ${new Date(own.validFrom).toJSON()}; check the clock`);
-  const expiresAtMs = Math.min(...chain.map(expiryOf));
+  // Peers verify each other with the same `caFile`. Other clients and servers have authorities of their own, and may
+  // not need an expired one: public authorities append cross-certificates that only old clients use.
+  const expiresAtMs = peerName !== undefined || native.wallMs() <= trustedUntilMs ? trustedUntilMs : expiryOf(own);
   if (native.wallMs() > expiresAtMs) {
     const subject = expiresAtMs === expiryOf(own) ? '' : 'has an authority that ';
     throw refusal(`${subject}expired at ${new Date(expiresAtMs).toJSON()}; renew it`);
@@ -164,21 +167,32 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
 
 const expiryOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
 
-/** Returns the certificate and its issuers among `candidates`. Of a renewed authority, the newest version counts. */
-function chainOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate[] {
-  const [issuer] = candidates
-    .filter((other) => certificate.checkIssued(other) && certificate.verify(other.publicKey))
-    .sort((a, b) => expiryOf(b) - expiryOf(a));
-  if (issuer === undefined || issuer.publicKey.equals(certificate.publicKey)) return [certificate];
-  const others = candidates.filter((other) => other !== issuer);
-  return [certificate, ...chainOf(issuer, others)];
+/**
+ * Returns when the last path from `certificate` to a root among `authorities` expires, or -Infinity without a path. As
+ * in OpenSSL, an issuer among the `authorities` takes precedence, so a path ends at the first trusted root.
+ */
+function trustedUntil(
+  certificate: X509Certificate,
+  authorities: readonly X509Certificate[],
+  intermediates: readonly X509Certificate[],
+): number {
+  const isRoot = certificate.subject === certificate.issuer;
+  if (isRoot && authorities.some(({ raw }) => raw.equals(certificate.raw))) return expiryOf(certificate);
+  const isIssuer = (other: X509Certificate) =>
+    certificate.checkIssued(other) && certificate.verify(other.publicKey);
+  const issuers = (authorities.some(isIssuer) ? authorities : intermediates).filter(isIssuer);
+  // Two authorities can have signed each other, so a path must not return to a certificate that it has passed.
+  const without = (all: readonly X509Certificate[]) => all.filter((other) => other !== certificate);
+  const ends = without(issuers).map((issuer) =>
+    trustedUntil(issuer, without(authorities), without(intermediates)),
+  );
+  return Math.min(expiryOf(certificate), Math.max(...ends));
 }
 
 /** Node.js ignores the damaged end of a file with several certificates, so each is parsed here. */
 function parseCertificates(pem: string, path: string | undefined): [X509Certificate, ...X509Certificate[]] {
-  const begin = '-----BEGIN CERTIFICATE-----';
-  const parse = (block: string) => new X509Certificate(begin + block);
-  const [, first = '', ...others] = pem.split(begin);
+  const parse = (block: string) => new X509Certificate(block);
+  const [first = '', ...others] = pem.split(BEGIN).filter((block) => BEGIN.exec(block)?.index === 0);
   try {
     return [parse(first), ...others.map(parse)];
   } catch {

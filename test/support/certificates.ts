@@ -42,7 +42,7 @@ export class Authority {
   readonly #own: Omit<Files, 'caFile'>;
   #issued = 0;
 
-  constructor(parent: string, issuer?: Authority) {
+  constructor(parent: string, issuer?: Authority, profile: Profile = {}) {
     const dir = mkdtempSync(join(parent, 'ca-'));
     this.#dir = dir;
     for (const [name, text] of Object.entries({ config: CONFIG, index: '', serial: '01' }))
@@ -50,7 +50,7 @@ export class Authority {
     if (issuer === undefined) {
       this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.crt -days 30 -subj /CN=${dir.slice(-9)}`);
       this.#own = { certFile: join(dir, 'ca.crt'), keyFile: join(dir, 'ca.key') };
-    } else this.#own = issuer.#sign('intermediate', 'basicConstraints=critical,CA:true', {});
+    } else this.#own = issuer.#sign('intermediate', 'basicConstraints=critical,CA:true', profile);
     this.caFile = issuer?.caFile ?? this.#own.certFile;
   }
 
@@ -60,12 +60,19 @@ export class Authority {
     return this.#sign('holdfast-peer', `subjectAltName=${names}\nextendedKeyUsage=${usages}`, profile);
   }
 
-  #sign(commonName: string, extensions: string, profile: Profile): Files {
+  /** Returns a cross-certificate in PEM format: the name and the key of the root `other`, signed by this authority. */
+  crossSign(other: Authority, profile: Profile): string {
+    const key = `-new -nodes -key ${other.#own.keyFile}`;
+    const { certFile } = this.#sign(other.#dir.slice(-9), 'basicConstraints=critical,CA:true', profile, key);
+    return readFileSync(certFile, 'utf8');
+  }
+
+  #sign(commonName: string, extensions: string, profile: Profile, key = NEW_KEY): Files {
     const { fromMs = Date.now() - 2 * DAY_MS, untilMs = Date.now() + DAY_MS } = profile;
     const name = ++this.#issued;
     const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toJSON().replace(/[-T:]|\.\d+/g, ''));
     writeFileSync(join(this.#dir, 'extensions'), extensions);
-    this.#openssl(`req ${NEW_KEY} -keyout ${name}.key -out request -subj /CN=${commonName}`);
+    this.#openssl(`req ${key} -keyout ${name}.key -out request -subj /CN=${commonName}`);
     const signing = `ca -batch -notext -config config -extfile extensions -in request -out ${name}.crt`;
     const signer = ['-cert', this.#own.certFile, '-keyfile', this.#own.keyFile];
     this.#openssl(`${signing} -startdate ${from} -enddate ${until}`, signer);

@@ -1,14 +1,15 @@
 /** What `open` refuses before it listens. */
-import { writeFileSync } from 'node:fs';
+import { appendFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import fc from 'fast-check';
 import { open } from 'holdfast';
+import { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';
 import { checkPeerTls } from '../../dist/net/tls-options.js';
 import { checkOpenOptions } from '../../dist/options.js';
 import { TIMERS } from '../../dist/raft/limits.js';
-import { DAY_MS, pemOf } from '../support/certificates.js';
+import { Authority, DAY_MS, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { authorities, WITHIN } from './support.js';
 
 const { dir, authority, other } = authorities();
@@ -65,6 +66,10 @@ describe('open', WITHIN, () => {
     ['complete certificates', () => ({ caFile: fileWith('') })],
     ['does not lead to a root authority', () => ({ caFile: other.caFile })],
     ['expired at', () => authority.issue({ untilMs: Date.now() - DAY_MS })],
+    [
+      'has an authority that expired',
+      () => new Authority(dir, authority, { untilMs: Date.now() - DAY_MS }).issue(),
+    ],
     ['is not valid before', () => authority.issue({ fromMs: Date.now() + DAY_MS / 2 })],
     ['extended key usage clientAuth', () => authority.issue({ usages: 'serverAuth' })],
     ['DNS:a.b.test', () => ({ ...authority.issue({ names: 'DNS:*.b.test' }), peerName: 'a.b.test' })],
@@ -72,6 +77,38 @@ describe('open', WITHIN, () => {
     const error = await open({ peers, tls: { ...tls, ...change() } }).catch((thrown) => thrown);
     expect(error).toMatchObject({ code: 'TLS', message: expect.stringContaining(text) });
     expect(inspect(error)).not.toContain(keyLine);
+  });
+});
+
+describe('files that OpenSSL accepts', WITHIN, () => {
+  const expired = { untilMs: Date.now() - DAY_MS };
+  const intermediate = new Authority(dir, authority, { untilMs: Date.now() + 2 * DAY_MS });
+
+  function withCrossCertificate(crossCertificate: string) {
+    const files = intermediate.issue({ names: `DNS:holdfast-peer,${LOCAL_NAMES}` });
+    appendFileSync(files.certFile, crossCertificate);
+    return files;
+  }
+
+  it('an expired cross-certificate does not matter to clients that trust the newer root', async () => {
+    const { certFile, keyFile } = withCrossCertificate(other.crossSign(authority, expired));
+    await using store = await open({ resp: { port: 0, tls: { certFile, keyFile } } });
+    const client = new Redis({ port: store.respAddress?.port ?? 0, host: '127.0.0.1', tls: { ca: pem.ca } });
+    expect(await client.ping().finally(() => client.disconnect())).toBe('PONG');
+    expect(store.certificates[0]?.expiresAtMs).toBeGreaterThan(Date.now());
+  });
+
+  it('a path ends at the first trusted root, even if a cross-certificate lasts longer', async () => {
+    const files = withCrossCertificate(other.crossSign(authority, { untilMs: Date.now() + 90 * DAY_MS }));
+    const expiredRoot = other.crossSign(other, expired);
+    await using store = await open({ peers, tls: { ...files, caFile: fileWith(pem.ca + expiredRoot) } });
+    expect(store.certificates[0]?.expiresAtMs).toBeGreaterThan(Date.now());
+  });
+
+  it('authorities can have the label TRUSTED CERTIFICATE', async () => {
+    const caFile = fileWith(pem.ca.replaceAll('CERTIFICATE', 'TRUSTED CERTIFICATE'));
+    await using store = await open({ peers, tls: { ...tls, caFile } });
+    expect(store.certificates).toHaveLength(1);
   });
 });
 
