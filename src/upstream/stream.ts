@@ -2,21 +2,19 @@
 import { routeOf } from '../cluster/router.js';
 import type { StreamPosition } from '../cluster/upstream-status.js';
 import { factOf } from '../commands/table.js';
-import { HoldfastError, protocolError } from '../errors.js';
+import { protocolError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { excerpt, nameOf } from '../resp/command.js';
 import { array, bulk } from '../resp/encode.js';
 import { RequestParser } from '../resp/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
+import { type Argv, refusal, STAND_INS, translate } from './translate.js';
 
 /** Estimated memory of a request in addition to its arguments. */
 const REQUEST_OVERHEAD_BYTES = 128;
-const SET = Buffer.from('SET');
 /** A server that refuses writes still sends messages, and removes expired keys and fields. */
 const WITHOUT_WRITERS = new Set(['PUBLISH', 'SPUBLISH', 'DEL', 'UNLINK', 'HDEL']);
-
-type Argv = readonly Buffer[];
 
 /** Decodes the stream of one connection. */
 export class StreamDecoder {
@@ -83,73 +81,15 @@ export class StreamDecoder {
   }
 }
 
-function refusal(code: string, argv: Argv, reason: string): HoldfastError {
-  const start = argv.slice(0, 2).map((each) => excerpt(each));
-  return new HoldfastError(code, `${JSON.stringify(start.join(' '))} ${reason}`);
-}
-
 function databaseOf(argv: Argv): number {
   const text = excerpt(argv[1]);
   if (/^\d+$/.test(text) && Number(text) < limits.databases) return Number(text);
   throw refusal('NOT_SUPPORTED', argv, `names no database from 0 to ${limits.databases - 1}`);
 }
 
-/** Returns commands of the store with the same effect. A server propagates a command only if its condition was met. */
-function translate(name: string, argv: Argv, shards: number): Argv[] {
-  switch (name) {
-    case 'DEL':
-    case 'UNLINK':
-      return shards === 1 ? [argv] : argv.slice(1).map((key) => [...argv.slice(0, 1), key]);
-    case 'MSET':
-    case 'MSETNX':
-      return sets(argv.slice(1), []);
-    case 'MSETEX': {
-      const end = 2 + 2 * Number(argv[1]);
-      return sets(
-        argv.slice(2, end),
-        argv.slice(end).filter((option) => !/^[NX]X$/.test(nameOf(option))),
-      );
-    }
-    case 'HGETDEL':
-      return [[Buffer.from('HDEL'), ...argv.slice(1, 2), ...argv.slice(4)]];
-    case 'HSETEX':
-      return [withFieldsLast(argv, 2)];
-    case 'HPEXPIREAT':
-      return [withFieldsLast(argv, 1)];
-    case 'XADD':
-    case 'XTRIM':
-      return [withoutLimit(argv)];
-    default:
-      return [argv];
-  }
-}
-
-function sets(pairs: Argv, options: Argv): Argv[] {
-  return pairs.flatMap((_, at) => (at % 2 === 0 ? [[SET, ...pairs.slice(at, at + 2), ...options]] : []));
-}
-
-/** Redis 8 also accepts options after the fields, and keeps this order. A field has `width` arguments. */
-function withFieldsLast(argv: Argv, width: number): Argv {
-  const start = argv.findIndex((argument, at) => at > 1 && nameOf(argument) === 'FIELDS');
-  const end = start + 2 + width * Number(argv[start + 1]);
-  return end > start ? [...argv.slice(0, start), ...argv.slice(end), ...argv.slice(start, end)] : argv;
-}
-
-/** A server replaces an approximate threshold by the exact one, but keeps the `LIMIT`, which is then invalid. */
-function withoutLimit(argv: Argv): Argv {
-  for (let at = 2; ; ) {
-    const option = nameOf(argv[at]);
-    if (option === 'LIMIT') return withoutLimit(argv.toSpliced(at, 2));
-    if (option === 'NOMKSTREAM') at++;
-    else if (option === 'MAXLEN' || option === 'MINID') at += nameOf(argv[at + 1]) === '=' ? 3 : 2;
-    else return argv;
-  }
-}
-
 function shardOf(argv: Argv, shards: number): number | 'all' {
   const name = nameOf(argv[0]);
-  // Only `HOLDFAST.FOLLOW` has HSETEX.
-  const command = factOf(name === 'HSETEX' ? 'HSET' : name);
+  const command = factOf(STAND_INS.get(name) ?? name);
   if (command === undefined) throw refusal('NOT_SUPPORTED', argv, 'is not a command of holdfast');
   if (command.keys === 'all') return 'all';
   try {

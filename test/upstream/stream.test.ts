@@ -7,7 +7,7 @@ import { type RoutedRequest, release, type ShardAccess, ShardWriter } from '../.
 import { StreamDecoder } from '../../dist/upstream/stream.js';
 
 const WORDS =
-  'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL HSETEX FIELDS 1 2 a b'.split(
+  'MULTI EXEC SELECT PING DEL MSET MSETEX XADD MAXLEN LIMIT = RENAME HGETDEL HSETEX FIELDS SET IFNE XDELEX XACKDEL IDS KEEPREF 1 2 a b'.split(
     ' ',
   );
 const encode = (argv: string[]): string => array(argv.map(bulk));
@@ -56,6 +56,71 @@ test('options after the fields of a hash do not become fields', () => {
   expect(keyspace.call('HPEXPIRETIME', 'fields', 'FIELDS', 2, 'a', 'b')).toEqual([
     4102444800000, 4102444800001,
   ]);
+});
+
+/** Decodes and runs commands, which are given as lines of words. */
+function follow(keyspace: Keyspace, ...lines: string[]): void {
+  const requests: RoutedRequest[] = [];
+  const input = lines.map((line) => encode(line.split(' '))).join('');
+  new StreamDecoder({ replicationId: '', offset: 0, database: 0 }, 1).push(Buffer.from(input), requests);
+  keyspace.call('HOLDFAST.FOLLOW', '', 'next', 'RUN', Buffer.concat(requests.map(({ resp }) => resp)));
+}
+
+const STREAM = [
+  ...[1, 2, 3, 4].map((ms) => `XADD x ${ms}-0 f v`),
+  'XGROUP CREATE x g 0',
+  'XCLAIM x g c 0 1-0 2-0 FORCE JUSTID LASTID 2-0',
+];
+
+test.each([
+  ['SET s c IFNE z', ['SET s c']],
+  ['SET s IFEQ IFDNE 0000000000000000 PXAT 4102444800000', ['SET s IFEQ PXAT 4102444800000']],
+  ['SET s c ifdeq 0123456789abcdef KEEPTTL', ['SET s c KEEPTTL']],
+  ['DELEX s', ['DEL s']],
+  ['XDELEX x IDS 2 1-0 3-0 KEEPREF', ['XDEL x 1-0 3-0']],
+  // The entry 3-0 is not pending, so Redis keeps it.
+  ['XACKDEL x g KEEPREF IDS 2 1-0 3-0', ['XACK x g 1-0', 'XDEL x 1-0']],
+  ['XADD x KEEPREF MAXLEN = 2 LIMIT 9 5-0 LIMIT v', ['XADD x MAXLEN 2 5-0 LIMIT v']],
+  ['XADD x DELREF 5-0 f v', ['XADD x 5-0 f v']],
+  ['XTRIM x MINID 3-0 KEEPREF', ['XTRIM x MINID 3-0']],
+])('%s has the effect of %s', (line, equivalent) => {
+  using translated = new Keyspace();
+  using plain = new Keyspace();
+  follow(translated, 'SET s a', ...STREAM, line);
+  follow(plain, 'SET s a', ...STREAM, ...equivalent);
+  const content = (keyspace: Keyspace) =>
+    [
+      ['GET', 's'],
+      ['PEXPIRETIME', 's'],
+      ['XRANGE', 'x', '-', '+'],
+      ['XPENDING', 'x', 'g'],
+    ].map(([name = '', ...args]) => keyspace.call(name, ...args));
+  expect(content(translated)).toEqual(content(plain));
+});
+
+test.each([
+  'BITOP DIFF d a b',
+  'ZUNIONSTORE u 1 z AGGREGATE COUNT',
+  'GEOSEARCHSTORE d g BYPOLYGON 3 0 0 0 3 3 0',
+  'XADD x DELREF MAXLEN 1 5-0 f v',
+  'XADD x IDMP producer id 5-0 f v',
+  'XTRIM x MAXLEN 1 ACKED',
+  'XDELEX x DELREF IDS 1 1-0',
+  'XACKDEL x g IDS 1 1-0 ACKED',
+  'SET s c OF-A-LATER-RELEASE',
+])('an option without an equivalent is not supported: %s', (line) => {
+  using keyspace = new Keyspace();
+  expect(() => follow(keyspace, ...STREAM, line)).toThrow(expect.objectContaining({ code: 'NOT_SUPPORTED' }));
+});
+
+test('repeated options need neither the stack nor quadratic memory', () => {
+  using keyspace = new Keyspace();
+  follow(keyspace, `XADD k MAXLEN = 9${' LIMIT 1'.repeat(50_000)} 1-1 f v`);
+  expect(keyspace.xlen('k')).toBe(1);
+  for (const options of [' KEEPTTL'.repeat(1_000), ` PXAT ${'1'.repeat(10_000)}`]) {
+    const { requests } = decode(encode(`MSETEX 1000${' k v'.repeat(1_000)}${options}`.split(' ')));
+    expect(requests.length).toBe(0);
+  }
 });
 
 test('a batch that has reached only some shards takes effect once, and its writer cannot continue', async () => {

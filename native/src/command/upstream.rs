@@ -98,8 +98,14 @@ fn run_all(db: &mut Db<'_>, mut requests: &[u8]) -> CommandResult {
         run(db, argv).map_err(|status| {
             let start: Vec<_> = argv.iter().take(2).map(|arg| args::quoted(arg)).collect();
             let (start, reason) = (start.join(" "), status.text());
+            // The server has accepted the syntax, so it has an option that holdfast lacks. A new copy alone, which
+            // is the remedy for different data, would stop at the next use of this option.
+            let code = match status {
+                Status::Syntax | Status::Arity(_) | Status::UnknownCommand(_) => "NOT_SUPPORTED",
+                _ => "DIVERGED",
+            };
             Status::Owned(format!(
-                "DIVERGED {start:?} failed in database {database}: {reason}"
+                "{code} {start:?} failed in database {database}: {reason}"
             ))
         })?;
     }
@@ -109,6 +115,7 @@ fn run_all(db: &mut Db<'_>, mut requests: &[u8]) -> CommandResult {
 fn run(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     match argv {
         [name, key, rest @ ..] if is_option(name, "HSETEX") => return hsetex(db, key, rest),
+        [name, key, group, rest @ ..] if is_option(name, "XACKDEL") => return xackdel(db, key, group, rest),
         [name, key] if is_option(name, "PFCOUNT") => return hyperloglog::cache_cardinality(db, key),
         _ => {}
     }
@@ -119,6 +126,21 @@ fn run(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         ));
     }
     spec.run(db, argv)
+}
+
+/// `XACKDEL` of Redis 8.2 without options. It deletes only the entries that it acknowledges, but Redis propagates all
+/// ids of the call. So `XACK` and `XDEL` with these ids would also delete entries that the group has not read yet.
+fn xackdel(db: &mut Db<'_>, key: &[u8], group: &[u8], rest: Args<'_>) -> CommandResult {
+    let ids = match rest {
+        [option, count, ids @ ..] if is_option(option, "IDS") && int(count)? == ids.len() as i64 => ids,
+        _ => return Err(Status::Syntax),
+    };
+    for id in ids {
+        if matches!(run(db, &[b"XACK", key, group, id])?, Reply::Int(1)) {
+            run(db, &[b"XDEL", key, id])?;
+        }
+    }
+    Ok(Reply::OK)
 }
 
 /// `HSETEX` as Valkey 9 and Redis 8 propagate it: its conditions were met, and its time is absolute.

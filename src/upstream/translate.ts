@@ -1,0 +1,152 @@
+/**
+ * Replaces the commands and options of newer servers by those of holdfast with the same effect. A server propagates a
+ * command only if its condition was met, so conditions can be dropped. The input is not trusted: each function makes
+ * one pass over the arguments, and its output is linear in their size.
+ */
+import { HoldfastError } from '../errors.js';
+import { excerpt, nameOf } from '../resp/command.js';
+
+/** A command of the stream: its name, and its arguments. */
+export type Argv = readonly Buffer[];
+
+/** Commands that only `HOLDFAST.FOLLOW` runs, each with a command of the table that has its keys at the same places. */
+export const STAND_INS: ReadonlyMap<string, string> = new Map([
+  ['HSETEX', 'HSET'],
+  ['XACKDEL', 'XACK'],
+]);
+
+const [SET, DEL, HDEL, XDEL] = [
+  Buffer.from('SET'),
+  Buffer.from('DEL'),
+  Buffer.from('HDEL'),
+  Buffer.from('XDEL'),
+];
+/** The conditions of `SET` that have a value. */
+const COMPARISONS = new Set(['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE']);
+/** Enough for `PXAT` and its time. */
+const EXPIRY_BYTES_MAX = 32;
+
+/** Returns the error for a command that stops the following. */
+export function refusal(code: string, argv: Argv, reason: string): HoldfastError {
+  const start = argv.slice(0, 2).map((each) => excerpt(each));
+  return new HoldfastError(code, `${JSON.stringify(start.join(' '))} ${reason}`);
+}
+
+function unknownOption(argv: Argv, option: Buffer | undefined): HoldfastError {
+  return refusal(
+    'NOT_SUPPORTED',
+    argv,
+    `has the option ${JSON.stringify(excerpt(option))}, which holdfast lacks`,
+  );
+}
+
+/**
+ * Returns the commands of the store for the command `name`.
+ *
+ * @throws HoldfastError `NOT_SUPPORTED` for an option without an equivalent.
+ */
+export function translate(name: string, argv: Argv, shards: number): Argv[] {
+  switch (name) {
+    case 'DEL':
+    case 'UNLINK':
+      return shards === 1 ? [argv] : argv.slice(1).map((key) => [...argv.slice(0, 1), key]);
+    case 'DELEX':
+      return [[DEL, ...argv.slice(1, 2)]];
+    case 'SET':
+      return [withoutComparison(argv)];
+    case 'MSET':
+    case 'MSETNX':
+      return sets(argv.slice(1), []);
+    case 'MSETEX':
+      return setsWithExpiry(argv);
+    case 'HGETDEL':
+      return [[HDEL, ...argv.slice(1, 2), ...argv.slice(4)]];
+    case 'HSETEX':
+      return [withFieldsLast(argv, 2)];
+    case 'HPEXPIREAT':
+      return [withFieldsLast(argv, 1)];
+    case 'XADD':
+    case 'XTRIM':
+      return [withKnownTrimming(name, argv)];
+    case 'XDELEX':
+      return [[XDEL, ...argv.slice(1, 2), ...idsOf(argv, 2).slice(2)]];
+    case 'XACKDEL':
+      return [[...argv.slice(0, 3), ...idsOf(argv, 3)]];
+    default:
+      return [argv];
+  }
+}
+
+function withoutComparison(argv: Argv): Argv {
+  if (argv.length <= 3) return argv;
+  const kept = argv.slice(0, 3);
+  for (let at = 3; at < argv.length; at++) {
+    if (COMPARISONS.has(nameOf(argv[at]))) at++;
+    else kept.push(...argv.slice(at, at + 1));
+  }
+  return kept;
+}
+
+function sets(pairs: Argv, options: Argv): Argv[] {
+  return pairs.flatMap((_, at) => (at % 2 === 0 ? [[SET, ...pairs.slice(at, at + 2), ...options]] : []));
+}
+
+function setsWithExpiry(argv: Argv): Argv[] {
+  const end = 2 + 2 * Number(argv[1]);
+  const options = argv.slice(end).filter((option) => !/^[NX]X$/.test(nameOf(option)));
+  // Each key gets a copy of the options, which would need quadratic memory if they could be long.
+  if (options.length > 2 || options.some(({ length }) => length > EXPIRY_BYTES_MAX))
+    throw unknownOption(argv, options.at(-1));
+  return sets(argv.slice(2, end), options);
+}
+
+/** Redis 8 also accepts options after the fields, and keeps this order. A field has `width` arguments. */
+function withFieldsLast(argv: Argv, width: number): Argv {
+  const start = argv.findIndex((argument, at) => at > 1 && nameOf(argument) === 'FIELDS');
+  const end = start + 2 + width * Number(argv[start + 1]);
+  return end > start ? [...argv.slice(0, start), ...argv.slice(end), ...argv.slice(start, end)] : argv;
+}
+
+/**
+ * Removes the options of `XADD` and `XTRIM` that have no effect. A server replaces an approximate threshold by the
+ * exact one, but keeps the `LIMIT`, which is then invalid. `KEEPREF` names the default. `DELREF` and `ACKED` change
+ * how entries are trimmed, so they matter only together with a threshold.
+ */
+function withKnownTrimming(name: string, argv: Argv): Argv {
+  const kept = argv.slice(0, 2);
+  let [at, isTrimming] = [2, false];
+  let strategy: Buffer | undefined;
+  while (at < argv.length && !(name === 'XADD' && /^[\d*]/.test(nameOf(argv[at])))) {
+    const option = nameOf(argv[at]);
+    let width = 1;
+    if (option === 'MAXLEN' || option === 'MINID') {
+      width = /^[=~]$/.test(nameOf(argv[at + 1])) ? 3 : 2;
+      isTrimming = true;
+      kept.push(...argv.slice(at, at + width));
+    } else if (option === 'NOMKSTREAM') kept.push(...argv.slice(at, at + width));
+    else if (option === 'LIMIT') width = 2;
+    else if (option === 'DELREF' || option === 'ACKED') strategy = argv[at];
+    else if (option !== 'KEEPREF') throw unknownOption(argv, argv[at]);
+    at += width;
+  }
+  if (isTrimming && strategy !== undefined) throw unknownOption(argv, strategy);
+  return kept.concat(argv.slice(at));
+}
+
+/**
+ * Returns `IDS count id...` of `XDELEX` or `XACKDEL`. The options begin at `from`, and can come in any order.
+ * `DELREF` and `ACKED` depend on all groups of the stream, which no command of holdfast can express.
+ */
+function idsOf(argv: Argv, from: number): Argv {
+  let ids: Argv = [];
+  for (let at = from; at < argv.length; ) {
+    const option = nameOf(argv[at]);
+    const count = Number(argv[at + 1]);
+    if (option === 'KEEPREF') at++;
+    else if (option === 'IDS' && Number.isSafeInteger(count) && count > 0) {
+      ids = argv.slice(at, at + 2 + count);
+      at += ids.length;
+    } else throw unknownOption(argv, argv[at]);
+  }
+  return ids;
+}
