@@ -1,6 +1,7 @@
 /** The events of a store. */
 import type { HoldfastError } from './errors.js';
 import type { Role } from './raft/types.js';
+import type { Shortage } from './shortage.js';
 
 /** The port of a peer for Redis clients. */
 export interface RespPort {
@@ -94,10 +95,10 @@ export interface StoreEvents {
    */
   refused: [{ readonly name: string | undefined; readonly code: string; readonly message: string }];
   /**
-   * The disk has no space for the log (`full: true`), or has space again. Writes wait in between. Reads
-   * continue.
+   * The log cannot be written for the moment (`full: true`), or can be written again. Writes wait in between. Reads
+   * continue. `lacks` is the reason: `space` on the disk, file `descriptors`, or `memory` of the kernel.
    */
-  disk: [{ readonly full: boolean }];
+  disk: [{ readonly full: boolean; readonly lacks?: Shortage }];
   /**
    * The data in the directory of this peer was damaged, or may have lacked acknowledged writes. The peer has moved
    * the old files to `path`, and copies the data from the others. `code` and `message` contain the reason.

@@ -1,6 +1,9 @@
 /** The entry point `holdfast/ioredis`: ioredis clients that use a store of this process, without a port. */
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
+// The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
+// that moment would refuse all later clients.
+import './resp/endpoint.js';
 import type { Store } from './store.js';
 import { clearTimeout, setTimeout } from './timers.js';
 

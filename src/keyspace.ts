@@ -82,7 +82,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     this.id = id;
     this.bytes = new SyncCommands({ handle: buffers, bytes: true, refusal: closed, blockedClients });
     this.#created = !attached;
-    this.#feeds = new Feeds(() => localSources([id]));
+    this.#feeds = new Feeds(() => {
+      native.checkNotFaulted(id);
+      return localSources([id]);
+    });
     this.#release = () => {
       blockedClients.refuse(closed());
       strings.release();
@@ -94,7 +97,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * Returns an existing keyspace, created by this or another thread.
    *
    * @throws TypeError if `id` is no integer.
-   * @throws HoldfastError `CLOSED` if the keyspace does not exist, or was closed by its creator.
+   * @throws HoldfastError `CLOSED` if the keyspace does not exist, or was closed by its creator. The same
+   * holds for an id of another installed copy of the package, because each copy has its own keyspaces.
    */
   static attach(id: number): Keyspace {
     if (!Number.isSafeInteger(id)) throw new TypeError('id must be the id of a keyspace');
@@ -140,7 +144,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * Returns statistics: the number of keys, expired and evicted keys, and the bytes in use. O(1): it adds up
    * 256 counters.
    *
-   * @throws HoldfastError `CLOSED`.
+   * @throws HoldfastError `CLOSED`, `FAULTED`.
    */
   memory(): KeyspaceMemory {
     this.#checkOpen();
@@ -152,7 +156,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * the order of insertion. It reads all keys. If other threads write meanwhile, the digest does not belong
    * to a single point in time.
    *
-   * @throws HoldfastError `CLOSED`.
+   * @throws HoldfastError `CLOSED`, `FAULTED`.
    */
   digest(): string {
     this.#checkOpen();
@@ -213,6 +217,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 
   #checkOpen(): void {
     if (this.#closed) throw closed();
+    native.checkNotFaulted(this.id);
   }
 }
 

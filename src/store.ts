@@ -98,12 +98,15 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
         this.#unlessClosed(() => untilDone(request, (asked) => engine.changeMembers(asked), timeoutMs)),
       name,
     );
-    this.upstream = new Upstream(name, engine, events);
+    this.upstream = new Upstream(name, engine, events, () => this.#checkNotFaulted());
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
     events.on('quorum', ({ lost }) => lost && this.#resp?.endPortClients());
-    this.#feeds = new Feeds(() => engine.sources());
+    this.#feeds = new Feeds(() => {
+      this.#checkNotFaulted();
+      return engine.sources();
+    });
     this.#timeoutMs = timeoutMs;
     // The data may be wrong, so it must not replace older backups.
     events.prependOnceListener('fault', (fault) => {
@@ -242,7 +245,6 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   save(path: string, options: StoreSaveOptions = {}): Promise<SaveResult> {
     checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'version', 'compress']);
-    if (this.#fault !== undefined) return Promise.reject(this.#fault);
     const save = (watched: StoreSaveOptions) => saveFile(this.#engine.keyspaces, path, watched);
     return this.#unlessClosed(() => this.#jobs.run(options, save));
   }
@@ -331,10 +333,17 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }
 
-  /** Runs `ask`, or rejects with `CLOSED`. Only misuse is thrown at once. */
+  /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
+  #checkNotFaulted(): void {
+    if (this.#fault !== undefined) throw this.#fault;
+    if (this.#engine.kind === 'memory') for (const id of this.#engine.keyspaces) native.checkNotFaulted(id);
+  }
+
+  /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
   #unlessClosed<T>(ask: () => Promise<T>): Promise<T> {
     if (this.#closing !== undefined) return Promise.reject(closed());
     try {
+      this.#checkNotFaulted();
       return ask();
     } catch (error) {
       if (isMisuse(error)) throw error;

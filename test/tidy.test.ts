@@ -16,6 +16,7 @@ import {
   longFiles,
   longFunctions,
   machinePaths,
+  publicFiles,
   realmChecks,
   registryAddresses,
   replaceableTimers,
@@ -124,6 +125,16 @@ const RULES: readonly Rule[] = [
       file('src/store.ts', 'if (value instanceof HoldfastError || value instanceof Mapping) return;'),
       file('src/cli/main.ts', 'if (value instanceof Error) return;'),
     ],
+  },
+  {
+    name: 'one file creates files and directories',
+    check: publicFiles,
+    broken: [
+      file('src/log/new.ts', 'mkdirSync(dir);'),
+      file('src/log/new.ts', "await writeFile(path, '');"),
+      file('src/log/new.ts', "openSync(join(dir, 'log'), 'a+');"),
+    ],
+    kept: [file('src/log/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
   },
   {
     name: 'nothing is left over',

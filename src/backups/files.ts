@@ -4,6 +4,8 @@ import { join, resolve } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { checkRdb } from '../rdb/index.js';
+import { PoolError } from '../rdb/pool.js';
+import { shortageOf } from '../shortage.js';
 
 const FILE = /^([\w.%~!*'()-]+)-(\d{8}T\d{9}Z)\.rdb$/;
 const TEMPORARY = /^([\w.%~!*'()-]+)-\d{8}T\d{9}Z\.rdb\.[0-9a-zA-Z-]{36}\.tmp$/;
@@ -70,7 +72,7 @@ export async function listTemporaries(dir: string, name: string): Promise<string
  * @param dir - The directory of the option `backup`.
  * @param options - `name`: only backups of this peer. Default: all peers. `signal`: aborts the search, which
  * rejects with its reason.
- * @throws HoldfastError `IO` if the directory cannot be read.
+ * @throws HoldfastError `IO` if the directory cannot be read, or if the process lacks descriptors or memory.
  */
 export async function latestBackup(
   dir: string,
@@ -86,6 +88,8 @@ export async function latestBackup(
     } catch (error) {
       // The reason of the signal can be a HoldfastError, too.
       signal?.throwIfAborted();
+      // A file that cannot be checked for the moment is not damaged. An older backup would lack its writes.
+      if (error instanceof PoolError || shortageOf(error) !== undefined) throw error;
       if (!(error instanceof HoldfastError)) throw error;
       damaged.push({ path: file.path, code: error.code, message: error.message });
     }

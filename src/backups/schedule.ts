@@ -2,11 +2,12 @@
  * Scheduled backups, one at a time. The next one is due an interval after the newest existing one, also after
  * a restart. Failures are reported, and the next attempt follows after an interval.
  */
-import { mkdir, rm, stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
+import { mkdirPrivate } from '../private-files.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import {
   type BadBackup,
@@ -168,7 +169,7 @@ async function createDirectory(path: string): Promise<void> {
   if (await exists()) return;
   const parent = dirname(path);
   if (parent !== path) await createDirectory(parent);
-  await mkdir(path).catch(async (error) => {
+  await mkdirPrivate(path).catch(async (error) => {
     // Another process may have created it.
     if (!(await exists())) throw error;
   });

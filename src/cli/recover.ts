@@ -1,5 +1,5 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/recover.js';
 import { HoldfastError } from '../errors.js';
@@ -7,6 +7,7 @@ import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';
 import { RECOVERY_STAGING } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
+import { mkdirPrivateSync } from '../private-files.js';
 import { open } from '../store.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
@@ -63,21 +64,22 @@ async function ofBackup(
       );
     // After a failure or a signal the directory remains, so that the peer does not start without the data.
     removeStaging();
-    mkdirSync(dir);
+    mkdirPrivateSync(dir);
     await refuseMajority(members, { ...peer, members }).catch((error) => {
       removeStaging();
       throw error;
     });
     printLine(`Loading ${backup}`);
     const store = await open({ name: peer.name, dir, shards, limits });
-    const { keys } = await store.load(backup).finally(() => store.close());
+    const { keys, moduleData } = await store.load(backup).finally(() => store.close());
     await recoverCluster({ ...peer, dir, members });
     for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
     syncDirectory(peer.dir);
     removeStaging();
     syncDirectory(peer.dir);
     const written = statSync(backup).mtime.toISOString();
-    return `Loaded ${keys} keys of ${backup}, last modified ${written}. Writes after this backup are lost.`;
+    const skipped = moduleData === 0 ? '' : ` Records of modules that were skipped: ${moduleData}.`;
+    return `Loaded ${keys} keys of ${backup}, last modified ${written}.${skipped} Writes after this backup are lost.`;
   } finally {
     lock.release();
   }

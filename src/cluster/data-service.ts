@@ -3,7 +3,7 @@
  * through the log of their shard. A backup is sent from a temporary file of this peer.
  */
 import { randomUUID } from 'node:crypto';
-import { type FileHandle, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { type FileHandle, open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
@@ -244,8 +244,6 @@ class Backup {
       percent = Math.max(percent, Math.floor(part * 100));
     };
     const { signal } = this.#abort;
-    // The directory can be that of all users. The snapshot gets the permissions of the file that it replaces.
-    await writeFile(path, '', { flag: 'wx', mode: 0o600 });
     const { keys, bytes } = await deps.snapshot(path, { ...(version && { version }), onProgress, signal });
     const file = await open(path, 'r');
     try {

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { checkRdb, LIBRARY_SLOT, requests } from '../rdb/index.js';
+import { checkRdb, LIBRARY_SLOT, type RequestStats, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import { performance } from '../timers.js';
 import type { ShardId } from './protocol.js';
@@ -32,6 +32,8 @@ export interface StoreLoadOptions {
 export interface StoreLoadResult {
   /** Number of loaded keys. Existing keys with the same names were replaced. */
   readonly keys: number;
+  /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
+  readonly moduleData: number;
   /** Size of the file. */
   readonly bytes: number;
   /** Duration in milliseconds. */
@@ -64,7 +66,11 @@ export async function loadKeys(
   }
   const { size: bytes } = await stat(path);
   const pending = new PendingRequests();
-  for await (const piece of requests(path, { ...watched, withLibraries: true })) {
+  let moduleData = 0;
+  const onRead = (_done: number, _total: number, stats: RequestStats): void => {
+    moduleData = stats.moduleData;
+  };
+  for await (const piece of requests(path, { ...watched, withLibraries: true, onProgress: onRead })) {
     for (const { slot, resp } of records(piece)) {
       if (slot === LIBRARY_SLOT)
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
@@ -75,7 +81,7 @@ export async function loadKeys(
   }
   await pending.empty();
   onProgress?.({ keys: pending.done, totalKeys });
-  return { keys: pending.done, bytes, durationMs: performance.now() - startedMs };
+  return { keys: pending.done, moduleData, bytes, durationMs: performance.now() - startedMs };
 }
 
 /** Requests without a reply. */

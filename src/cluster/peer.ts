@@ -10,6 +10,7 @@ import type { RespPort } from '../events.js';
 import { newDurations } from '../histogram.js';
 import { limits } from '../limits.js';
 import { DirectoryLock } from '../log/directory-lock.js';
+import type { DiskNotice } from '../log/disk-protocol.js';
 import { DiskThread } from '../log/disk-thread.js';
 import { type Argument, type NativeMemoryLimit, native } from '../native/addon.js';
 import { backlogBytes } from '../net/backlog.js';
@@ -161,7 +162,7 @@ export class Peer {
     const workers = Math.min(this.#options.shardCount, availableParallelism());
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
-      const onFull = (full: boolean) => this.#event({ event: 'disk', full });
+      const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
       const { fsync, snapshotLogBytes } = this.#options;
       // Old entries are removed with their whole file.
       const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, snapshotLogBytes));

@@ -2,6 +2,7 @@
 import { open, rename, rm } from 'node:fs/promises';
 import type { VersionRange } from '../log/entry-version.js';
 import { native } from '../native/addon.js';
+import { openPrivate } from '../private-files.js';
 import { Rules } from '../raft/rules.js';
 import type { Limits } from '../raft/types.js';
 import { loadFile, saveSnapshot } from '../rdb/index.js';
@@ -53,7 +54,7 @@ export interface Platform {
 
 /** The file system of this machine. */
 export const systemIo: SnapshotIo = {
-  open,
+  open: openPrivate,
   rename,
   remove: (path) => rm(path, { force: true }),
   syncDirectory: async (path) => {

@@ -2,7 +2,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { RespPort } from '../events.js';
-import type { FsyncMode } from '../log/disk-protocol.js';
+import type { DiskNotice, FsyncMode } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import type { DataClientId } from '../net/data-server.js';
@@ -176,7 +176,7 @@ export type HostEvent =
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
-  | { readonly event: 'disk'; readonly full: boolean }
+  | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'repair'; readonly path: string }
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
   | {

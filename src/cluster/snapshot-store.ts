@@ -6,6 +6,7 @@ import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { damaged } from '../log/durable-file.js';
 import { SnapshotFiles } from '../log/snapshot-files.js';
+import { retryDuringShortage } from '../log/waiting-disk.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { SnapshotMark } from '../raft/types.js';
 import { takeSnapshot } from '../rdb/index.js';
@@ -172,15 +173,19 @@ export class SnapshotStore {
     return { version, time, configuration, sessions: Buffer.concat(sessions) };
   }
 
-  /** Renames a durable draft. */
-  async publish(draft: string, mark: SnapshotMark): Promise<string> {
+  /**
+   * Renames a durable draft.
+   *
+   * @param wait - Called during a shortage. Resolves after some time, to whether to try again. Default: no wait.
+   */
+  async publish(draft: string, mark: SnapshotMark, wait = async () => false): Promise<string> {
     if (this.#files === undefined) {
       this.#memory.publish(draft, mark);
       return draft;
     }
     const path = this.#files.path(mark);
-    await this.io.rename(draft, path);
-    await this.io.syncDirectory(dirname(path));
+    await retryDuringShortage(() => this.io.rename(draft, path), wait);
+    await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
     return path;
   }
 

@@ -6,6 +6,7 @@
  */
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { SHORTAGE_RETRY_MS } from '../log/waiting-disk.js';
 import { FrameKind } from '../net/frame.js';
 import {
   decodeSnapshotAck,
@@ -369,7 +370,14 @@ export class Snapshots {
       return;
     }
     if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
-    const path = store.draftPath(offer.mark);
+    let path: string;
+    try {
+      path = store.draftPath(offer.mark);
+    } catch (error) {
+      // Without a directory, the draft is a file in memory, which needs a descriptor. The leader offers again.
+      this.#refuse(from, offer.transfer, messageOf(error));
+      return;
+    }
     const file = store.io.open(path, 'w');
     file.catch(() => {});
     this.#incoming = {
@@ -460,8 +468,8 @@ export class Snapshots {
   }
 
   /**
-   * A file that cannot be loaded changes nothing. An error after that faults the store, because its state is
-   * inconsistent.
+   * A file that cannot be loaded changes nothing. After the load, the keys no longer fit the log, so there is no way
+   * back: a shortage is waited for, and any other error faults the store.
    */
   async #install({ path }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
     const { host, log, store, machine, clock, fault } = this.#deps;
@@ -475,7 +483,10 @@ export class Snapshots {
       throw error;
     }
     try {
-      await store.publish(path, mark);
+      await store.publish(path, mark, async () => {
+        await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
+        return !this.#closed;
+      });
       await log.setMark(mark);
       this.#guard(() => {
         machine.restore(mark, state);

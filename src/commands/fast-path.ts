@@ -280,7 +280,9 @@ function readAtOnce<A extends readonly unknown[], R>(
       // Other errors report invalid arguments, and are thrown at once.
       if (!(error instanceof HoldfastError)) throw error;
       this[METER].fail(counts, error, startedAtMs);
-      return Promise.reject(error).catch(failureOf(encodeRequest(definition, args)));
+      // Encoding throws for invalid arguments. A promise that was rejected before would then have no handler.
+      const request = encodeRequest(definition, args);
+      return Promise.reject(error).catch(failureOf(request));
     }
   };
 }

@@ -1,9 +1,10 @@
-import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, readFileSync, writeSync } from 'node:fs';
 import { constants, hostname } from 'node:os';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
+import { openPrivateSync } from '../private-files.js';
 import { fileError, makeDirectory, type OpenFile } from './durable-file.js';
 
 const fileName = 'lock';
@@ -51,7 +52,7 @@ export class DirectoryLock {
 
 function openLockFile(path: string): number {
   try {
-    return openSync(path, 'a+');
+    return openPrivateSync(path, 'a+');
   } catch (error) {
     throw fileError('open', path, error);
   }

@@ -2,6 +2,7 @@
 
 import type { Durations } from '../histogram.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
+import type { Shortage } from '../shortage.js';
 import type { OpenFile } from './durable-file.js';
 import type { VersionRange } from './entry-version.js';
 
@@ -19,13 +20,14 @@ export interface DiskThreadData {
   readonly segmentBytes: number;
   readonly lock: OpenFile | undefined;
   readonly syncDurations: Durations | undefined;
-  /** The only element becomes 1 when writes must no longer wait for space on a full disk. */
+  /** The only element becomes 1 when writes must no longer wait for the end of a shortage. */
   readonly stopWaiting: Int32Array;
 }
 
-/** Sent to the host when the disk becomes full, or has space again. */
+/** Sent to the host when writes begin to wait for a resource, and when they continue. */
 export interface DiskNotice {
   readonly full: boolean;
+  readonly lacks?: Shortage;
 }
 
 /** Requests of a shard. */

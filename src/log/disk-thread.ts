@@ -19,8 +19,8 @@ export interface DiskThreadOptions {
   readonly lock?: OpenFile | undefined;
   /** Receives the time of each sync. */
   readonly syncDurations?: Durations;
-  /** Called when the disk becomes full, or has space again. */
-  readonly onFull?: (full: boolean) => void;
+  /** Called when writes begin to wait for a resource, and when they continue. */
+  readonly onFull?: (notice: DiskNotice) => void;
   /** The thread ended unexpectedly. The log writers receive an error as well. */
   readonly onError?: (error: HoldfastError) => void;
 }
@@ -55,7 +55,7 @@ export class DiskThread {
       () => {},
       () => {},
     );
-    this.#worker.on('message', ({ full }: DiskNotice) => onFull?.(full));
+    this.#worker.on('message', (notice: DiskNotice) => onFull?.(notice));
     this.#worker.on('error', (error) => {
       onError?.(new HoldfastError('FAULTED', `the disk thread failed: ${error}`, { cause: error }));
     });
@@ -70,7 +70,7 @@ export class DiskThread {
     return port1;
   }
 
-  /** Writes now fail while the disk is full, instead of waiting. Otherwise the logs could not be closed. */
+  /** Writes now fail during a shortage, instead of waiting. Otherwise the logs could not be closed. */
   stopWaiting(): void {
     Atomics.store(this.#stopWaiting, 0, 1);
     Atomics.notify(this.#stopWaiting, 0);

@@ -14,36 +14,35 @@ import {
 import { HoldfastError } from '../errors.js';
 import { addDuration, stopwatchMs } from '../histogram.js';
 import { messageOf } from '../kinds.js';
+import type { Shortage } from '../shortage.js';
 import { clearInterval, setInterval } from '../timers.js';
 import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';
-import { WaitingDisk } from './waiting-disk.js';
-
-/** How often a write is repeated while the disk is full. */
-const FULL_RETRY_MS = 200;
+import { SHORTAGE_RETRY_MS, WaitingDisk } from './waiting-disk.js';
 
 const { fsync, syncMs, blockBytes, segmentBytes, lock, stopWaiting, syncDurations } =
   workerData as DiskThreadData;
 const handlers = new Set<ShardHandler>();
-let full = false;
+let lacking: Shortage | undefined;
 
-function setFull(value: boolean): void {
-  if (full === value) return;
-  full = value;
-  parentPort?.postMessage({ full } satisfies DiskNotice);
+function setLacking(shortage: Shortage | undefined): void {
+  if (lacking === shortage) return;
+  lacking = shortage;
+  const notice: DiskNotice = shortage === undefined ? { full: false } : { full: true, lacks: shortage };
+  parentPort?.postMessage(notice);
 }
 
-/** Waits while the disk is full. Returns false if the store is closing. */
-function waitForSpace(): boolean {
-  setFull(true);
-  // The disk can be full for hours. Writes that have succeeded are acknowledged now.
+/** Waits before the next attempt of an operation. Returns false if the store is closing. */
+function waitFor(shortage: Shortage): boolean {
+  setLacking(shortage);
+  // A shortage can last for hours. Writes that have succeeded are acknowledged now.
   for (const handler of handlers) {
     handler.checkDirectory();
     handler.sync();
     handler.acknowledge();
   }
-  return Atomics.wait(stopWaiting, 0, 0, FULL_RETRY_MS) === 'timed-out';
+  return Atomics.wait(stopWaiting, 0, 0, SHORTAGE_RETRY_MS) === 'timed-out';
 }
 
 /** Handles the requests of one shard. */
@@ -170,8 +169,9 @@ class ShardHandler {
     const { log, hardState, mark, entries, droppedBytes } = LogFile.open(dir, {
       ...{ shard, clusterId, versions, segmentBytes, fsync, lock },
       disk: new WaitingDisk({
-        wait: () => reserve.release() || (this.#log !== undefined && waitForSpace()),
-        resumed: () => setFull(false),
+        wait: (shortage) =>
+          (shortage === 'space' && reserve.release()) || (this.#log !== undefined && waitFor(shortage)),
+        resumed: () => setLacking(undefined),
       }),
     });
     this.#log = log;

@@ -6,17 +6,16 @@ import {
   fdatasyncSync,
   fstatSync,
   fsyncSync,
-  mkdirSync,
   openSync,
   renameSync,
   rmSync,
   statSync,
-  writeFileSync,
   writevSync,
 } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { mkdirPrivateSync, openPrivateSync } from '../private-files.js';
 
 /** The operations on log files that determine what is durable. Tests replace them. */
 export interface Disk {
@@ -25,11 +24,18 @@ export interface Disk {
   /** Returns the number of bytes written, which can be less than the size of `pieces`. */
   writev(fd: number, pieces: readonly Uint8Array[], position: number): number;
   datasync(fd: number): void;
+  /** Runs another operation, such as a rename, and repeats it during a shortage. Default: it runs once. */
+  retrying?<T>(operation: () => T): T;
+}
+
+/** Runs a single system call that changes nothing if it fails. It waits if the writes of `disk` do. */
+export function onDisk<T>(disk: Disk, operation: () => T): T {
+  return disk.retrying === undefined ? operation() : disk.retrying(operation);
 }
 
 /** The file system of this machine. */
 export const realDisk: Disk = {
-  create: (path) => openSync(path, 'w+'),
+  create: (path) => openPrivateSync(path, 'w+'),
   writev: writevSync,
   datasync: fdatasyncSync,
 };
@@ -82,16 +88,10 @@ export function newerFormat(path: string, format: number): HoldfastError {
   return new HoldfastError('VERSION', text);
 }
 
-/** Returns whether an operation failed because the disk or the user's quota is full. */
-export function isDiskFull(error: unknown): boolean {
-  const code = codeOf(error instanceof HoldfastError ? error.cause : error);
-  return code === 'ENOSPC' || code === 'EDQUOT';
-}
-
 /** Makes the entries of a directory durable. */
-export function syncDirectory(path: string): void {
+export function syncDirectory(path: string, disk: Disk = realDisk): void {
   // Windows cannot open directories, and NTFS keeps their entries consistent.
-  if (process.platform !== 'win32') sync(path, 'r');
+  if (process.platform !== 'win32') syncAndClose(onDisk(disk, () => openSync(path, 'r')));
 }
 
 /**
@@ -116,7 +116,7 @@ function createMissing(path: string): void {
   const parent = dirname(path);
   if (parent !== path) createMissing(parent);
   try {
-    mkdirSync(path);
+    mkdirPrivateSync(path);
   } catch (error) {
     // Another process may have created it.
     if (!isDirectory(path)) throw error;
@@ -154,11 +154,10 @@ export function checkStillThere({ path, fd }: OpenFile): void {
 
 /** Makes the content of a file durable. */
 export function syncFile(path: string): void {
-  sync(path, 'r+');
+  syncAndClose(openSync(path, 'r+'));
 }
 
-function sync(path: string, flags: 'r' | 'r+'): void {
-  const fd = openSync(path, flags);
+function syncAndClose(fd: number): void {
   try {
     fsyncSync(fd);
   } finally {
@@ -174,9 +173,9 @@ function sync(path: string, flags: 'r' | 'r+'): void {
 export function replaceFile(path: string, content: string | Uint8Array): void {
   const temporary = `${path}.tmp`;
   try {
-    const fd = openSync(temporary, 'w');
+    const fd = openPrivateSync(temporary, 'w');
     try {
-      writeFileSync(fd, content);
+      writeAll(realDisk, fd, [Buffer.from(content)], 0);
       fsyncSync(fd);
     } finally {
       closeSync(fd);

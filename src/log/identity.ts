@@ -5,19 +5,23 @@
  */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
 import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { type Member, memberIdOf } from '../raft/configuration.js';
+import { mkdirPrivateSync } from '../private-files.js';
 import type { Timers } from '../raft/types.js';
+import { shortageOf } from '../shortage.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { readBootId } from './boot-id.js';
-import { corrupt, fileError, isDiskFull, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
+import { corrupt, fileError, newerFormat, replaceFile, syncDirectory } from './durable-file.js';
 import { versionError } from './entry-version.js';
 import { LogFile } from './log-file.js';
 import { type LogPosition, readWatermark } from './log-watermark.js';
+import { SHORTAGE_RETRY_MS } from './waiting-disk.js';
 
 /** The directory inside a data directory into which `holdfast recover` loads a backup. */
 export const RECOVERY_STAGING = 'recovering';
@@ -116,6 +120,8 @@ export class Identity {
   readonly isSameBoot: boolean;
   readonly #path: string;
   #record: IdentityRecord;
+  /** Set while `#record` has a change that the file lacks. */
+  #retry: NodeJS.Timeout | undefined;
   #closed = false;
 
   private constructor(path: string, record: IdentityRecord, found: IdentityRecord | undefined) {
@@ -158,7 +164,7 @@ export class Identity {
     try {
       writeRecord(path, record);
     } catch (error) {
-      if (found === undefined || !isDiskFull(error)) throw error;
+      if (found === undefined || shortageOf(error) === undefined) throw error;
       // Without the new boot id, the next start assumes that the system has restarted. The last process may not
       // have synced the entry of the old record.
       syncDirectory(dir);
@@ -214,7 +220,7 @@ export class Identity {
     return this.#record.members;
   }
 
-  /** Stores the members when they have changed. If the disk is full, the previous ones remain. */
+  /** Stores the members when they have changed. During a shortage, the file keeps the previous ones. */
   setMembers(members: readonly Member[]): void {
     if (JSON.stringify(members) !== JSON.stringify(this.#record.members)) this.#update({ members });
   }
@@ -239,15 +245,27 @@ export class Identity {
     if (this.incomplete) this.#update({ incomplete: false });
   }
 
-  /** Stores a change that may be omitted if the disk is full. */
+  /** Stores a change that may be late. During a shortage, the write is repeated until the identity is closed. */
   #update(change: Partial<IdentityRecord>): void {
     if (this.#closed) return;
-    const record = { ...this.#record, ...change };
+    this.#record = { ...this.#record, ...change };
     try {
-      writeRecord(this.#path, record);
-      this.#record = record;
+      writeRecord(this.#path, this.#record);
     } catch (error) {
-      if (!isDiskFull(error)) throw error;
+      if (shortageOf(error) === undefined) throw error;
+      this.#retry ??= setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
+    }
+  }
+
+  #writeAgain(): void {
+    this.#retry = undefined;
+    try {
+      // The directory may belong to another store by now.
+      if (readRecord(this.#path)?.incarnation === this.incarnation) writeRecord(this.#path, this.#record);
+    } catch (error) {
+      // A timer has no caller for other errors. The next change, or the next write of the log, reports a broken disk.
+      if (shortageOf(error) !== undefined)
+        this.#retry = setTimeout(() => this.#writeAgain(), SHORTAGE_RETRY_MS).unref();
     }
   }
 
@@ -296,21 +314,23 @@ export class Identity {
   }
 
   /**
-   * Closes the identity. `clean`: all logs were closed without an error, so their ends are stored. If the
-   * disk is full, the previous ends remain, which are still valid. Changes nothing if the directory was removed
+   * Closes the identity. `clean`: all logs were closed without an error, so their ends are stored. During
+   * a shortage, the previous ends remain, which are still valid. Changes nothing if the directory was removed
    * or belongs to another store now. Idempotent.
    */
   close(clean: boolean): void {
     if (this.#closed) return;
     this.#closed = true;
+    clearTimeout(this.#retry);
     const { founding } = this.#record;
-    if (!clean || founding === null || readRecord(this.#path)?.incarnation !== this.incarnation) return;
-    const dir = dirname(this.#path);
-    const ends = shardsOf(founding).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
+    if (!clean || founding === null) return;
     try {
+      if (readRecord(this.#path)?.incarnation !== this.incarnation) return;
+      const dir = dirname(this.#path);
+      const ends = shardsOf(founding).map((shard) => readWatermark(shardDirectory(dir, shard)).position);
       writeRecord(this.#path, { ...this.#record, ends });
     } catch (error) {
-      if (!isDiskFull(error)) throw error;
+      if (shortageOf(error) === undefined) throw error;
     }
   }
 }
@@ -355,7 +375,9 @@ function readRecord(path: string): IdentityRecord | undefined {
 function readableFounding(path: string): FoundingRecord | undefined {
   try {
     return readRecord(path)?.founding ?? undefined;
-  } catch {
+  } catch (error) {
+    // The file may be intact, and belong to another cluster.
+    if (shortageOf(error) !== undefined) throw error;
     return undefined;
   }
 }
@@ -368,7 +390,7 @@ function moveLostFiles(dir: string, nowMs: number): string {
   const lost = join(dir, `lost-${new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')}`);
   const names = readdirSync(dir).filter((name) => name === fileName || shardName.test(name));
   try {
-    mkdirSync(lost);
+    mkdirPrivateSync(lost);
     for (const name of names.sort()) {
       renameSync(join(dir, name), join(lost, name));
       syncDirectory(lost);

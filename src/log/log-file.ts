@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { Entry, HardState, LogIndex, SnapshotMark } from '../raft/types.js';
+import { shortageOf } from '../shortage.js';
 import { readBootId } from './boot-id.js';
 import type { FsyncMode } from './disk-protocol.js';
 import {
@@ -11,6 +12,7 @@ import {
   fileError,
   makeDirectory,
   type OpenFile,
+  onDisk,
   realDisk,
   syncDirectory,
   writeAll,
@@ -271,6 +273,8 @@ export class LogFile {
       checkStillThere({ path: this.#active().path, fd: this.#fd });
       if (lock !== undefined) checkStillThere(lock);
     } catch (error) {
+      // `stat` can lack kernel memory, which proves nothing about the file. The next check follows in a second.
+      if (shortageOf(error) !== undefined) return;
       this.#isAbandoned = true;
       throw this.#fail('find', error);
     }
@@ -290,13 +294,14 @@ export class LogFile {
     for (let first = this.#segments[0]; first !== undefined; first = this.#segments[0]) {
       if (this.#segments.length === 1 || first.maxIndex > upTo) break;
       try {
-        unlinkSync(first.path);
+        const { path } = first;
+        onDisk(this.#disk, () => unlinkSync(path));
       } catch (error) {
         throw this.#fail('remove', error, first.path);
       }
       this.#segments.shift();
     }
-    syncDirectory(this.#dir);
+    syncDirectory(this.#dir, this.#disk);
   }
 
   /**

@@ -11,7 +11,15 @@ import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { HardState, LogIndex, SnapshotMark } from '../raft/types.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
-import { corrupt, type Disk, fileError, newerFormat, syncDirectory, writeAll } from './durable-file.js';
+import {
+  corrupt,
+  type Disk,
+  fileError,
+  newerFormat,
+  onDisk,
+  syncDirectory,
+  writeAll,
+} from './durable-file.js';
 
 /** The header of a segment. */
 export interface SegmentHeader {
@@ -127,8 +135,8 @@ export function createSegment(path: string, content: Uint8Array, disk: Disk): nu
     fd = disk.create(temporary);
     writeAll(disk, fd, [content], 0);
     disk.datasync(fd);
-    renameSync(temporary, path);
-    syncDirectory(dirname(path));
+    onDisk(disk, () => renameSync(temporary, path));
+    syncDirectory(dirname(path), disk);
     return fd;
   } catch (error) {
     if (fd !== undefined) closeSync(fd);

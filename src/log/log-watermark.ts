@@ -8,10 +8,11 @@
  * The file fits into one disk sector. A crash during a write leaves either the old or the new content.
  */
 
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { codeOf } from '../kinds.js';
+import { openPrivateSync } from '../private-files.js';
 import { ByteReader, ByteWriter } from './byte-cursor.js';
 import { corrupt, type Disk, fileError, newerFormat, writeAll } from './durable-file.js';
 
@@ -96,7 +97,7 @@ export class Watermark {
   /** Opens the file in `dir`. `w` creates it. */
   constructor(dir: string, disk: Disk, flags: 'r+' | 'w' = 'r+') {
     this.#disk = disk;
-    this.#fd = openSync(pathOf(dir), flags);
+    this.#fd = openPrivateSync(pathOf(dir), flags);
   }
 
   /**

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, statSync, truncateSync } from 'node:fs';
+import { closeSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
+import { openPrivateSync } from '../private-files.js';
+import { realDisk, writeAll } from './durable-file.js';
 
 /** Size of the file. */
 const RESERVE_BYTES = 128 * 1024;
@@ -24,8 +26,13 @@ export class SpaceReserve {
   fill(): void {
     const before = this.#size();
     try {
-      // Random bytes need their space on file systems with compression, too.
-      appendFileSync(this.#path, randomBytes(Math.max(0, RESERVE_BYTES - before)));
+      const fd = openPrivateSync(this.#path, 'a');
+      try {
+        // Random bytes need their space on file systems with compression, too.
+        writeAll(realDisk, fd, [randomBytes(Math.max(0, RESERVE_BYTES - before))], before);
+      } finally {
+        closeSync(fd);
+      }
     } catch {
       this.#truncate(before);
     }

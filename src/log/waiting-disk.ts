@@ -1,16 +1,20 @@
-import { type Disk, isDiskFull, realDisk } from './durable-file.js';
+import { type Shortage, shortageOf } from '../shortage.js';
+import { type Disk, realDisk } from './durable-file.js';
+
+/** How often an operation is repeated during a shortage. */
+export const SHORTAGE_RETRY_MS = 200;
 
 /** Callbacks of a {@link WaitingDisk}. */
 export interface WaitingDiskOptions {
-  /** The disk is full. Waits for some time, and returns whether to try again. */
-  readonly wait: () => boolean;
-  /** A write succeeded after a wait. */
+  /** An operation has failed for lack of a resource. Waits for some time, and returns whether to try again. */
+  readonly wait: (shortage: Shortage) => boolean;
+  /** An operation succeeded after a wait. */
   readonly resumed: () => void;
 }
 
 /**
- * The file system of this machine. Writes wait while the disk is full, because a failed write loses nothing.
- * A failed sync is always an error: the kernel may have dropped any of the data.
+ * The file system of this machine. Operations wait while space, descriptors or kernel memory are lacking, because a
+ * failed open or write loses nothing. A failed sync is always an error: the kernel may have dropped any of the data.
  */
 export class WaitingDisk implements Disk {
   readonly datasync = realDisk.datasync;
@@ -21,22 +25,41 @@ export class WaitingDisk implements Disk {
   }
 
   create(path: string): number {
-    return this.#retryWhileFull(() => realDisk.create(path));
+    return this.retrying(() => realDisk.create(path));
   }
 
   writev(fd: number, pieces: readonly Uint8Array[], position: number): number {
-    return this.#retryWhileFull(() => realDisk.writev(fd, pieces, position));
+    return this.retrying(() => realDisk.writev(fd, pieces, position));
   }
 
-  #retryWhileFull<T>(write: () => T): T {
+  retrying<T>(operation: () => T): T {
     for (let waited = false; ; waited = true) {
       try {
-        const result = write();
+        const result = operation();
         if (waited) this.#options.resumed();
         return result;
       } catch (error) {
-        if (!isDiskFull(error) || !this.#options.wait()) throw error;
+        const shortage = shortageOf(error);
+        if (shortage === undefined || !this.#options.wait(shortage)) throw error;
       }
+    }
+  }
+}
+
+/**
+ * Like {@link WaitingDisk.retrying}, for a thread that must not block.
+ *
+ * @param wait - Resolves after some time, to whether to try again.
+ */
+export async function retryDuringShortage<T>(
+  operation: () => Promise<T>,
+  wait: () => Promise<boolean>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await operation();
+    } catch (error) {
+      if (shortageOf(error) === undefined || !(await wait())) throw error;
     }
   }
 }

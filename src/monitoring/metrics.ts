@@ -6,6 +6,7 @@ import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared-counters.js';
+import { residentBytes } from '../shortage.js';
 
 /** The origin of a call: a method with a promise, `store.local`, `store.leased`, or a Redis client or light client. */
 export type CallSource = 'store' | 'local' | 'leased' | 'resp';
@@ -114,15 +115,6 @@ export function dataMetrics(
     commands: parts.flatMap(({ commands }) => commands),
     errors: parts.flatMap(({ errors }) => errors),
   };
-}
-
-function residentBytes(): number | undefined {
-  try {
-    return process.memoryUsage.rss();
-  } catch {
-    // On Linux it needs a file descriptor, and the process may have none left.
-    return undefined;
-  }
 }
 
 function methodMetrics(source: CallSource, { commands, errors }: Meter): CallMetrics {

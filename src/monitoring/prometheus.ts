@@ -114,7 +114,11 @@ function addClients(clients: ClientMetrics, add: Add): void {
 
 function addCluster(cluster: ClusterMetrics, add: Add): void {
   add('quorum', 'Whether this peer is connected to a working majority.', cluster.hasQuorum);
-  add('disk_full', 'Whether the disk has no space for the log.', cluster.isDiskFull);
+  add(
+    'disk_full',
+    'Whether writes to the log wait for disk space, descriptors or kernel memory.',
+    cluster.isDiskFull,
+  );
   add('cluster_version', 'The cluster version in use.', cluster.version?.current);
   add('cluster_version_available', 'The newest version that a peer supports.', cluster.version?.available);
   add('staleness_seconds', 'The greatest possible age of the data.', seconds(cluster.stalenessMs));

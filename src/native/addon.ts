@@ -286,7 +286,7 @@ export interface NativeLoaded {
   expired: number;
   empty: number;
   otherDatabases: number;
-  functions: number;
+  moduleData: number;
   /** Metadata, in the order of the file. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */
@@ -359,6 +359,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   attach(ids: readonly number[], mode: HandleMode, bytes: true): NativeHandle<Buffer>;
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
+  /** Throws `FAULTED` after a panic in a command of this keyspace. */
+  checkNotFaulted(id: number): void;
   statistics(id: number): NativeStatistics;
   /** The settings of a keyspace that `CONFIG SET` can change, with the names of Redis. */
   settings(id: number): [name: string, value: string][];

@@ -155,7 +155,8 @@ function check(material: TlsMaterial, { certFile, keyFile, caFile, usages }: Tls
     throw refusal(`is not valid before ${new Date(own.validFrom).toJSON()}; check the clock`);
   // Peers verify each other with the same `caFile`. Other clients and servers have authorities of their own, and may
   // not need an expired one: public authorities append cross-certificates that only old clients use.
-  const expiresAtMs = peerName !== undefined || native.wallMs() <= trustedUntilMs ? trustedUntilMs : expiryOf(own);
+  const expiresAtMs =
+    peerName !== undefined || native.wallMs() <= trustedUntilMs ? trustedUntilMs : expiryOf(own);
   if (native.wallMs() > expiresAtMs) {
     const subject = expiresAtMs === expiryOf(own) ? '' : 'has an authority that ';
     throw refusal(`${subject}expired at ${new Date(expiresAtMs).toJSON()}; renew it`);

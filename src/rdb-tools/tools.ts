@@ -21,7 +21,7 @@ export async function inspectFrom(
   source: OpenSource,
   toolOptions: InspectToolOptions,
   listener: Listener,
-): Promise<Omit<Trailing, 'trailingHead'> & object> {
+): Promise<Trailing & object> {
   const tool = new native.RdbInspect(toolOptions);
   const push = (chunk: Uint8Array) => step(source.name, tool, () => tool.push(chunk));
   const { bytes, trailingBytes } = await feed(source, push, listener);

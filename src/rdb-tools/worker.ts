@@ -1,8 +1,8 @@
 /** The worker thread that runs the tools. Piscina loads this module and calls its default export for each job. */
-import { open } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
+import { openPrivate } from '../private-files.js';
 import { type Client, readAll, serve } from '../rdb/job-thread.js';
 import type { Job } from '../rdb/jobs.js';
 import { writeAll } from '../rdb/new-file.js';
@@ -15,7 +15,7 @@ import { convertFrom, diffFrom, inspectFrom, jsonFrom } from './tools.js';
 async function join({ paths, path, toolOptions }: Task & { tool: 'join' }, client: Client): Promise<unknown> {
   const { format, ...rest } = toolOptions;
   const joiner = new native.RdbJoin({ ...rest, isValkey: format === 'VALKEY' });
-  const out = await open(path, 'w');
+  const out = await openPrivate(path, 'w');
   try {
     for (const part of paths) {
       await readAll(part, client, (chunk) => writeAll(out, joiner.push(chunk)));

@@ -28,15 +28,11 @@ export interface Checked {
   lastDatabase: number;
   /** Number of function libraries. */
   functions: number;
-  /** Number of bytes after the checksum. */
-  trailingBytes: number;
-  /** The first 64 of these bytes. */
-  trailingHead: Uint8Array;
 }
 
 /**
  * Reads an RDB file, and verifies its structure, all values and the checksum. It also finds duplicate keys,
- * members and fields. Paths are read by a worker thread, bytes and streams by the calling thread in slices.
+ * members and fields, and data after the checksum, as in an append-only file. Paths are read by a worker thread, bytes and streams by the calling thread in slices.
  *
  * O(bytes) with constant memory. Above a million keys, it writes 24 bytes for each key to temporary files.
  *
@@ -56,7 +52,7 @@ export async function checkRdb(source: RdbSource, options: CheckOptions = {}): P
 export async function checkFrom(source: OpenSource, folder: string, listener: Listener): Promise<Checked> {
   const tool = new native.RdbCheck(folder);
   const push = (chunk: Uint8Array) => step(source.name, tool, () => tool.push(chunk));
-  const trailing = await feed(source, push, listener);
+  const { bytes } = await feed(source, push, listener);
   step(source.name, tool, () => tool.finish());
-  return { ...trailing, ...tool.counts };
+  return { bytes, ...tool.counts };
 }

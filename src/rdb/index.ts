@@ -33,8 +33,8 @@ export interface LoadResult {
   empty: number;
   /** Number of keys in other databases, which are skipped. */
   otherDatabases: number;
-  /** Number of function libraries that were skipped, because `FUNCTION LOAD` refuses their code. */
-  functions: number;
+  /** Number of records that modules of Redis keep outside of values, such as search indexes. They are skipped. */
+  moduleData: number;
   /** Metadata of the file, in its order. */
   aux: [string, string][];
   /** Size of the file up to the end of its checksum. */

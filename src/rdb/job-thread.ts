@@ -5,6 +5,7 @@ import { open } from 'node:fs/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { isError } from '../kinds.js';
+import { shortageOf } from '../shortage.js';
 import { nextTurn as immediate } from '../timers.js';
 import { CorruptRdbError, ownCode } from './corrupt.js';
 import {
@@ -115,9 +116,10 @@ function failure(error: unknown, path: string | undefined): Outcome {
     const { message, path, reason, offset } = error;
     return { kind: 'failed', code, message, fault: { path, reason, offset } };
   }
-  if (error instanceof HoldfastError) return { kind: 'failed', code, message: error.message };
+  const shortage = shortageOf(error);
+  if (error instanceof HoldfastError) return { kind: 'failed', code, message: error.message, shortage };
   const place = path !== undefined && code !== 'CLOSED' ? `${path}: ` : '';
-  return { kind: 'failed', code: ownCode(error) ?? 'IO', message: `${place}${error.message}` };
+  return { kind: 'failed', code: ownCode(error) ?? 'IO', message: `${place}${error.message}`, shortage };
 }
 
 /**

@@ -3,6 +3,7 @@
 import { fileURLToPath } from 'node:url';
 import type { MessagePort } from 'node:worker_threads';
 import type { NativeRdbRequestOptions } from '../native/addon.js';
+import type { Shortage } from '../shortage.js';
 
 /**
  * Values of a job's `state`. Both threads change it with `Atomics.compareExchange`, so a job is either started or
@@ -46,7 +47,7 @@ export interface Fault {
 /** The result of a job. Errors lose their class between threads, so they are sent as data. */
 export type Outcome =
   | { kind: 'done'; value: unknown }
-  | { kind: 'failed'; code: string; message: string; fault?: Fault }
+  | { kind: 'failed'; code: string; message: string; fault?: Fault; shortage?: Shortage | undefined }
   | { kind: 'cancelled' };
 
 /** Messages from the worker thread. */

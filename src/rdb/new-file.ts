@@ -19,8 +19,8 @@ export class NewFile {
 
   /**
    * Creates the temporary file next to `path`. If `path` is a symbolic link, the link is kept, and its target
-   * is replaced. If a file exists, the new one gets its permissions when it is complete. Until then, only its
-   * owner can read it.
+   * is replaced. Only its owner can read the file. If it replaces another one, it gets the permissions of
+   * that one when it is complete.
    *
    * @throws HoldfastError `IO` if `path` is not a regular file, or for an error of the system.
    */

@@ -1,11 +1,13 @@
 /**
  * The worker pool for RDB files. Threads start with the first job, and end when there is none for a while.
  */
+import { createRequire } from 'node:module';
 import { availableParallelism } from 'node:os';
 import { MessageChannel } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { shortageError } from '../shortage.js';
 import { nextTurn } from '../timers.js';
 import { CorruptRdbError } from './corrupt.js';
 import {
@@ -133,7 +135,7 @@ async function settle(
  * processed in between.
  */
 async function run(module: string, job: Job): Promise<void> {
-  const { Piscina: Pool } = await import('piscina');
+  const { Piscina: Pool } = loadPiscina();
   if (pool === undefined) {
     await nextTurn();
     started(Pool);
@@ -143,15 +145,45 @@ async function run(module: string, job: Job): Promise<void> {
   try {
     await runner.run(job, { transferList: [job.port], filename: module });
   } catch (error) {
-    const cause = failures.get(runner) ?? error;
-    const text = messageOf(cause);
-    throw new HoldfastError('IO', `a worker thread for RDB files failed: ${text}`, { cause });
+    throw new PoolError(failures.get(runner) ?? error);
   }
 }
 
-function failureOf({ code, message, fault }: Outcome & { kind: 'failed' }): Error {
+/** The pool or its thread has failed, which proves nothing about the file of the job. */
+export class PoolError extends HoldfastError {
+  constructor(cause: unknown) {
+    super('IO', `a worker thread for RDB files failed: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/**
+ * Piscina is loaded with the first job, perhaps while the process has no free descriptor. Node would remember a failed
+ * `import()`, and also a `package.json` that it could not open, so all later jobs would fail. Only `require` of a path
+ * that was resolved before can be repeated.
+ */
+const require = createRequire(import.meta.url);
+const piscinaPath = resolved('piscina');
+
+function resolved(name: string): string {
+  try {
+    return require.resolve(name);
+  } catch {
+    // A missing package must fail the first job, not the import of holdfast.
+    return name;
+  }
+}
+
+function loadPiscina(): { Piscina: typeof Piscina } {
+  try {
+    return require(piscinaPath);
+  } catch (cause) {
+    throw new PoolError(cause);
+  }
+}
+
+function failureOf({ code, message, fault, shortage }: Outcome & { kind: 'failed' }): Error {
   if (fault !== undefined) return new CorruptRdbError(fault.path, fault.reason, fault.offset);
-  return new HoldfastError(code, message);
+  return new HoldfastError(code, message, { cause: shortage && shortageError(shortage) });
 }
 
 /** Ends the idle threads at once. Running jobs are completed first. */

@@ -202,13 +202,12 @@ export interface Trailing {
   bytes: number;
   /** Number of bytes after the file. */
   trailingBytes: number;
-  /** The first of these bytes. */
-  trailingHead: Uint8Array;
 }
 
-const TRAILING_HEAD_BYTES = 64;
-
-/** Passes a source to `push`, which returns the number of bytes that belong to the file. */
+/**
+ * Passes a source to `push`, which returns the number of bytes that belong to the file. It also receives the bytes
+ * after the file, because the native reader decides whether they are acceptable.
+ */
 export async function feed(
   source: OpenSource,
   push: (chunk: Uint8Array) => number | Promise<number>,
@@ -216,17 +215,11 @@ export async function feed(
   done = 0,
   total = source.total,
 ): Promise<Trailing> {
-  let [bytes, read, ended] = [0, 0, false];
-  const head: Buffer[] = [];
+  let [bytes, read] = [0, 0];
   for await (const chunk of source.chunks) {
-    const taken = ended ? 0 : await push(chunk);
-    bytes += taken;
-    if (taken < chunk.length && read - bytes < TRAILING_HEAD_BYTES)
-      head.push(Buffer.from(chunk.subarray(taken)));
-    ended ||= taken < chunk.length;
+    bytes += await push(chunk);
     read += chunk.length;
     listener.progress(done + read, total);
   }
-  const trailingHead = Uint8Array.from(Buffer.concat(head).subarray(0, TRAILING_HEAD_BYTES));
-  return { bytes, trailingBytes: read - bytes, trailingHead };
+  return { bytes, trailingBytes: read - bytes };
 }

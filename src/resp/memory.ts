@@ -2,6 +2,7 @@
 import { totalmem } from 'node:os';
 import { native } from '../native/addon.js';
 import type { KeyspaceCounters } from '../native/addon-activity.js';
+import { residentBytes } from '../shortage.js';
 import type { Client, ServerContext } from './client.js';
 import type { CommandTable } from './command.js';
 import * as encode from './encode.js';
@@ -25,7 +26,7 @@ function measure(server: ServerContext) {
     scripts: Math.max(...counters.map(({ scripts }) => scripts)),
     counters,
     dataset: sum(shards.flatMap(({ memoryByType }) => Object.values(memoryByType))),
-    resident: process.memoryUsage.rss(),
+    resident: residentBytes() ?? used,
     maxMemory,
     maxMemoryPolicy,
   };

@@ -17,7 +17,7 @@ import {
 } from '../rdb-tools/remote/redis-address.js';
 import type { UpstreamServices } from '../resp/replicaof.js';
 import { queueMicrotask, timeoutSignal } from '../timers.js';
-import type { LinkStatus, UpstreamLink } from './link.js';
+import { type LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';
 
 const FOLLOW_TYPES = {
@@ -69,14 +69,16 @@ export class Upstream {
   readonly #peer: string;
   readonly #engine: Engine;
   readonly #events: EventEmitter<StoreEvents>;
+  readonly #checkNotFaulted: () => void;
   #following: Following | undefined;
   #closed: HoldfastError | undefined;
 
   /** @internal */
-  constructor(peer: string, engine: Engine, events: EventEmitter<StoreEvents>) {
+  constructor(peer: string, engine: Engine, events: EventEmitter<StoreEvents>, checkNotFaulted: () => void) {
     this.#peer = peer;
     this.#engine = engine;
     this.#events = events;
+    this.#checkNotFaulted = checkNotFaulted;
   }
 
   /**
@@ -105,7 +107,7 @@ export class Upstream {
   /**
    * Returns the progress, or `undefined` if the store follows no server. Needs neither the server nor a majority.
    *
-   * @throws HoldfastError `NOT_PEER`, `CLOSED`.
+   * @throws HoldfastError `NOT_PEER`, `CLOSED`, or the error of a faulted store.
    */
   status(): UpstreamStatus | undefined {
     const stored = storedStatus(this.#access().keyspaces);
@@ -172,7 +174,6 @@ export class Upstream {
       if (status.state === 'streaming') resolve();
     };
     const started = this.#stop(new HoldfastError('ABORTED', 'follow was called again')).then(async () => {
-      const { UpstreamLink } = await import('./link.js');
       const address = await redisAt(url, options.tls);
       following.link = new UpstreamLink(access, {
         address,
@@ -234,6 +235,7 @@ export class Upstream {
 
   #access(): ShardAccess {
     if (this.#closed !== undefined) throw this.#closed;
+    this.#checkNotFaulted();
     const writeShard = this.#engine.writeShard?.bind(this.#engine);
     if (writeShard === undefined)
       throw new HoldfastError('NOT_PEER', 'only a store with a copy of the data can follow a server');

@@ -14,6 +14,7 @@ import {
   receiveFile,
   statusLine,
 } from '../rdb-tools/remote/replica.js';
+import { shortageOf } from '../shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
@@ -252,9 +253,14 @@ export class UpstreamLink {
   }
 }
 
-/** `IO` with a working connection comes from the temporary file. A new attempt would only burden the server. */
+/**
+ * `IO` with a working connection comes from the temporary file. A new attempt would only burden the server, also if
+ * the file does not fit on the disk. But a lack of descriptors or kernel memory ends without an operator.
+ */
 function isTemporary(error: unknown, source: ByteSource | undefined): error is HoldfastError {
   if (!(error instanceof HoldfastError)) return false;
+  const shortage = shortageOf(error);
+  if (shortage !== undefined) return shortage !== 'space';
   return error.code === 'IO' ? (source?.hasFailed ?? true) : PASSING.has(error.code);
 }
 

@@ -80,6 +80,21 @@ test('the memory of a worker that loaded the addon first is returned to the syst
   await run(script);
 });
 
+test('an id of another installed copy of the package names no keyspace', async () => {
+  const copy = temporary();
+  for (const name of ['dist', 'build', 'package.json']) cpSync(name, join(copy, name), { recursive: true });
+  const script = `
+    import { Keyspace } from 'holdfast';
+    const other = await import(process.argv[1] + '/dist/index.js');
+    const [ours] = [new Keyspace(), new other.Keyspace()];
+    try {
+      other.Keyspace.attach(ours.id);
+    } catch (error) {
+      console.log(error.code);
+    }`;
+  expect(await run(script, copy)).toBe('CLOSED');
+});
+
 test.runIf(process.platform === 'linux')('many copies of the addon load in one process', async () => {
   const script = `
     import { copyFileSync, readdirSync } from 'node:fs';

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
 import { systemIo } from '../../src/cluster/platform.js';
+import { SnapshotStore } from '../../src/cluster/snapshot-store.js';
 import { Snapshots, type SnapshotsDeps } from '../../src/cluster/snapshots.js';
 import { FrameKind } from '../../src/net/frame.js';
 import {
@@ -51,6 +52,7 @@ interface Overrides {
   isDurable?: boolean;
   /** Refuses every snapshot. */
   diskError?: Error;
+  store?: Partial<SnapshotsDeps['store']>;
 }
 
 const setUp = (overrides: Overrides = {}) => {
@@ -147,6 +149,7 @@ const setUp = (overrides: Overrides = {}) => {
       keepOnly: async () => {},
       remove: async (path) => rmSync(path, { force: true }),
       release: () => {},
+      ...overrides.store,
     },
     transport: {
       isUp: () => true,
@@ -194,6 +197,33 @@ const setUp = (overrides: Overrides = {}) => {
 };
 
 const aWhile = () => sleep(30);
+
+describe('a follower without free descriptors', () => {
+  const lack = () => Object.assign(new Error('too many open files'), { code: 'EMFILE', syscall: 'open' });
+
+  it('refuses an offer if it cannot create the draft', () => {
+    const draftPath = () => {
+      throw lack();
+    };
+    const { offer, acks } = setUp({ store: { draftPath } });
+    offer(1, 9, 3);
+    expect(acks()).toMatchObject([{ state: 'refused', reason: 'too many open files' }]);
+  });
+
+  it('waits until it can keep a snapshot that it has loaded', async () => {
+    const failures = [lack(), lack()];
+    const syncDirectory = (path: string) =>
+      failures.length > 0 ? Promise.reject(failures.pop()) : systemIo.syncDirectory(path);
+    const files = new SnapshotStore({ clusterId: '', shard: 0 }, dir, { ...systemIo, syncDirectory });
+    const { offer, chunk, acks, loading, events } = setUp({ store: { publish: files.publish.bind(files) } });
+    loading.open();
+    offer(1, 9, 3);
+    chunk(1, 0, 'abc', true);
+    await until(() => acks().some(({ state }) => state !== 'going'));
+    expect(acks().at(-1)?.state).toBe('done');
+    expect(events.filter((event) => event.startsWith('fault'))).toEqual([]);
+  });
+});
 
 describe('snapshots', () => {
   it('are not loaded while one is being taken of what they replace', async () => {

@@ -95,12 +95,12 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     disk.fill();
     await expect(peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
     expect(await peer.ask('leased', 'GET', 'k')).toBe('v');
-    expect(await peer.ask('diskEvents')).toEqual([{ full: true }]);
+    expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
     await peer.ask('begin', 'last', 'set', 'last', value);
     disk.free();
     await peer.ask('outcome', 'last');
     expect(await peer.ask('call', 'MGET', 'k', 'late', 'last')).toEqual(['v', value, value]);
-    expect(await peer.ask('diskEvents')).toEqual([{ full: true }, { full: false }]);
+    expect(await peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }, { full: false }]);
   });
 
   test.each(['always', 'everysec'])('prevents neither a shutdown nor a start (fsync: %s)', async (fsync) => {
@@ -110,14 +110,16 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
     disk.fill();
     for (const end of ['close', 'crash']) {
       await expect(disk.peer.ask('call', 'SET', 'late', value)).rejects.toMatchObject({ code: 'TIMEOUT' });
-      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true }]);
+      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
       if (end === 'close') await disk.peer.ask('close');
       await disk.restart();
       await disk.peer.ask('open', { dir: disk.dir, fsync, timeoutMs: 1_000 });
       expect(await disk.peer.ask('call', 'GET', 'k')).toBe('v');
     }
     await disk.peer.ask('begin', 'last', 'set', 'last', value);
-    await expect.poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 }).toEqual([{ full: true }]);
+    await expect
+      .poll(() => disk.peer.ask('diskEvents'), { timeout: 10_000 })
+      .toEqual([{ full: true, lacks: 'space' }]);
     disk.free();
     await disk.peer.ask('outcome', 'last');
   });
@@ -167,7 +169,7 @@ describe.skipIf(!canMount)('a full disk (needs unshare)', { timeout: 60_000 }, (
       for (let i = 0; i * large.length < 1.2 * limits.logQueueBytesMax; i++) {
         await others[0]?.peer.ask('call', 'SET', 'k', large);
       }
-      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true }]);
+      expect(await disk.peer.ask('diskEvents')).toEqual([{ full: true, lacks: 'space' }]);
       expect(await disk.peer.ask('local', 'STRLEN', 'k')).toBe(large.length);
     } finally {
       await Promise.all(others.map(({ peer }) => peer.kill()));

@@ -1,4 +1,6 @@
 /** The permissions and owner that a new file takes from the replaced one. */
+
+import { spawnSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
@@ -10,8 +12,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { basename } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { closePool, saveFile } from '../../dist/rdb/index.js';
+import { NewFile } from '../../dist/rdb/new-file.js';
 import { convertRdb, type RdbWrittenKey, writeRdb } from '../../dist/rdb-tools/index.js';
 import { smallFile } from './build.js';
 import { Local } from './local.js';
@@ -40,6 +44,33 @@ describe.each<[string, (path: string) => Promise<unknown>]>([
     await write(path);
     expect(readFileSync(path, 'latin1')).toMatch(/^REDIS/);
     expect(modeOf(path)).toBe(mode);
+  });
+
+  test('is private if it is new', async () => {
+    using temporary = new Temporary();
+    await write(temporary.path('dump.rdb'));
+    expect(modeOf(temporary.path('dump.rdb'))).toBe(0o600);
+  });
+
+  test('removes the temporary files of ended writers, and no others', { timeout: 60_000 }, async () => {
+    using temporary = new Temporary();
+    const path = temporary.path('dump.rdb');
+    const living = await NewFile.create(path);
+    const program = `
+      import { writeFileSync } from 'node:fs';
+      import { NewFile } from ${JSON.stringify(new URL('../../dist/rdb/new-file.js', import.meta.url))};
+      const file = await NewFile.create(process.argv[1]);
+      writeFileSync(file.temporary + '.0', 'a part');
+      process.kill(process.pid, 'SIGKILL');`;
+    spawnSync(process.execPath, ['--input-type=module', '-e', program, path]);
+    const others = ['dump.rdb.old.tmp', `other.rdb.${'a'.repeat(36)}.tmp`];
+    for (const name of others) writeFileSync(temporary.path(name), '');
+    expect(readdirSync(temporary.folder)).toHaveLength(5);
+    await write(path);
+    expect(readdirSync(temporary.folder).sort()).toEqual(
+      ['dump.rdb', basename(living.temporary), ...others].sort(),
+    );
+    await living.remove();
   });
 
   test('takes the place that a link leads to', async () => {

@@ -182,9 +182,7 @@ describe('a source', () => {
       expect(reading.bytes).toBe(bytes.length - tail.length);
       await expect(all(reading)).rejects.toThrow('already read');
     }
-    const checked = await checkRdb(inPieces(bytes, 5));
-    expect(Buffer.from(checked.trailingHead)).toEqual(tail);
-    expect(checked.trailingBytes).toBe(tail.length);
+    expect(await inspectRdb(inPieces(bytes, 5))).toMatchObject({ trailingBytes: tail.length });
   });
 
   test('that is left early is closed', async () => {

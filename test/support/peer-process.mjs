@@ -1,11 +1,15 @@
 // One peer in a process of its own, for tests that kill, stop and restart it. Told what to do over the IPC channel.
 import { randomBytes } from 'node:crypto';
-import { open } from 'holdfast';
+import { closeSync, openSync } from 'node:fs';
+import { latestBackup, open } from 'holdfast';
 import { native } from '../../dist/native/addon.js';
 import { nowMs, startClients } from '../chaos/clients.mjs';
 
 /** Digests are compared of so many parts of a shard's keys. */
 const PARTS = 64;
+/** The ids of keyspaces count up from a random number. */
+const firstId = native.keyspaceCreate();
+native.keyspaceClose(firstId);
 
 let store;
 let openedFromMs;
@@ -19,6 +23,7 @@ const disconnects = [];
 const failovers = [];
 const diskEvents = [];
 const unsafeCloses = [];
+const hoarded = [];
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -55,12 +60,28 @@ const answers = {
   respPort: () => store.respAddress.port,
   status: () => store.status(),
   digest: () => store.digest(),
-  // Of the first shard, whose replica is the first keyspace of the process.
-  parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(1, part)),
+  // Of the first shard, whose replica is the next keyspace of the process.
+  parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(firstId + 1, part)),
   failovers: () => failovers,
   disconnects: () => disconnects,
   diskEvents: () => diskEvents,
   unsafeCloses: () => unsafeCloses,
+  // Takes all descriptors but `spared`, as an application with too many sockets does.
+  hoardDescriptors(spared = 0) {
+    try {
+      for (;;) hoarded.push(openSync('/dev/null'));
+    } catch (error) {
+      if (error.code !== 'EMFILE') throw error;
+    }
+    for (const fd of hoarded.splice(0, spared)) closeSync(fd);
+  },
+  freeDescriptors() {
+    for (const fd of hoarded.splice(0)) closeSync(fd);
+  },
+  // The call waits for the process of the new member, which may never start.
+  addMember: (name) => void store.members.add(name).catch(() => {}),
+  follow: (url) => store.upstream.follow(url),
+  latestBackup: (dir) => latestBackup(dir),
   close: () => store.close(),
   // Increments `key` and pushes what was acknowledged on `list`, with `width` calls under way, until `stopHammer`.
   startHammer({ key, list, width, tag, pauseMs }) {

@@ -9,7 +9,7 @@ import type { SourceFile } from './tree.js';
 const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
   ['raft', 'errors', 'limits', 'kinds', 'histogram'],
-  ['native', 'option-checks'],
+  ['native', 'option-checks', 'shortage', 'private-files'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds'],
   ['keyspace', 'backups', 'net'],

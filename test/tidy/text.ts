@@ -69,6 +69,15 @@ export function realmChecks(file: SourceFile): string[] {
   return found.map((check) => `${file.path}: ${check}; use node:util/types or src/kinds.ts`);
 }
 
+/** Calls that create a file or a directory with the mode of the umask. `mkdtemp` creates private directories. */
+export function publicFiles(file: SourceFile): string[] {
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/private-files.ts') return [];
+  const creators = /(?<![.\w])(?:(?:mkdir|writeFile|appendFile|copyFile)(?:Sync)?|createWriteStream)\(/g;
+  const opens = /(?<![.\w])open(?:Sync)?\(.*, (?:'[wa][x+]*'|flags\))/g;
+  const found = [...(file.text.match(creators) ?? []), ...(file.text.match(opens) ?? [])];
+  return found.map((call) => `${file.path}: ${call}; use src/private-files.ts`);
+}
+
 /** Marks of unfinished work. */
 export function leftovers(file: SourceFile): string[] {
   if (!CODE.test(file.path) || isRule(file.path)) return [];

@@ -95,7 +95,7 @@ pub fn file_content(file: &[u8], sizes: &[usize]) -> FileContent {
     };
     let (mut rest, mut read, mut end) = (file, 0, Ok(()));
     for size in sizes.iter().cycle() {
-        if rest.is_empty() || reader.is_done() {
+        if rest.is_empty() {
             break;
         }
         let (piece, tail) = rest.split_at((*size).clamp(1, rest.len()));

@@ -40,7 +40,8 @@ impl Drop for BlockedClients {
 /// close.
 pub fn open_wakeup_socket(env: napi_env, []: [napi_value; 0]) -> Outcome {
     let (socket, read_end) = WakeupSocket::new().map_err(|error| {
-        let text = format!("IO no sockets for a thread that blocked_clients: {error}");
+        let text =
+            format!("IO cannot open the socket that wakes this thread: {error}; call the command again");
         Failure::Refused(Status::Owned(text))
     })?;
     let mut blocked_clients = blocked_clients(env)?.borrow_mut();

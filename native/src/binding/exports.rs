@@ -1,7 +1,7 @@
 //! The addon's exports.
 
 use super::argument::{self, Accept, ArgBuffer, Requests, each_element};
-use super::env::{CLOSED, Failure, Outcome, make, remember, text, throw};
+use super::env::{CLOSED, FAULTED, Failure, Outcome, make, remember, text, throw};
 use super::guard::caught;
 use super::handle::{Handle, Mode};
 use super::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
@@ -101,6 +101,14 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
 fn keyspace_close(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     let id = argument::integer(env, id, "id")?;
     u32::try_from(id).ok().and_then(registry::close).ok_or(CLOSED)?;
+    undefined(env)
+}
+
+/// Throws `FAULTED` as a command would. A keyspace that no longer exists is not faulted.
+fn check_not_faulted(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
+    if in_use(env, id).is_ok_and(|registered| registered.keyspace.is_faulted()) {
+        return Err(FAULTED);
+    }
     undefined(env)
 }
 
@@ -294,6 +302,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"register" register;
         c"attach" attach;
         c"keyspaceClose" keyspace_close;
+        c"checkNotFaulted" check_not_faulted;
         c"statistics" statistics;
         c"databaseSizes" database_sizes;
         c"settings" settings;

@@ -5,7 +5,7 @@
 //! 24.14 when a worker ends.
 
 use super::guard::{Refused, finalize, guarded};
-use super::rdb::keyspace_of;
+use super::rdb::intact_keyspace;
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io;
@@ -113,8 +113,8 @@ pub struct RdbLoaded {
     pub empty: f64,
     /// Keys of other databases, which were skipped.
     pub other_databases: f64,
-    /// Function libraries, which were skipped.
-    pub functions: f64,
+    /// Records of module data, which were skipped.
+    pub module_data: f64,
     /// Auxiliary fields, in the order of the file.
     pub aux: Vec<(String, String)>,
     /// Size of the file up to the end of its checksum.
@@ -194,7 +194,7 @@ pub(super) fn start(
 /// Starts a job that computes the digest of a keyspace as 32 hex digits.
 #[napi(catch_unwind)]
 pub fn digest_job(keyspace_id: u32) -> Result<Job, Refused> {
-    let registered = keyspace_of(keyspace_id)?;
+    let registered = intact_keyspace(keyspace_id)?;
     let digest = move || Ok(Either4::C(format!("{:032x}", registered.keyspace.digest())));
     start("holdfast-digest", Arc::new(Progress::default()), digest)
 }

@@ -2,7 +2,7 @@
 
 use super::guard::Refused;
 use super::job::{self, Failure, Job, Outcome, Progress, RdbLoaded};
-use super::rdb::{corrupt, keyspace_of};
+use super::rdb::{corrupt, intact_keyspace};
 use super::replica::VERSION;
 use crate::keyspace::Keyspace;
 use crate::rdb::{LoadOptions, Loader, Options, Reader};
@@ -21,7 +21,7 @@ const READ_BYTES: usize = 128 * 1024;
 /// `db`, if it is given.
 #[napi(catch_unwind)]
 pub fn load_job(keyspace_id: u32, path: String, db: Option<u32>) -> Result<Job, Refused> {
-    let target = keyspace_of(keyspace_id)?;
+    let target = intact_keyspace(keyspace_id)?;
     let control = Arc::new(Progress::default());
     let progress = control.clone();
     let work = move || load(&target.keyspace, &path, db.map(u64::from), &progress);
@@ -58,7 +58,8 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
         })?;
         bytes += used as u64;
         progress.done.store(bytes, Ordering::Relaxed);
-        if count == 0 || used < count {
+        // A second read after the end of the RDB data is enough for the reader to name what follows it.
+        if count == 0 || used == 0 {
             break;
         }
     }
@@ -71,7 +72,7 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
         expired: stats.expired as f64,
         empty: stats.empty as f64,
         other_databases: stats.other_databases as f64,
-        functions: stats.functions as f64,
+        module_data: stats.module_data as f64,
         aux: aux.map(|(key, value)| (text(key), text(value))).collect(),
         bytes: bytes as f64,
     };

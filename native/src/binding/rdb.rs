@@ -2,7 +2,7 @@
 //! but its keyspace may belong to another thread.
 
 pub(super) use super::guard::Refused;
-use super::guard::finalize;
+use super::guard::{finalize, panicked};
 use crate::clock;
 use crate::keyspace::registry::{self, Registered};
 use crate::rdb::{Filter, JoinOptions, Joiner, Magic, RdbError, Reader, RequestOptions, Requests};
@@ -26,6 +26,16 @@ pub(super) fn closed(what: &str) -> Refused {
 
 pub(super) fn keyspace_of(id: u32) -> Result<Arc<Registered>, Refused> {
     registry::in_use(id).ok_or_else(|| closed("the keyspace was closed"))
+}
+
+/// As [`keyspace_of`], for work on all keys. The keys of a faulted keyspace may be half changed, so a save must not
+/// replace the last good file by them.
+pub(super) fn intact_keyspace(id: u32) -> Result<Arc<Registered>, Refused> {
+    let registered = keyspace_of(id)?;
+    if registered.keyspace.is_faulted() {
+        return Err(panicked());
+    }
+    Ok(registered)
 }
 
 pub(super) fn field((key, value): (String, Either<String, Uint8Array>)) -> (Vec<u8>, Vec<u8>) {

@@ -74,6 +74,12 @@ impl<S: Tool> Feed<S> {
         }
     }
 
+    /// For tools that report or return the bytes after the file. All others refuse them.
+    fn allowing_rest(mut self) -> Self {
+        self.reader.allow_rest();
+        self
+    }
+
     /// Parses a chunk. Returns the number of bytes that belong to the file.
     fn push(&mut self, chunk: &[u8]) -> Result<u32, Refused> {
         match self.reader.push(chunk, &mut self.sink) {
@@ -181,7 +187,7 @@ impl RdbInspect {
             slots: options.slots,
         });
         Ok(RdbInspect {
-            feed: Feed::new(inspect),
+            feed: Feed::new(inspect).allowing_rest(),
         })
     }
 
@@ -456,7 +462,7 @@ impl RdbFacts {
     #[napi(constructor, catch_unwind)]
     pub fn new(module_bytes_max: f64) -> Self {
         RdbFacts {
-            feed: Feed::with_options(Facts::new(module_bytes_max as u64), Options::default()),
+            feed: Feed::with_options(Facts::new(module_bytes_max as u64), Options::default()).allowing_rest(),
         }
     }
 

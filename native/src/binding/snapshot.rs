@@ -3,7 +3,7 @@
 
 use super::guard::{finalize, panicked};
 use super::job::{self, Control, Failure, Job, RdbSaved};
-use super::rdb::{ERR, Refused, closed, field, keyspace_of};
+use super::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
 use crate::keyspace::registry::Registered;
 use crate::priority;
 use crate::rdb::WriteOptions;
@@ -157,7 +157,10 @@ pub fn snapshot_cut(
 
 /// Like [`snapshot_cut`], for different keyspaces and checked options.
 pub(super) fn take(ids: Vec<u32>, options: WriteOptions) -> Result<Option<RdbSnapshot>, Refused> {
-    let sources = ids.into_iter().map(keyspace_of).collect::<Result<Vec<_>, _>>()?;
+    let sources = ids
+        .into_iter()
+        .map(intact_keyspace)
+        .collect::<Result<Vec<_>, _>>()?;
     match Snapshot::take(sources, options) {
         Ok(snapshot) => {
             let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);

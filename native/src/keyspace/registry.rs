@@ -5,6 +5,7 @@ use crate::activity::Activity;
 use crate::heap;
 use parking_lot::RwLock;
 use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, LazyLock, Weak};
 
@@ -28,7 +29,13 @@ enum State {
     Closed(Weak<Registered>),
 }
 
-static NEXT_ID: AtomicU32 = AtomicU32::new(1);
+/// The first id is random. A process can load two copies of the addon, each with a registry of its own. If both
+/// counted from 1, an id that is passed to the wrong copy would name another keyspace there, instead of none.
+static NEXT_ID: LazyLock<AtomicU32> = LazyLock::new(|| {
+    let random = RandomState::new().hash_one(()) as u32;
+    // Half of the numbers remain for counting.
+    AtomicU32::new(1 + random / 2)
+});
 static REGISTRY: LazyLock<RwLock<HashMap<u32, State>>> = LazyLock::new(Default::default);
 
 /// Registers a keyspace under a new id. Ids are never reused.

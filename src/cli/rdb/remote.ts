@@ -17,11 +17,13 @@ import {
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
 import { isRedisAddress } from '../../rdb-tools/remote/redis-address.js';
-import { readSecret } from '../arguments.js';
+import { shortageOf } from '../../shortage.js';
+import { readSecret, SECRET_VARIABLES } from '../arguments.js';
 import { type CredentialFlags, peerTlsOf, readTls } from '../credentials.js';
 import { asUsage, FileError, UsageError } from '../failure.js';
 import { type EndSignal, Interrupted, onInterrupt } from '../interrupt.js';
 import { printLine } from '../output.js';
+import { printable } from '../printable.js';
 import { tableOf } from '../table.js';
 import { progressOn } from './progress.js';
 
@@ -139,7 +141,7 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
 
 /** Adds the password from the environment, because all users of the machine can see the arguments. */
 function withPassword(addresses: readonly string[]): readonly string[] {
-  const password = process.env.HOLDFAST_REDIS_PASSWORD ?? '';
+  const password = process.env[SECRET_VARIABLES.redis] ?? '';
   if (password === '') return addresses;
   return addresses.map((address) => {
     // Invalid addresses are reported later.
@@ -180,7 +182,7 @@ function asOfFile(error: unknown): unknown {
 }
 
 function isFull(cause: Error): boolean {
-  return 'code' in cause && ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(String(cause.code));
+  return shortageOf(cause) === 'space' || ('code' in cause && cause.code === 'EFBIG');
 }
 
 /** Returns the option `tls`, after a check of its files. */
@@ -240,7 +242,9 @@ function renderRestore(report: RestoreReport): string {
   const shown = [keys, restored, ...others.filter(([, count]) => count > 0)];
   const lines = [tableOf(shown), `in ${(report.durationMs / 1000).toFixed(1)} s`];
   for (const { key, code, message } of report.refusals.slice(0, REFUSALS_SHOWN)) {
-    lines.push(`refused: ${JSON.stringify(key)}: ${message.startsWith(code) ? '' : `${code}: `}${message}`);
+    lines.push(
+      printable(`refused: ${JSON.stringify(key)}: ${message.startsWith(code) ? '' : `${code}: `}${message}`),
+    );
   }
   if (report.refused > REFUSALS_SHOWN) lines.push(`and ${report.refused - REFUSALS_SHOWN} more`);
   return lines.join('\n');

@@ -1,7 +1,8 @@
 /** Creates the file of a backup atomically. */
-import { type FileHandle, open, rm } from 'node:fs/promises';
+import { type FileHandle, rm } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
+import { openPrivate } from '../../private-files.js';
 import { NewFile } from '../../rdb/new-file.js';
 
 /** A temporary file next to its final path. */
@@ -54,7 +55,7 @@ export class Output {
 /** Opens a file for writing. Only its owner can read it, because it may contain private data. */
 export async function openForWriting(path: string): Promise<FileHandle> {
   try {
-    return await open(path, 'w', 0o600);
+    return await openPrivate(path, 'w');
   } catch (cause) {
     throw fileFailure(cause, path);
   }

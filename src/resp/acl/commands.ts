@@ -1,7 +1,8 @@
 /** The subcommands of `ACL`. */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { REDACTED } from '../../errors.js';
+import { openPrivate } from '../../private-files.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
@@ -129,7 +130,11 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
   const temporary = `${file}.${randomUUID()}.tmp`;
   const text = `${sorted(server).map(describeUser).join('\n')}\n`;
   try {
-    await writeFile(temporary, text, { encoding: 'latin1', mode: 0o600, flush: true });
+    const handle = await openPrivate(temporary, 'w');
+    await handle
+      .writeFile(text, 'latin1')
+      .then(() => handle.sync())
+      .finally(() => handle.close());
     await rename(temporary, file);
     return OK;
   } finally {

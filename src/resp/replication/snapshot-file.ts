@@ -1,8 +1,9 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
-import { closeSync, createReadStream, openSync, type ReadStream, rmSync } from 'node:fs';
+import { closeSync, createReadStream, type ReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { temporaryBackupPath } from '../../cluster/data-service.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
+import { openPrivateSync } from '../../private-files.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
 import type { ServerContext } from '../client.js';
 
@@ -40,7 +41,7 @@ export async function saveSnapshotFile(
     return { snapshot, path, inPlace: true };
   };
   // The calls are synchronous, because this thread may end directly after its last connection.
-  const fd = openSync(path, 'wx+', 0o600);
+  const fd = openPrivateSync(path, 'wx+');
   const unlink = (): void => {
     try {
       rmSync(path);

@@ -55,8 +55,8 @@ pub struct LoadStats {
     pub empty: u64,
     /// Keys of other databases, left out.
     pub other_databases: u64,
-    /// Function libraries that `FUNCTION LOAD` would refuse, left out.
-    pub functions: u64,
+    /// Records of module data outside of values, left out.
+    pub module_data: u64,
 }
 
 /// A sink that loads keys.
@@ -224,12 +224,11 @@ impl Loader {
             self.libraries = LibraryLoader::default();
         }
         let library = self.libraries.load(source);
-        match library.and_then(|library| self.catalog.libraries.add(library, false)) {
-            Err(status) if self.fidelity == Fidelity::Exact => return Err(status.text().into()),
-            Err(_) => self.stats.functions += 1,
-            Ok(()) => {}
-        }
-        Ok(())
+        let added = library.and_then(|library| self.catalog.libraries.add(library, false));
+        added.map_err(|status| {
+            let advice = "`holdfast rdb convert --drop-functions` removes all libraries";
+            format!("a function library is refused: {} ({advice})", status.text())
+        })
     }
 
     fn begin_key(&mut self, head: &KeyHead<'_>) -> Result<(), String> {
@@ -321,6 +320,7 @@ impl Sink for Loader {
             Event::Aux { key, value } => self.aux_field(key, value)?,
             Event::ResizeDb { keys, .. } => self.declared_keys = self.declared_keys.max(keys),
             Event::Function(source) => self.library(source)?,
+            Event::ModuleAux { .. } | Event::KeyMetadata => self.stats.module_data += 1,
             // By reference, because a copy of the head would stall on recent stores.
             Event::Key(ref head) => self.begin_key(head)?,
             Event::EndKey => self.end_key()?,

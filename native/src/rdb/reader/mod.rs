@@ -5,12 +5,15 @@
 //! not try again before the known minimum of bytes has arrived.
 
 mod details;
+mod header;
 mod module;
 mod refusal;
+mod rest;
 mod stream;
 mod value;
 
 pub(in crate::rdb) use details::skip_key_meta;
+pub(in crate::rdb) use header::is_known_version;
 pub(in crate::rdb) use refusal::{key_and_type, quoted, refusal_of_type};
 pub(in crate::rdb) use value::ValueBody;
 
@@ -21,8 +24,9 @@ use super::format::{self, Magic};
 use super::{OLDEST_CHECKSUM_VERSION, RdbError};
 use details::{fingerprint, read_early_function, read_key_meta};
 use hashbrown::HashTable;
+use header::{may_be_header, read_header, refusal_of_header};
 use module::ModuleBody;
-use refusal::{NOT_RDB, may_be_header};
+use rest::Rest;
 
 /// The number of keys that are checked for duplicates. A fingerprint of a key needs 16 bytes.
 pub const FINGERPRINTS_MAX: usize = 1 << 20;
@@ -105,6 +109,8 @@ pub struct Reader {
     passed: usize,
     /// The hash of an entry is its first half.
     fingerprints: HashTable<(u64, u64)>,
+    /// `None` if the caller accounts for the bytes after the file.
+    rest: Option<Rest>,
 }
 
 impl Default for Reader {
@@ -132,7 +138,13 @@ impl Reader {
             key_offset: 0,
             passed: 0,
             fingerprints: HashTable::new(),
+            rest: Some(Rest::default()),
         }
+    }
+
+    /// Accepts bytes after the end of the file. The caller must return them to the user, or report them.
+    pub fn allow_rest(&mut self) {
+        self.rest = None;
     }
 
     /// Creates a reader for unparsed values. Call [`Reader::begin_value`] before each.
@@ -199,6 +211,14 @@ impl Reader {
     /// # Errors
     /// The first error in the file. All later calls return it again.
     pub fn push<S: Sink + ?Sized>(&mut self, bytes: &[u8], sink: &mut S) -> Result<usize, RdbError> {
+        let used = self.parse(bytes, sink)?;
+        if let Some(rest) = &mut self.rest {
+            rest.push(&bytes[used..]);
+        }
+        Ok(used)
+    }
+
+    fn parse<S: Sink + ?Sized>(&mut self, bytes: &[u8], sink: &mut S) -> Result<usize, RdbError> {
         if let Phase::Failed(error) = &self.phase {
             return Err(error.clone());
         }
@@ -248,17 +268,20 @@ impl Reader {
     /// Must be called at the end of the input.
     ///
     /// # Errors
-    /// If the file is incomplete.
+    /// If the file is incomplete, or if other data follows it.
     pub fn finish(&self) -> Result<(), RdbError> {
         let (offset, pending) = (self.offset + self.pending.len() as u64, self.pending.len());
         let incomplete = |what: String| Err(RdbError { offset, reason: what });
         match &self.phase {
-            Phase::Done => Ok(()),
+            Phase::Done => match self.rest.as_ref().and_then(Rest::refusal) {
+                Some(reason) => Err(RdbError { offset, reason }),
+                None => Ok(()),
+            },
             Phase::Failed(error) => Err(error.clone()),
             Phase::Magic if offset == 0 => incomplete("file is empty".into()),
             Phase::Magic if !may_be_header(&self.pending) => Err(RdbError {
                 offset: 0,
-                reason: NOT_RDB.into(),
+                reason: refusal_of_header(&self.pending),
             }),
             Phase::Checksum => incomplete("file ends inside of its checksum".into()),
             Phase::Value(_) => incomplete(format!("file ends inside of {}", self.context())),
@@ -356,21 +379,7 @@ impl Reader {
     }
 
     fn read_magic<S: Sink + ?Sized>(&mut self, cursor: &mut Cursor<'_>, sink: &mut S) -> Parsed<()> {
-        let head = cursor.take(9)?;
-        let (magic, digits) = match (head.strip_prefix(b"REDIS"), head.strip_prefix(b"VALKEY")) {
-            (Some(digits), _) => (Magic::Redis, digits),
-            (_, Some(digits)) => (Magic::Valkey, digits),
-            _ => {
-                return bad_at(0, NOT_RDB);
-            }
-        };
-        if !digits.iter().all(u8::is_ascii_digit) {
-            return bad_at(0, format!("version '{}' is not a number", digits.escape_ascii()));
-        }
-        let version = digits.iter().fold(0, |n, digit| n * 10 + u32::from(digit - b'0'));
-        if !is_known_version(magic, version) {
-            return bad_at(0, format!("RDB version {version} is not supported"));
-        }
+        let (magic, version) = read_header(cursor)?;
         (self.magic, self.version) = (magic, version);
         self.phase = Phase::Record;
         emit(sink, 0, Event::Header { magic, version })
@@ -570,14 +579,6 @@ fn pass_value<S: Sink + ?Sized>(
     sink.unparsed(from + *passed as u64, &bytes[*passed..]);
     *passed = next;
     skipped
-}
-
-/// Whether the reader supports all records of this version.
-pub(in crate::rdb) fn is_known_version(magic: Magic, version: u32) -> bool {
-    match magic {
-        Magic::Redis => (1..=format::NEWEST_REDIS_VERSION).contains(&version),
-        Magic::Valkey => (format::OLDEST_VALKEY_VERSION..=format::NEWEST_VALKEY_VERSION).contains(&version),
-    }
 }
 
 /// Emits an event. An error of the sink is reported at `offset`.

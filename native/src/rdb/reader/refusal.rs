@@ -5,16 +5,6 @@ use super::{Magic, format};
 /// Maximum length of a key or member in an error message.
 const QUOTED_BYTES_MAX: usize = 64;
 
-/// For other files.
-pub(super) const NOT_RDB: &str = "file does not begin with REDIS or VALKEY: it is not an RDB file";
-
-/// Whether `bytes`, which are shorter than a header, can be the beginning of an RDB file.
-pub(super) fn may_be_header(bytes: &[u8]) -> bool {
-    [b"REDIS".as_slice(), b"VALKEY"]
-        .iter()
-        .any(|magic| magic.iter().zip(bytes).all(|(wanted, byte)| wanted == byte))
-}
-
 /// Returns why a type byte is not supported, or `None` if it is.
 pub(in crate::rdb) fn refusal_of_type(magic: Magic, rdb_type: u8) -> Option<String> {
     let what = match rdb_type {

@@ -173,7 +173,8 @@ fn functions_of_either_form() {
     let now = read(&file(&[&library])).expect("is valid");
     assert_eq!(read(&file(&[early])).expect("is valid"), now);
     assert!(now.contains("name=lib"), "{now}");
-    assert_eq!(load(&file(&[&library, &string()]), &Keyspace::new()).functions, 1);
+    let refused = Reader::default().push(&file(&[&library]), &mut Loader::new(DEFAULTS));
+    assert!(refused.is_err_and(|error| error.reason.contains("a function library is refused")));
 }
 
 #[test]

@@ -1,8 +1,13 @@
 //! Creates or replaces a file atomically: it has a temporary name until it is complete.
+//!
+//! A process that is killed meanwhile leaves its temporary file. So each writer locks its file, and the kernel ends
+//! this lock with the process. The next writer of the same path removes the temporary files without a lock.
 
 use crate::lazy_free::drop_lazily;
-use std::fs::{self, File, Metadata, Permissions};
-use std::io;
+use std::ffi::OsStr;
+use std::fs::{self, File, Metadata, Permissions, TryLockError};
+use std::io::{self, ErrorKind};
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
@@ -11,8 +16,9 @@ use tempfile::NamedTempFile;
 const LINKS_MAX: usize = 40;
 /// Length of the random part in the temporary name.
 const NAME_LETTERS: usize = 36;
-/// The mode of a new file, before the umask applies.
-const MODE: u32 = 0o666;
+const SUFFIX: &str = ".tmp";
+/// The mode of a new file. It contains all keys, so other users of the machine must not read it.
+const MODE: u32 = 0o600;
 
 /// A file with a temporary name. Dropping it deletes the file.
 pub struct NewFile {
@@ -38,15 +44,13 @@ impl NewFile {
         let target = resolve_links(path)?;
         let mut name = target.file_name().unwrap_or_default().to_os_string();
         name.push(".");
-        let mode = if old.is_some() { 0o600 } else { MODE };
+        remove_abandoned(folder_of(&target), &name);
         let file = tempfile::Builder::new()
             .prefix(&name)
             .rand_bytes(NAME_LETTERS)
-            .suffix(".tmp")
+            .suffix(SUFFIX)
             // The default function wraps errors of the system, which hides their code.
-            .make_in(folder_of(&target), |path| {
-                File::options().write(true).create_new(true).mode(mode).open(path)
-            })?;
+            .make_in(folder_of(&target), create_locked)?;
         Ok(NewFile { file, target, old })
     }
 
@@ -68,14 +72,72 @@ impl NewFile {
         if let Some(old) = &self.old {
             copy_owner_and_mode(old, self.temporary());
         }
+        // Opened first, so that a lack of descriptors leaves the old file in place.
+        let folder = File::open(folder_of(&self.target))?;
         // An open handle delays the deletion of the replaced file. Deleting a large file takes long, and
         // would block the sync of the folder.
         let replaced = File::open(&self.target);
         self.file.persist(&self.target)?;
-        let synced = File::open(folder_of(&self.target)).and_then(|folder| folder.sync_all());
+        let synced = folder.sync_all();
         drop_lazily(replaced, self.old.map_or(0, |old| old.len() as usize));
         synced
     }
+}
+
+/// Creates a temporary file, and locks it. On a file system without locks, it stays unlocked, and is never removed.
+fn create_locked(path: &Path) -> io::Result<File> {
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(MODE)
+        .open(path)?;
+    // Before the lock, another writer can take the new file for an abandoned one, and remove it. With this error,
+    // `tempfile` tries another name.
+    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !path.try_exists()? {
+        return Err(ErrorKind::AlreadyExists.into());
+    }
+    Ok(file)
+}
+
+/// Removes the temporary files that begin with `prefix` and have no writer. Ignores errors: the next writer tries
+/// again.
+fn remove_abandoned(folder: &Path, prefix: &OsStr) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let name = entry.file_name();
+        let Some(owner) = temporary_of(&name, prefix) else {
+            continue;
+        };
+        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+        let opened = File::options()
+            .read(true)
+            .custom_flags(flags)
+            .open(folder.join(owner));
+        // `opened` keeps its lock until the file is removed, which `create_locked` relies on.
+        let is_abandoned = match &opened {
+            Ok(file) => file.try_lock_shared().is_ok(),
+            Err(error) => error.kind() == ErrorKind::NotFound,
+        };
+        if is_abandoned {
+            drop(fs::remove_file(entry.path()));
+        }
+    }
+}
+
+/// Returns the name of the temporary file that `name` belongs to, or `None` for any other file. It is `name` itself,
+/// except for the parts of a backup of a Redis Cluster, which append a dot and a number.
+fn temporary_of<'n>(name: &'n OsStr, prefix: &OsStr) -> Option<&'n OsStr> {
+    let name = name.as_bytes();
+    let (letters, end) = name
+        .strip_prefix(prefix.as_bytes())?
+        .split_at_checked(NAME_LETTERS)?;
+    let part = end.strip_prefix(SUFFIX.as_bytes())?;
+    let is_own = match part {
+        [] => true,
+        [b'.', number @ ..] => !number.is_empty() && number.iter().all(u8::is_ascii_digit),
+        _ => false,
+    };
+    (is_own && letters.iter().all(u8::is_ascii_alphanumeric))
+        .then(|| OsStr::from_bytes(&name[..name.len() - part.len()]))
 }
 
 /// Copies owner and mode. Ignores errors: only root may change the owner, and some file systems have none.

@@ -1,0 +1,32 @@
+/** Other users of the machine cannot read the data of a store, whatever the umask is. */
+import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { open } from 'holdfast';
+import { expect, onTestFinished, test } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
+
+const modeOf = (path: string): number => statSync(path).mode & 0o777;
+
+test('files and new directories are private, and an existing directory keeps its mode', {
+  timeout: 60_000,
+}, async () => {
+  const umask = process.umask(0);
+  onTestFinished(() => void process.umask(umask));
+  using root = temporaryDirectory();
+  const shared = join(root.path, 'shared');
+  mkdirSync(shared);
+  chmodSync(shared, 0o755);
+  const names = () => readdirSync(shared, { recursive: true, encoding: 'utf8' });
+  const store = await open({
+    dir: join(shared, 'new/data'),
+    snapshotLogBytes: 1024,
+    backup: { dir: join(shared, 'backups') },
+  });
+  await store.set('k', 'x'.repeat(4096));
+  const isComplete = () =>
+    store.lastBackup !== undefined && names().some((name) => /snapshot.*rdb$/.test(name));
+  await expect.poll(isComplete, { timeout: 30_000 }).toBe(true);
+  await store.close();
+  expect(names().filter((name) => (modeOf(join(shared, name)) & 0o077) !== 0)).toEqual([]);
+  expect(modeOf(shared)).toBe(0o755);
+});

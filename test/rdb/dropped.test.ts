@@ -1,0 +1,98 @@
+/** No reader accepts a file and drops a part of it without a word. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { Keyspace, open } from 'holdfast';
+import { checkRdb, convertRdb, diffRdb, rdbJson, restoreRdb, writeRdb } from 'holdfast/rdb';
+import { afterAll, describe, expect, test } from 'vitest';
+import { closePool, requests } from '../../dist/rdb/index.js';
+import { run } from '../cli/run-cli.js';
+import { freePeers } from '../support/cluster.js';
+import { file, smallFile, stringKey } from './build.js';
+import { Temporary } from './temporary.js';
+
+afterAll(closePool);
+
+const COMMAND = '*3\r\n$3\r\nSET\r\n$4\r\nlate\r\n$1\r\n1\r\n';
+const followedBy = (rest: string | Buffer) => Buffer.concat([smallFile(), Buffer.from(rest)]);
+const refusal = (text: string) => ({ code: 'CORRUPT', message: expect.stringContaining(text) });
+
+async function drain(source: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of source);
+}
+
+describe('an append-only file', { timeout: 60_000 }, () => {
+  test('is refused by each reader, which changes nothing', async () => {
+    using temporary = new Temporary();
+    const [path, out] = [temporary.path('appendonly.aof'), temporary.path('out.rdb')];
+    writeFileSync(path, followedBy(COMMAND));
+    const peers = await freePeers(['a']);
+    using keyspace = new Keyspace();
+    await using store = await open({ name: 'a', peers });
+    const readers = [
+      () => keyspace.load(path),
+      () => store.load(path),
+      () => restoreRdb(path, peers.a ?? ''),
+      () => convertRdb(path, out),
+      () => checkRdb(path),
+      () => drain(diffRdb(smallFile(), path)),
+      () => drain(rdbJson(path)),
+      // The full copy of a followed server is verified like this.
+      () => drain(requests(path)),
+    ];
+    for (const read of readers)
+      await expect(read(), String(read)).rejects.toMatchObject(
+        refusal('append-only file, which would be lost'),
+      );
+    expect([keyspace.dbsize(), await store.dbsize(), existsSync(out)]).toEqual([0, 0, false]);
+  });
+
+  test('is no backup for holdfast recover', async () => {
+    using temporary = new Temporary();
+    const path = temporary.path('appendonly.aof');
+    writeFileSync(path, followedBy(COMMAND));
+    const flags = ['--name', 'a', '--peers', 'a=127.0.0.1:1', '--backup', path];
+    expect(await run(['recover', temporary.path('data'), ...flags])).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining('use the result of its SAVE'),
+    });
+  });
+});
+
+test.each([
+  ['followed by the commands of an append-only file', followedBy(`#TS:1700000000\r\n${COMMAND}`)],
+  ['not an RDB file, but an append-only file', Buffer.from(COMMAND)],
+  ['followed by another RDB file', followedBy(smallFile())],
+  ['followed by unknown bytes', followedBy('\0')],
+  ['followed by unknown bytes', followedBy('a'.repeat(40) + COMMAND)],
+])('the reason does not depend on the chunks: %s', async (text, bytes) => {
+  for (const source of [bytes, Readable.from([...bytes].map((byte) => Buffer.of(byte)))])
+    await expect(checkRdb(source)).rejects.toMatchObject(refusal(text));
+});
+
+test('the end mark of a replication stream is no data', async () => {
+  using temporary = new Temporary();
+  using keyspace = new Keyspace();
+  writeFileSync(temporary.path('piped.rdb'), followedBy('0123456789'.repeat(4)));
+  expect(await keyspace.load(temporary.path('piped.rdb'))).toMatchObject({ keys: 5 });
+});
+
+test('a library that cannot be loaded refuses its file', async () => {
+  using temporary = new Temporary();
+  using keyspace = new Keyspace();
+  const path = temporary.path('library.rdb');
+  await writeRdb(path, [{ key: 'k', type: 'string', value: 'v' }], { functions: ['#!lua name=l\nnot Lua'] });
+  await expect(keyspace.load(path)).rejects.toMatchObject(refusal('--drop-functions'));
+  expect(keyspace.dbsize()).toBe(0);
+});
+
+test('data of modules outside of keys is counted', { timeout: 60_000 }, async () => {
+  using temporary = new Temporary();
+  using keyspace = new Keyspace();
+  await using store = await open();
+  const path = temporary.path('module.rdb');
+  // The opcode, the id of a module, the time of the record, and the end of its content.
+  const record = Buffer.from([0xf7, 0x81, ...Array(8).fill(0x10), 2, 2, 0]);
+  writeFileSync(path, file(record, stringKey('k', 'v')));
+  for (const target of [keyspace, store])
+    expect(await target.load(path)).toMatchObject({ keys: 1, moduleData: 1 });
+});
