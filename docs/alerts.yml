@@ -30,7 +30,7 @@ groups:
         expr: holdfast_disk_full == 1
         labels: { severity: critical }
         annotations:
-          summary: Peer {{ $labels.peer }} has no disk space for its log.
+          summary: Peer {{ $labels.peer }} lacks disk space or file descriptors for its log.
           runbook: docs/operations.md#holdfastdiskfull
 
       - alert: HoldfastMemberDown
