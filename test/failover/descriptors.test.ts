@@ -1,5 +1,6 @@
 /** The application takes all file descriptors for a while. Writes wait, reads continue, and nothing fails for ever. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -73,6 +74,27 @@ describe('without free descriptors', { timeout: 120_000 }, () => {
     await a.peer.ask('freeDescriptors');
     await expect.poll(stored, PATIENT).toContain('newcomer');
     expect(await a.peer.ask('call', 'INCR', 'n')).toBe(1);
+  });
+
+  test('commands of Redis clients that need a socket or a file do not end the port', async () => {
+    const { peer, dir } = startProcess();
+    await peer.ask('open', { dir, resp: { port: 0 } });
+    const port = await peer.ask<number>('respPort');
+    const commands = ['BLPOP list 0.01', 'SUBSCRIBE news', 'CLIENT TRACKING ON', 'MONITOR', 'SAVE', 'SYNC'];
+    const sockets = commands.map(() => connect(port, '127.0.0.1').on('error', () => {}));
+    onTestFinished(() => void sockets.map((socket) => socket.destroy()));
+    const send = (socket: Socket, line: string | undefined) =>
+      new Promise((resolve) => socket.once('data', resolve).once('close', resolve).write(`${line}\r\n`));
+    await Promise.all(sockets.map((socket) => send(socket, 'PING')));
+    for (const [at, socket] of sockets.entries()) {
+      // A connection that was closed has freed its descriptor.
+      await peer.ask('hoardDescriptors');
+      await send(socket, commands[at]);
+    }
+    await peer.ask('freeDescriptors');
+    const client = new Redis(port, '127.0.0.1');
+    onTestFinished(() => client.disconnect());
+    expect([await client.incr('n'), await client.blpop('list', 0.01)]).toEqual([1, null]);
   });
 
   test('calls that need a file or a socket fail with IO, and work afterwards', async () => {
