@@ -160,8 +160,8 @@ export class LogFile {
     const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
     const { state, entries, droppedBytes } = recovered;
     try {
-      // The last run may have ended between the rename of a new segment and the sync of the directory, for example
-      // while it waited for a descriptor. A power failure would then remove the segment with all later writes.
+      // The last run may have ended between the rename of a new segment and the sync of the directory.
+      // A power failure would then remove the segment with all later writes.
       if (recovered.segments.at(-1)?.sequence !== position.sequence) syncDirectory(dir);
       const log = new LogFile(dir, options, recovered);
       return { log, hardState: state.hardState, mark: state.mark, entries, droppedBytes };
