@@ -79,7 +79,7 @@ describe('the top level of a library', () => {
 
     using directory = temporaryDirectory();
     await source.save(join(directory.path, 'dump.rdb'));
-    await target.load(join(directory.path, 'dump.rdb'));
-    expect(target.functionList()).toHaveLength(13);
+    await expect(target.load(join(directory.path, 'dump.rdb'))).rejects.toThrow('loading the libraries');
+    expect(target.functionList()).toEqual([]);
   });
 });
