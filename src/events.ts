@@ -144,6 +144,11 @@ export interface StoreEvents {
    */
   snapshotFailed: [{ readonly shard: number; readonly code: string; readonly message: string }];
   /**
+   * This peer has been executing the log entry `index` for 5 s, and the writes of `shard` wait for it. If it does not
+   * end, `holdfast recover --before` removes it.
+   */
+  slowEntry: [{ readonly shard: number; readonly index: number }];
+  /**
    * The Redis client with the address `client` has sent `SHUTDOWN`. The listener decides whether to close the store.
    * Without a listener, the command returns an error.
    */
@@ -177,6 +182,7 @@ export const EVENTS = [
   'backup',
   'backupFailed',
   'snapshotFailed',
+  'slowEntry',
   'shutdown',
   'clientDropped',
   'fault',

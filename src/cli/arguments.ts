@@ -51,6 +51,19 @@ export function limitList(text: string): CollectionLimits {
   }
 }
 
+/** Log entries as `shard:index,...`, at most one for each shard. A single `index` belongs to shard 0. */
+export function entryList(text: string): Map<number, number> {
+  const indexes = new Map<number, number>();
+  for (const part of text.split(',')) {
+    const [, shard = '0', index] = /^(?:(\d{1,4}):)?([1-9]\d{0,14})$/.exec(part) ?? [];
+    if (index === undefined)
+      throw new InvalidArgumentError(`${JSON.stringify(part)} is not index or shard:index.`);
+    if (indexes.has(Number(shard))) throw new InvalidArgumentError(`Shard ${shard} is given twice.`);
+    indexes.set(Number(shard), Number(index));
+  }
+  return indexes;
+}
+
 /** A number of seconds, which may have a fraction. */
 export function seconds(min: number, max: number): (text: string) => number {
   return (text) => {

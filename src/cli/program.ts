@@ -3,7 +3,17 @@ import { Command, Option } from 'commander';
 import type { MemberRequest } from '../cluster/member-changes.js';
 import { withoutCredentials } from '../errors.js';
 import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
-import { address, addresses, limitList, peerList, seconds, size, wholeNumber, yesOrNo } from './arguments.js';
+import {
+  address,
+  addresses,
+  entryList,
+  limitList,
+  peerList,
+  seconds,
+  size,
+  wholeNumber,
+  yesOrNo,
+} from './arguments.js';
 import { withCredentials, withListenerSecurity, withVariable } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
 import { examples, type Finish } from './help.js';
@@ -20,6 +30,7 @@ const TIMEOUT_MS_MAX = 600_000;
 const PORT_MAX = 65_535;
 const BACKUP_SECONDS_MAX = 2_147_483;
 const BACKUPS_MAX = 10_000;
+const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
 
@@ -333,7 +344,17 @@ function recover(finish: Finish): Command {
     .addOption(
       new Option('--peer <host:port>', 'instead of <dir>: a running peer, which continues without stopping')
         .argParser(address)
-        .conflicts(['name', 'backup', 'peers', 'shards', 'limits']),
+        .conflicts(['name', 'backup', 'peers', 'shards', 'limits', 'before', 'list']),
+    )
+    .option(
+      '--list <n>',
+      'only print the last <n> log entries with requests of each shard',
+      wholeNumber(1, LISTED_MAX),
+    )
+    .option(
+      '--before <entries>',
+      'drop an entry that ends or blocks the peers, and all later ones: index or shard:index,...',
+      entryList,
     )
     .option('--backup <file>', 'an RDB file with the data; <dir> must be empty')
     .option('--peers <list>', 'with --backup: all members, as a=host:port,b=host:port,...', peerList)
@@ -368,6 +389,8 @@ function recover(finish: Finish): Command {
           command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
         if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
           command.error('error: --peers, --shards and --limits need --backup');
+        if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
+          command.error('error: use only one of --backup, --before and --list');
         if (backup !== undefined && peers?.[name] === undefined)
           command.error(`error: --backup needs --peers with the address of ${name}`);
         const { recoverCommand } = await import('./recover.js');

@@ -1,6 +1,7 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
 import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { type ListedEntry, lastEntries } from '../cluster/log-listing.js';
 import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/recover.js';
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
@@ -18,6 +19,8 @@ export interface RecoverCommandOptions extends CredentialFlags {
   name: string;
   timeoutMs: number;
   backup?: string;
+  before?: ReadonlyMap<number, number>;
+  list?: number;
   peers?: Record<string, string>;
   shards?: number;
   limits?: Partial<CollectionLimits>;
@@ -28,8 +31,12 @@ const STORE_FILE = /^(identity\.json|shard-\d+)$/;
 
 /** Recovers the directory, and prints what may be lost. Resolves to the exit code. */
 export async function recoverCommand(dir: string, options: RecoverCommandOptions): Promise<number> {
-  const { name, timeoutMs, backup } = options;
-  const peer = { dir, name, timeoutMs, ...(await readCredentials(options)) };
+  const { name, timeoutMs, backup, before, list } = options;
+  if (list !== undefined) {
+    printLine(entryTable(lastEntries(dir, list)));
+    return 0;
+  }
+  const peer = { dir, name, timeoutMs, before, ...(await readCredentials(options)) };
   printLine(backup === undefined ? await ofSurvivor(peer) : await ofBackup(peer, backup, options));
   printLine(`Start ${name} now: it is the only voter.`);
   printLine('Then start the other members with empty directories. They copy the data and vote again.');
@@ -39,11 +46,21 @@ export async function recoverCommand(dir: string, options: RecoverCommandOptions
 async function ofSurvivor(peer: RecoverOptions): Promise<string> {
   if (storeFiles(peer.dir).length === 0)
     throw new HoldfastError('ERR', `${peer.dir} contains no store: check the path, or use --backup`);
-  const rows = (await recoverCluster(peer)).map(({ shard, lastIndex, newestAt }) => {
+  const shards = await recoverCluster(peer);
+  const dropped = shards.flatMap((shard) => shard.dropped);
+  if (peer.before !== undefined) printLine(`These entries were dropped:\n${entryTable(dropped)}`);
+  const rows = shards.map(({ shard, lastIndex, newestAt }) => {
     return [shard, lastIndex, newestAt?.toISOString() ?? 'in the snapshot'];
   });
   const table = tableOf(rows, { head: ['shard', 'last entry', 'written'] });
   return `${table}\nWrites that ${peer.name} did not receive before it stopped are lost.`;
+}
+
+function entryTable(entries: readonly ListedEntry[]): string {
+  const rows = entries.map(({ shard, index, writtenAt, requests, examples }) => {
+    return [`${shard}:${index}`, writtenAt.toISOString(), requests, examples.join('\n')];
+  });
+  return tableOf(rows, { head: ['shard:index', 'written', 'requests', 'for example'] });
 }
 
 async function ofBackup(

@@ -9,6 +9,8 @@ import type { StateMachine } from './state-machine.js';
 
 /** How long one turn of the event loop applies entries. */
 const TURN_MS = 10;
+/** An entry that runs longer is reported, so that an operator knows which one blocks the shard. */
+const SLOW_MS = 5_000;
 
 /** Dependencies of an {@link Applier}. */
 export interface ApplierOptions {
@@ -28,6 +30,8 @@ export interface ApplierOptions {
 interface Executing {
   readonly entry: Entry;
   readonly session: SessionId;
+  /** When the entry counts as slow. Infinite after it was reported. */
+  slowAtMs: number;
 }
 
 /** See the comment at the top of the file. */
@@ -49,6 +53,14 @@ export class Applier {
   /** Whether the state machine executes an entry on another thread. */
   get executing(): boolean {
     return this.#executing !== undefined;
+  }
+
+  /** Returns the index of the entry that is being executed, once, if it has run for more than 5 s. */
+  takeSlow(now: number): LogIndex | undefined {
+    const executing = this.#executing;
+    if (executing === undefined || now < executing.slowAtMs) return undefined;
+    executing.slowAtMs = Number.POSITIVE_INFINITY;
+    return executing.entry.index;
   }
 
   /** Applies these entries after all earlier ones. */
@@ -92,7 +104,7 @@ export class Applier {
       const own = session();
       const result = machine.apply(entry, own);
       if (result === 'pending') {
-        this.#executing = { entry, session: own };
+        this.#executing = { entry, session: own, slowAtMs: clock.now() + SLOW_MS };
         break;
       }
       applied++;

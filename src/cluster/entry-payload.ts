@@ -360,6 +360,22 @@ export function timeOf(payload: Uint8Array): GroupTime | undefined {
   };
 }
 
+/** Returns the requests of callers in an entry payload, each as RESP. Omits those of the leader itself. */
+export function requestsOf(payload: Uint8Array): Buffer[] {
+  const buffer = asBuffer(payload);
+  const requests: Buffer[] = [];
+  for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length; ) {
+    const session = readU64(buffer, at);
+    at += RUN_HEADER_BYTES;
+    for (let count = buffer.readUInt32LE(at - LENGTH_BYTES); count > 0; count--) {
+      const start = at + LENGTH_BYTES;
+      at = start + buffer.readUInt32LE(at);
+      if (session !== 0) requests.push(buffer.subarray(start, at));
+    }
+  }
+  return requests;
+}
+
 /** The outcome of a request. `native/src/replica/outcomes.rs` describes the layout. */
 export interface RequestOutcome {
   readonly kind: 'reply' | 'gone' | 'gap' | 'expired';

@@ -11,6 +11,7 @@ import { shardOfSlot } from './router.js';
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;
 const RECORD_HEADER_BYTES = 6;
+const ARRAY = '*'.charCodeAt(0);
 
 /** The progress of a load. */
 export interface LoadProgress {
@@ -137,12 +138,14 @@ export function* records(piece: Buffer): Generator<KeyRequest> {
   }
 }
 
-/** Returns the arguments of an encoded request. */
+/** Returns the arguments of an encoded request. For a transaction, those of all its commands follow each other. */
 export function argvOfRequest(resp: Buffer): Buffer[] {
   const argv: Buffer[] = [];
-  let at = resp.indexOf('\n') + 1;
+  let at = 0;
   while (at < resp.length) {
+    if (resp[at] === ARRAY) at = resp.indexOf('\n', at) + 1;
     const start = resp.indexOf('\n', at) + 1;
+    if (start <= at) break;
     const end = start + Number(resp.toString('latin1', at + 1, start - 2));
     argv.push(resp.subarray(start, end));
     at = end + 2;

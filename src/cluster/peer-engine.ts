@@ -305,6 +305,9 @@ export class PeerEngine implements Engine {
       case 'snapshotFailed':
         this.#deliver('snapshotFailed', withoutTag(event));
         break;
+      case 'slowEntry':
+        this.#deliver('slowEntry', withoutTag(event));
+        break;
       case 'peer':
         this.#deliver('peer', withoutTag(event));
         break;

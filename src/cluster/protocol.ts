@@ -177,6 +177,7 @@ export type HostEvent =
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
   | ({ readonly event: 'disk' } & DiskNotice)
+  | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
   | { readonly event: 'repair'; readonly path: string }
   | ({ readonly event: 'snapshotFailed'; readonly shard: ShardId } & Failure)
   | {

@@ -12,6 +12,7 @@ import { type Configuration, encodeConfiguration, type Member, memberIdOf } from
 import { majority } from '../raft/quorum.js';
 import { newestTime } from './entry-payload.js';
 import { recoveredFounding, withOnlyVoter } from './founding.js';
+import { type ListedEntry, listEntries } from './log-listing.js';
 
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
@@ -22,6 +23,11 @@ export interface RecoverOptions extends PeerCredentials {
   readonly timeoutMs: number;
   /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
   readonly members?: readonly Member[];
+  /**
+   * For some shards, the index of a log entry that ends or blocks each peer which applies it. This entry and all later
+   * ones of its shard are dropped.
+   */
+  readonly before?: ReadonlyMap<number, number> | undefined;
 }
 
 /** The end of a shard's log. */
@@ -30,6 +36,8 @@ export interface RecoveredShard {
   readonly lastIndex: number;
   /** When the leader appended the newest entry, or undefined if the log contains only a snapshot. */
   readonly newestAt: Date | undefined;
+  /** The entries with requests that `before` has dropped. */
+  readonly dropped: readonly ListedEntry[];
 }
 
 /**
@@ -52,10 +60,15 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     // A survivor that was no member reports its address at its start.
     const { address = '' } = previous.find((member) => member.name === name) ?? {};
     const members = withOnlyVoter(previous, { name, address, id });
-    const shards = Array.from({ length: founding.shards }, (_, shard) => readEnd(dir, shard, founding));
+    const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
+    if (unknown !== undefined)
+      throw new HoldfastError('ERR', `${dir} has no shard ${unknown}: check --before`);
+    const shards = Array.from({ length: founding.shards }, (_, shard) =>
+      readEnd(dir, shard, founding, options.before?.get(shard)),
+    );
     // The new id comes first: a log with a single voter must never meet the previous cluster.
     identity.refound(recoveredFounding(founding, members), members);
-    for (const { shard } of shards) changeMembers(dir, shard, founding, { members, outgoing: [] });
+    for (const end of shards) changeMembers(dir, end, founding, { members, outgoing: [] });
     identity.close(true);
     return shards;
   } finally {
@@ -98,25 +111,39 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
 }
 
-/** Checks the log of a shard, and returns its end. */
-function readEnd(dir: string, shard: number, { logId }: FoundingRecord): RecoveredShard {
-  const { log, entries } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
-  const { lastIndex } = log;
-  log.close();
-  const time = newestTime(entries);
-  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs) };
-}
-
-/** Appends the new members to the log of a shard. */
-function changeMembers(
+/** Checks the log of a shard, and returns its end without the entries from `before` on. */
+function readEnd(
   dir: string,
   shard: number,
+  { logId }: FoundingRecord,
+  before: number | undefined,
+): RecoveredShard {
+  const { log, entries, mark } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
+  const lastIndex = before === undefined ? log.lastIndex : before - 1;
+  log.close();
+  if (lastIndex < mark.index || (before ?? 0) > log.lastIndex) {
+    const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
+    const reason =
+      lastIndex < mark.index
+        ? `the snapshot has applied all up to ${mark.index}`
+        : `it ends at ${log.lastIndex}`;
+    throw new HoldfastError('ERR', `${text}, because ${reason}. See its entries with --list`);
+  }
+  const time = newestTime(entries.slice(0, lastIndex - mark.index));
+  const dropped = listEntries(shard, entries.slice(lastIndex - mark.index));
+  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs), dropped };
+}
+
+/** Writes the new members after `lastIndex`. This removes all later entries in the same step (rule R1). */
+function changeMembers(
+  dir: string,
+  { shard, lastIndex }: RecoveredShard,
   { logId }: FoundingRecord,
   configuration: Configuration,
 ): void {
   const { log, hardState } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
   const entry = {
-    index: log.lastIndex + 1,
+    index: lastIndex + 1,
     term: hardState.term,
     kind: 'configuration',
     data: encodeConfiguration(configuration),

@@ -154,6 +154,9 @@ export class ShardHost {
     this.#own.tick(now, this.#observer.silentMs(now));
     this.#tickClock(now);
     this.#reportLosses();
+    const index = this.#applier.takeSlow(now);
+    if (index !== undefined)
+      this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
     // The other peers commit without this peer's disk, so one of them can lead.
     if (this.#deps.log.full && this.leads) this.transfer(undefined);
     if (this.#proposals.waiting) this.#scheduleFlush();

@@ -371,6 +371,11 @@ function readRecord(path: string): IdentityRecord | undefined {
   return file.identity as IdentityRecord;
 }
 
+/** Returns the founding record in a data directory, or undefined if it has none. Changes no file. */
+export function readFounding(dir: string): FoundingRecord | undefined {
+  return readRecord(join(dir, fileName))?.founding ?? undefined;
+}
+
 /** Returns the founding record of an identity, or undefined if there is none that can be read. */
 function readableFounding(path: string): FoundingRecord | undefined {
   try {

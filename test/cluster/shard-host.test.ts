@@ -439,6 +439,22 @@ describe('a host', () => {
     expect(posted).not.toContainEqual(expect.objectContaining({ type: 'fault' }));
   });
 
+  it('reports the index of an entry that runs for more than 5 s, once', async () => {
+    const { host, machine, posted, tick } = open([1]);
+    const reports = () => posted.filter((sent) => sent.type === 'event' && sent.event.event === 'slowEntry');
+    tick(10);
+    machine.slow = true;
+    host.requests(1, request('SET', 'k', 'v'));
+    await turn();
+    tick(4_900);
+    expect(reports()).toEqual([]);
+    tick(200);
+    tick(6_000);
+    expect(reports()).toEqual([
+      { type: 'event', event: { event: 'slowEntry', shard: 0, index: host.applied + 1 } },
+    ]);
+  });
+
   it('drops the outcomes of an entry if the session expired while it was being executed', async () => {
     const { host, machine, posted, tick } = open([1]);
     tick(10);
