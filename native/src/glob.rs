@@ -6,11 +6,17 @@
 
 /// Whether `pattern` matches the whole `text`.
 pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
+    matches_within(pattern, text, &mut { usize::MAX })
+}
+
+/// As [`matches`], and subtracts the bytes of the pattern that it reads from `steps`. Returns false if none are left.
+pub fn matches_within(pattern: &[u8], text: &[u8], steps: &mut usize) -> bool {
     let (mut p, mut t) = (0, 0);
     // The position after the last star, and the end of the text that this star matches.
     let mut star: Option<(usize, usize)> = None;
-    loop {
+    while *steps > 0 {
         if pattern.get(p) == Some(&b'*') {
+            *steps -= 1;
             p += 1;
             star = Some((p, t));
             if p == pattern.len() {
@@ -21,31 +27,34 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
         let Some(&byte) = text.get(t) else {
             return p == pattern.len();
         };
-        match (step(&pattern[p..], byte), &mut star) {
-            (Some(used), _) => {
+        let (is_match, used) = step(&pattern[p..], byte);
+        *steps = steps.saturating_sub(used.max(1));
+        match (is_match, &mut star) {
+            (true, _) => {
                 p += used;
                 t += 1;
             }
-            (None, Some((after_star, end))) => {
+            (false, Some((after_star, end))) => {
                 *end += 1;
                 (p, t) = (*after_star, *end);
             }
-            (None, None) => return false,
+            (false, None) => return false,
         }
     }
+    false
 }
 
-/// The length of the pattern's first element, which is not a star. `None` if it does not match `byte`.
-fn step(pattern: &[u8], byte: u8) -> Option<usize> {
+/// Whether the pattern's first element, which is not a star, matches `byte`, and the length of this element.
+fn step(pattern: &[u8], byte: u8) -> (bool, usize) {
     match *pattern {
-        [] => None,
-        [b'?', ..] => Some(1),
+        [] => (false, 0),
+        [b'?', ..] => (true, 1),
         [b'[', ref class @ ..] => {
             let (matches, len) = class_matches(class, byte);
-            matches.then_some(1 + len)
+            (matches, 1 + len)
         }
-        [b'\\', literal, ..] => (literal == byte).then_some(2),
-        [literal, ..] => (literal == byte).then_some(1),
+        [b'\\', literal, ..] => (literal == byte, 2),
+        [literal, ..] => (literal == byte, 1),
     }
 }
 

@@ -64,6 +64,21 @@ impl Reply {
         }
     }
 
+    /// Returns the approximate memory of the reply.
+    pub fn bytes(&self) -> usize {
+        let content = match self {
+            Reply::Bulk(bytes) => bytes.len(),
+            Reply::Line(text) => text.len(),
+            Reply::Array(items) | Reply::Set(items) => items.iter().map(Reply::bytes).sum(),
+            Reply::Map(pairs) | Reply::Pairs(pairs) | Reply::ByKey(pairs) => pairs
+                .iter()
+                .map(|(first, second)| first.bytes() + second.bytes())
+                .sum(),
+            _ => 0,
+        };
+        size_of::<Reply>() + content
+    }
+
     /// Returns 1 for true and 0 for false.
     pub fn flag(yes: bool) -> Reply {
         Reply::Int(i64::from(yes))

@@ -23,6 +23,10 @@ pub enum Status {
     NoSuchKey,
     /// The string would be longer than 512 MiB.
     StringTooLong,
+    /// The request has reached its limit of steps.
+    TooManySteps,
+    /// The reply would repeat data until it exceeds its limit.
+    ReplyTooLong,
     /// The number of arguments is wrong for this command (in lower case).
     Arity(String),
     /// The command does not exist. Contains the message of Redis.
@@ -49,6 +53,8 @@ impl Status {
             Status::OutOfRange => "ERR value is out of range, must be positive",
             Status::NoSuchKey => "ERR no such key",
             Status::StringTooLong => "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
+            Status::TooManySteps => "ERR the request needs too many steps; split the work into several calls",
+            Status::ReplyTooLong => "ERR the reply would be too long; request less in one call",
             Status::Text(text) => text,
             Status::Arity(name) => {
                 return format!("ERR wrong number of arguments for '{name}' command").into();

@@ -2,14 +2,14 @@
  * Keeps the memory limit of a leader's process. Before the leader appends requests, it checks its own memory.
  * It then names the keys to evict in the same entry, before the requests. If that is not sufficient, it marks
  * the entry, and all peers refuse the requests that need memory.
+ *
+ * A check before the entry is not sufficient, because a short script or a few `COPY` can add gigabytes. So the
+ * entry also contains the bytes that its requests may add (rule D4).
  */
-import type { NativeRoom } from '../native/addon.js';
 import type { LogIndex } from '../raft/types.js';
-import { encodeControlResp, encodePayload } from './entry-payload.js';
+import { encodeControl, encodeControlResp, encodePayload } from './entry-payload.js';
 import type { GroupTime } from './group-clock.js';
 import type { StateMachine } from './state-machine.js';
-
-const NO_EVICTION: NativeRoom = { full: false, more: false };
 
 /** An entry payload, and the number of the given session runs that it contains. */
 interface Encoded {
@@ -46,12 +46,14 @@ export class Evictions {
     seed: readonly [number, number],
     runs: readonly Uint8Array[],
   ): Encoded {
-    const state = runs.length > 0 ? this.#machine.planEviction() : undefined;
-    const { full, more, eviction } = state ?? NO_EVICTION;
-    const included = more ? [] : runs;
-    this.#evicts = eviction !== undefined;
-    const all = eviction === undefined ? included : [encodeControlResp(eviction), ...included];
-    return { data: encodePayload(version, time, seed, all, full), taken: included.length };
+    const room = runs.length > 0 ? this.#machine.planEviction() : undefined;
+    this.#evicts = room?.eviction !== undefined;
+    if (room === undefined) return { data: encodePayload(version, time, seed, runs), taken: runs.length };
+    const controls = [encodeControl('HOLDFAST.ROOM', room.bytes, this.#machine.applied)];
+    if (room.eviction !== undefined) controls.push(encodeControlResp(room.eviction));
+    const included = room.more ? [] : runs;
+    const data = encodePayload(version, time, seed, [...controls, ...included], room.full);
+    return { data, taken: included.length };
   }
 
   /** The last encoded entry was appended at this index. */

@@ -54,7 +54,7 @@ export interface StateMachine {
   /** Allows or refuses local reads. */
   publishReady(ready: boolean): void;
   /**
-   * Returns what is needed to keep the memory limit before requests are appended, or undefined if nothing is.
+   * Returns what is needed to keep the memory limit before requests are appended, or undefined without a limit.
    */
   planEviction(): NativeRoom | undefined;
   /** Returns when the next key expires by the group clock, or undefined if none does. */

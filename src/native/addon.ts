@@ -229,8 +229,10 @@ export interface NativeReplicaState {
   readonly sessions: Buffer;
 }
 
-/** What a leader must do before it appends requests, because memory is short. */
+/** What a leader with a memory limit must write into an entry before its requests. */
 export interface NativeRoom {
+  /** The bytes that the requests may add: the free memory and the margin. */
+  readonly bytes: number;
   /** Whether requests that need memory must be refused. */
   readonly full: boolean;
   /** Whether `eviction` does not free enough memory. */

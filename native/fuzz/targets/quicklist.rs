@@ -81,7 +81,7 @@ fn apply<L: NodeLimits>(list: &mut Quicklist<L>, model: &mut Vec<Vec<u8>>, op: O
             let end = if from_tail { End::Tail } else { End::Head };
             let limit = usize::from(limit);
             let removed = remove_equal(model, &text.0, limit, from_tail);
-            assert_eq!(list.remove_equal(&text.0, limit, end), removed);
+            assert_eq!(list.remove_equal(&text.0, limit, end, |_| ()), removed);
         }
         Op::Freeze | Op::Thaw(_) => {}
     }

@@ -139,18 +139,28 @@ pub struct MemoryRoom {
     pub more: bool,
     /// The request that evicts keys, if this is necessary.
     pub eviction: Option<Buffer>,
+    /// The bytes that requests may add: the free memory and the margin.
+    pub bytes: f64,
 }
 
-/// Checks the memory limit. Returns null while it is kept.
+/// Checks the memory limit. Returns null if there is none.
 #[napi(catch_unwind)]
 pub fn replica_room(id: u32) -> Result<Option<MemoryRoom>, Refused> {
     let registered = registered(id)?;
     let keyspace = &registered.keyspace;
+    let Some(bytes) = keyspace.room().map(|bytes| bytes as f64) else {
+        return Ok(None);
+    };
     let (victims, pressure) = keyspace.choose_victims();
     let (full, more) = (pressure == Pressure::Full, pressure == Pressure::Tight);
     if victims.is_empty() {
         let eviction = None;
-        return Ok(full.then_some(MemoryRoom { full, more, eviction }));
+        return Ok(Some(MemoryRoom {
+            full,
+            more: false,
+            eviction,
+            bytes,
+        }));
     }
     let name = if keyspace.evicts_expiring() {
         EVICT_EXPIRING
@@ -168,6 +178,7 @@ pub fn replica_room(id: u32) -> Result<Option<MemoryRoom>, Refused> {
         full,
         more,
         eviction: Some(eviction.into()),
+        bytes,
     }))
 }
 

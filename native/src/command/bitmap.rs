@@ -1,8 +1,9 @@
 //! Bitmap commands. `BITFIELD` is in [`super::bitfield`].
 
+use super::Cost::{Builds, Plain, Reports};
 use super::args::{int, is_option};
 use super::{Args, CommandResult, Keys, ONE, Spec, bitfield, grow, read};
-use crate::keyspace::{Class, Db, STRING_BYTES_MAX};
+use crate::keyspace::{Class, Db, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::bits;
@@ -16,15 +17,18 @@ const OPERATION_KEYS: Keys = Keys::Range {
     step: 1,
 };
 
+/// Counting, searching or combining this number of bytes is a step.
+const BYTES_PER_STEP: usize = 64;
+
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("setbit", 4, ONE, setbit).with("RW+access+update"),
-    read("getbit", 3, ONE, getbit).with("fast"),
-    read("bitcount", -2, ONE, bitcount),
-    read("bitpos", -3, ONE, bitpos),
-    grow("bitop", -4, OPERATION_KEYS, bitop).with("OW+update RO+access"),
-    grow("bitfield", -2, ONE, bitfield::bitfield).with("RW+access+update+variable_flags"),
-    read("bitfield_ro", -2, ONE, bitfield::bitfield_ro).with("fast"),
+    grow("setbit", 4, ONE, Builds, setbit).with("RW+access+update"),
+    read("getbit", 3, ONE, Plain, getbit).with("fast"),
+    read("bitcount", -2, ONE, Reports, bitcount),
+    read("bitpos", -3, ONE, Reports, bitpos),
+    grow("bitop", -4, OPERATION_KEYS, Builds, bitop).with("OW+update RO+access"),
+    grow("bitfield", -2, ONE, Builds, bitfield::bitfield).with("RW+access+update+variable_flags"),
+    read("bitfield_ro", -2, ONE, Plain, bitfield::bitfield_ro).with("fast"),
 ];
 
 pub(super) const BAD_OFFSET: Status = Status::Text("ERR bit offset is not an integer or out of range");
@@ -93,13 +97,17 @@ fn bitcount(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return Ok(Reply::Int(0));
     };
     let count = match argv[2..] {
-        [] => bits::count(bytes),
+        [] => {
+            db.charge(bytes.len() / BYTES_PER_STEP)?;
+            bits::count(bytes)
+        }
         [start, end, ref unit @ ..] if unit.len() <= 1 => {
             let (start, end) = (int(start)?, int(end)?);
             if start < 0 && end < 0 && start > end {
                 return Ok(Reply::Int(0));
             }
             let range = bit_range(start, end, bytes.len(), in_bits(unit.first())?);
+            db.charge(range.len() / 8 / BYTES_PER_STEP)?;
             bits::count_within(bytes, range)
         }
         _ => return Err(Status::Syntax),
@@ -124,6 +132,7 @@ fn bitpos(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let end = argv.get(4).map(|arg| int(arg)).transpose()?;
     let range = bit_range(start, end.unwrap_or(-1), bytes.len(), in_bits);
     let found = bits::find_within(bytes, range.clone(), bit);
+    db.charge(found.map_or(range.len(), |at| at - range.start) / 8 / BYTES_PER_STEP)?;
     // Without an end, the string continues with zero bits.
     let padding = !bit && end.is_none() && !range.is_empty();
     let found = found.or(padding.then_some(bytes.len() * 8));
@@ -182,6 +191,8 @@ fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         db.delete(destination);
         return Ok(Reply::Int(0));
     }
+    db.charge(len / WRITTEN_BYTES_PER_STEP + sources.len() * (len / BYTES_PER_STEP))?;
+    db.reserve(len)?;
     let (first, others) = sources.split_first().ok_or(Status::Syntax)?;
     db.put_changed_copy(first, destination, len, |db, result| {
         if operation == Operation::Not {

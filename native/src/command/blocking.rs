@@ -5,6 +5,7 @@
 #[cfg(test)]
 mod tests;
 
+use super::Cost::Plain;
 use super::numkeys::Pop;
 use super::{Args, CommandResult, Keys, Spec, TWO, args, grow, list, write, zset};
 use crate::keyspace::Db;
@@ -20,16 +21,22 @@ const ALL_BUT_LAST: Keys = Keys::Range {
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("blpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, false)).with("@list blocking RW+access+delete"),
-    write("brpop", -3, ALL_BUT_LAST, |db, argv| pop(db, argv, true)).with("@list blocking RW+access+delete"),
-    grow("blmove", 6, TWO, blmove).with("@list blocking RW+access+delete RW+insert"),
-    grow("brpoplpush", 4, TWO, brpoplpush).with("@list blocking RW+access+delete RW+insert"),
-    write("blmpop", -5, Keys::Counted { at: 2 }, blmpop).with("@list blocking RW+access+delete"),
-    write("bzpopmin", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, false))
-        .with("@sortedset blocking fast RW+access+delete"),
-    write("bzpopmax", -3, ALL_BUT_LAST, |db, argv| zpop(db, argv, true))
-        .with("@sortedset blocking fast RW+access+delete"),
-    write("bzmpop", -5, Keys::Counted { at: 2 }, bzmpop).with("@sortedset blocking RW+access+delete"),
+    write("blpop", -3, ALL_BUT_LAST, Plain, |db, argv| pop(db, argv, false))
+        .with("@list blocking RW+access+delete"),
+    write("brpop", -3, ALL_BUT_LAST, Plain, |db, argv| pop(db, argv, true))
+        .with("@list blocking RW+access+delete"),
+    grow("blmove", 6, TWO, Plain, blmove).with("@list blocking RW+access+delete RW+insert"),
+    grow("brpoplpush", 4, TWO, Plain, brpoplpush).with("@list blocking RW+access+delete RW+insert"),
+    write("blmpop", -5, Keys::Counted { at: 2 }, Plain, blmpop).with("@list blocking RW+access+delete"),
+    write("bzpopmin", -3, ALL_BUT_LAST, Plain, |db, argv| {
+        zpop(db, argv, false)
+    })
+    .with("@sortedset blocking fast RW+access+delete"),
+    write("bzpopmax", -3, ALL_BUT_LAST, Plain, |db, argv| {
+        zpop(db, argv, true)
+    })
+    .with("@sortedset blocking fast RW+access+delete"),
+    write("bzmpop", -5, Keys::Counted { at: 2 }, Plain, bzmpop).with("@sortedset blocking RW+access+delete"),
 ];
 
 /// Checks a timeout: seconds with an optional fraction. 0 means no timeout.

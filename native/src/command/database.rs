@@ -3,6 +3,7 @@
 //! `SELECT` belongs to a connection. Each request contains its database, so that sessions and the log have no
 //! such state.
 
+use super::Cost::{PerArgument, Plain};
 use super::args::int;
 use super::{Args, CommandResult, Keys, ONE, Spec, write};
 use crate::keyspace::{Class, DATABASE_PREFIX, DATABASES, Database, Db};
@@ -11,8 +12,8 @@ use crate::status::Status;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("move", 3, ONE, move_).with("fast RW+access+update"),
-    write("swapdb", 3, Keys::All, swapdb).with("fast @dangerous"),
+    write("move", 3, ONE, Plain, move_).with("fast RW+access+update"),
+    write("swapdb", 3, Keys::All, PerArgument(2_000), swapdb).with("fast @dangerous"),
 ];
 
 pub(super) const SAME_OBJECT: Status = Status::Text("ERR source and destination objects are the same");

@@ -2,6 +2,7 @@
 
 pub mod expiry;
 
+use super::Cost::{Plain, Reports};
 use super::args::int;
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, ONE, Spec, grow, read, sample, write};
@@ -10,25 +11,26 @@ use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, HashValue};
+use smallvec::SmallVec;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("hset", -4, ONE, hset).with("fast"),
-    grow("hmset", -4, ONE, hmset).with("fast"),
-    grow("hsetnx", 4, ONE, hsetnx).with("fast RW+insert"),
-    read("hget", 3, ONE, hget).with("fast"),
-    read("hmget", -3, ONE, hmget).with("fast"),
-    read("hgetall", 2, ONE, hgetall).with("unordered"),
-    read("hkeys", 2, ONE, hkeys).with("unordered"),
-    read("hvals", 2, ONE, hvals).with("unordered"),
-    write("hdel", -3, ONE, hdel).with("fast RW+delete"),
-    read("hexists", 3, ONE, hexists).with("fast RO"),
-    read("hlen", 2, ONE, hlen).with("fast RO"),
-    read("hstrlen", 3, ONE, hstrlen).with("fast RO"),
-    grow("hincrby", 4, ONE, hincrby).with("fast RW+access+update"),
-    grow("hincrbyfloat", 4, ONE, hincrbyfloat).with("fast RW+access+update"),
-    read("hrandfield", -2, ONE, hrandfield).with("random"),
-    read("hscan", -3, ONE, hscan).with("random"),
+    grow("hset", -4, ONE, Plain, hset).with("fast"),
+    grow("hmset", -4, ONE, Plain, hmset).with("fast"),
+    grow("hsetnx", 4, ONE, Plain, hsetnx).with("fast RW+insert"),
+    read("hget", 3, ONE, Plain, hget).with("fast"),
+    read("hmget", -3, ONE, Reports, hmget).with("fast"),
+    read("hgetall", 2, ONE, Plain, hgetall).with("unordered"),
+    read("hkeys", 2, ONE, Plain, hkeys).with("unordered"),
+    read("hvals", 2, ONE, Plain, hvals).with("unordered"),
+    write("hdel", -3, ONE, Plain, hdel).with("fast RW+delete"),
+    read("hexists", 3, ONE, Plain, hexists).with("fast RO"),
+    read("hlen", 2, ONE, Plain, hlen).with("fast RO"),
+    read("hstrlen", 3, ONE, Plain, hstrlen).with("fast RO"),
+    grow("hincrby", 4, ONE, Plain, hincrby).with("fast RW+access+update"),
+    grow("hincrbyfloat", 4, ONE, Reports, hincrbyfloat).with("fast RW+access+update"),
+    read("hrandfield", -2, ONE, Reports, hrandfield).with("random"),
+    read("hscan", -3, ONE, Reports, hscan).with("random"),
 ];
 
 /// Sets fields and returns the number of new ones. `name` is the command, for errors.
@@ -67,18 +69,20 @@ fn hsetnx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn hget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    Ok(field_reply(db.get(argv[1])?, argv[2]))
-}
-
-fn field_reply(hash: Option<&HashValue>, field: &[u8]) -> Reply {
-    hash.and_then(|hash| hash.get(field))
-        .map_or(Reply::Null, Reply::from)
+    let value = db.get::<HashValue>(argv[1])?.and_then(|hash| hash.get(argv[2]));
+    Ok(value.map_or(Reply::Null, Reply::from))
 }
 
 fn hmget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let hash = db.get::<HashValue>(argv[1])?;
-    let values = argv[2..].iter().map(|field| field_reply(hash, field));
-    Ok(Reply::Array(values.collect()))
+    let found: SmallVec<[_; 16]> = argv[2..].iter().map(|field| hash?.get(field)).collect();
+    db.check_reply(
+        found
+            .iter()
+            .map(|value| value.map_or(0, |value| value.byte_len())),
+    )?;
+    let replies = found.iter().map(|value| value.map_or(Reply::Null, Reply::from));
+    Ok(Reply::Array(replies.collect()))
 }
 
 fn hgetall(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -162,20 +166,25 @@ fn integer_of(value: Option<Element<'_>>) -> Result<i64, Status> {
 
 fn hincrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let field = argv[2];
+    let mut steps = 0;
+    db.charge(long_double::parse_steps(argv[3]))?;
     let Parsed::Finite(by) = long_double::parse(argv[3])? else {
         return Err(Status::Text("ERR value is NaN or Infinity"));
     };
     let sum = db.upsert(argv[1], |hash: &mut HashValue| {
         let old = hash.get(field).unwrap_or(Element::Int(0));
-        let old = long_double::parse(old.as_bytes(&mut itoa::Buffer::new()))
-            .map_err(|_| Status::Text("ERR hash value is not a float"))?;
+        let old = old.to_cow();
+        steps += long_double::parse_steps(&old);
+        let old = long_double::parse(&old).map_err(|_| Status::Text("ERR hash value is not a float"))?;
         let sum = match old {
             Parsed::Finite(old) => old.plus(by).ok_or(Status::NotFinite)?.format().into_bytes(),
             Parsed::Infinite => return Err(Status::NotFinite),
         };
+        steps += long_double::parse_steps(&sum);
         hash.set_value(field, &sum);
         Ok(sum)
     })?;
+    db.record_steps(steps);
     if sum.is_ok() {
         db.notify(Class::Hash, "hincrbyfloat", argv[1]);
     }
@@ -187,7 +196,10 @@ fn hrandfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let len = db.get::<HashValue>(argv[1])?.map_or(0, HashValue::len);
     let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
     let hash = db.get::<HashValue>(argv[1])?;
-    let mut chosen = positions.into_iter().filter_map(|position| hash?.nth(position));
+    let len = |(field, value): &(Element<'_>, Element<'_>)| {
+        field.byte_len() + usize::from(with_values) * value.byte_len()
+    };
+    let mut chosen = sample::elements(db, positions, |position| hash?.nth(position), len)?;
     Ok(match count {
         None => chosen.next().map_or(Reply::Null, |(field, _)| field.into()),
         Some(_) if with_values => Reply::Pairs(chosen.map(pair).collect()),
@@ -201,13 +213,15 @@ fn hscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let (options, has_no_values) = ScanOptions::parse_for_hash(&argv[3..])?;
+    let mut filter = options.filter(db);
     let mut found = Vec::new();
     let next = hash.scan(cursor, options.count, &mut |field, value| {
-        if options.wants(field.as_bytes(&mut itoa::Buffer::new())) {
+        if filter.wants(field.as_bytes(&mut itoa::Buffer::new())) {
             found.push(field.into());
             found.extend((!has_no_values).then(|| value.into()));
         }
     });
+    filter.finish(db)?;
     scan::reply(next, found)
 }
 

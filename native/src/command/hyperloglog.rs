@@ -4,6 +4,7 @@
 //! `PFCOUNT` only reads. Redis stores the computed cardinality in the sketch. Here a read may run on any
 //! peer, and all peers must have the same bytes.
 
+use super::Cost::{Builds, PerArgument};
 use super::args::is_option;
 use super::{Args, CommandResult, Keys, ONE, REST, SECOND, Spec, grow, read};
 use crate::keyspace::{Class, Db, Expiry};
@@ -12,13 +13,18 @@ use crate::status::Status;
 use crate::structure::hyperloglog::{self as sketch, Encoding, Fault, REGISTERS, Sketch};
 use std::slice::from_ref;
 
+/// Steps for a pass over the registers of a sketch.
+const MERGE_STEPS: usize = 4000;
+/// The size of a dense sketch, without its short header.
+const DENSE_BYTES: usize = REGISTERS * 6 / 8;
+
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("pfadd", -2, ONE, pfadd).with("fast RW+insert"),
-    read("pfcount", -2, REST, pfcount),
-    grow("pfmerge", -2, REST, pfmerge).with("RW+access+insert RO+access"),
-    grow("pfdebug", 3, SECOND, pfdebug).with("admin RW+access"),
-    read("pfselftest", 1, Keys::None, pfselftest).with("admin"),
+    grow("pfadd", -2, ONE, PerArgument(64), pfadd).with("fast RW+insert"),
+    read("pfcount", -2, REST, PerArgument(MERGE_STEPS / 2), pfcount),
+    grow("pfmerge", -2, REST, Builds, pfmerge).with("RW+access+insert RO+access"),
+    grow("pfdebug", 3, SECOND, Builds, pfdebug).with("admin RW+access"),
+    read("pfselftest", 1, Keys::None, PerArgument(500_000), pfselftest).with("admin"),
 ];
 
 fn refused(fault: Fault) -> Status {
@@ -94,6 +100,7 @@ pub fn cache_cardinality(db: &mut Db<'_>, key: &[u8]) -> CommandResult {
 }
 
 fn pfmerge(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    db.charge(MERGE_STEPS * argv.len())?;
     let mut registers = [0; REGISTERS];
     let mut dense = false;
     for key in &argv[1..] {
@@ -114,6 +121,7 @@ fn pfmerge(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         merged.raise(register, value);
     }
     merged.invalidate_cardinality();
+    db.reserve(merged.bytes().len().saturating_sub(db.lengths(destination).0))?;
     db.put_string(destination, merged.bytes(), Expiry::Keep);
     db.notify(Class::String, "pfadd", destination);
     Ok(Reply::OK)
@@ -124,6 +132,7 @@ fn pfdebug(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let bytes = db
         .string(key)?
         .ok_or(Status::Text("ERR The specified key does not exist"))?;
+    db.charge(MERGE_STEPS)?;
     let mut sketch = Sketch::read(bytes).map_err(refused)?;
     let was_sparse = sketch.is_sparse();
     let reply = if is_option(subcommand, "ENCODING") {
@@ -146,6 +155,7 @@ fn pfdebug(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     };
     // As in Redis, GETREG converts the sketch too. Unlike Redis, it reports the changed bytes.
     if was_sparse {
+        db.reserve(DENSE_BYTES)?;
         sketch.make_dense();
         db.put_string(key, sketch.bytes(), Expiry::Keep);
         db.notify(Class::String, "pfadd", key);

@@ -4,12 +4,12 @@
 //! `MIGRATE`, because keys stay in their shard. `WAIT` and `WAITAOF` are not needed: a majority has
 //! every acknowledged write.
 
+use super::Cost::{Builds, Plain, Reports};
 use super::args::{self, int, is_option};
 use super::database::{SAME_OBJECT, parse_database};
 use super::expiry::{self, Unit};
-use super::scan::{self, ScanOptions};
+use super::scan::{self, Filter, ScanOptions};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
-use crate::glob;
 use crate::keyspace::{Class, Db, EntryView, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -17,38 +17,38 @@ use smallvec::SmallVec;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("del", -2, REST, del).with("RM+delete multi_shard/agg_sum"),
-    write("unlink", -2, REST, del).with("fast RM+delete multi_shard/agg_sum"),
-    read("exists", -2, REST, exists).with("fast RO multi_shard/agg_sum"),
-    read("touch", -2, REST, touch).with("fast RO multi_shard/agg_sum"),
-    read("type", 2, ONE, type_).with("fast RO"),
-    write("expire", -3, ONE, |db, argv| {
+    write("del", -2, REST, Plain, del).with("RM+delete multi_shard/agg_sum"),
+    write("unlink", -2, REST, Plain, del).with("fast RM+delete multi_shard/agg_sum"),
+    read("exists", -2, REST, Plain, exists).with("fast RO multi_shard/agg_sum"),
+    read("touch", -2, REST, Plain, touch).with("fast RO multi_shard/agg_sum"),
+    read("type", 2, ONE, Plain, type_).with("fast RO"),
+    write("expire", -3, ONE, Plain, |db, argv| {
         expire(db, argv, Unit::Seconds, "expire")
     })
     .with("fast"),
-    write("pexpire", -3, ONE, |db, argv| {
+    write("pexpire", -3, ONE, Plain, |db, argv| {
         expire(db, argv, Unit::Milliseconds, "pexpire")
     })
     .with("fast"),
-    write("expireat", -3, ONE, |db, argv| {
+    write("expireat", -3, ONE, Plain, |db, argv| {
         expire(db, argv, Unit::UnixSeconds, "expireat")
     })
     .with("fast"),
-    write("pexpireat", -3, ONE, |db, argv| {
+    write("pexpireat", -3, ONE, Plain, |db, argv| {
         expire(db, argv, Unit::UnixMilliseconds, "pexpireat")
     })
     .with("fast"),
-    read("ttl", 2, ONE, ttl).with("fast random"),
-    read("pttl", 2, ONE, pttl).with("fast random"),
-    read("expiretime", 2, ONE, expiretime).with("fast"),
-    read("pexpiretime", 2, ONE, pexpiretime).with("fast"),
-    write("persist", 2, ONE, persist).with("fast"),
-    write("rename", 3, TWO, rename).with("RW+access+delete OW+update"),
-    write("renamenx", 3, TWO, renamenx).with("fast RW+access+delete OW+insert"),
-    grow("copy", -3, TWO, copy).with("RO+access OW+update"),
-    read("scan", -2, Keys::All, scan).with("random special/"),
-    read("keys", 2, Keys::All, keys).with("@dangerous all_shards/ unordered"),
-    read("randomkey", 1, Keys::All, randomkey).with("all_shards/ random"),
+    read("ttl", 2, ONE, Plain, ttl).with("fast random"),
+    read("pttl", 2, ONE, Plain, pttl).with("fast random"),
+    read("expiretime", 2, ONE, Plain, expiretime).with("fast"),
+    read("pexpiretime", 2, ONE, Plain, pexpiretime).with("fast"),
+    write("persist", 2, ONE, Plain, persist).with("fast"),
+    write("rename", 3, TWO, Plain, rename).with("RW+access+delete OW+update"),
+    write("renamenx", 3, TWO, Plain, renamenx).with("fast RW+access+delete OW+insert"),
+    grow("copy", -3, TWO, Builds, copy).with("RO+access OW+update"),
+    read("scan", -2, Keys::All, Reports, scan).with("random special/"),
+    read("keys", 2, Keys::All, Reports, keys).with("@dangerous all_shards/ unordered"),
+    read("randomkey", 1, Keys::All, Plain, randomkey).with("all_shards/ random"),
 ];
 
 fn del(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -229,6 +229,11 @@ fn copy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     if !db.exists(argv[1]) || (db.in_database(target, |db| db.exists(argv[2])) && !replace) {
         return Ok(Reply::Int(0));
     }
+    db.charge_copy(argv[1], true)?;
+    if target != db.database() {
+        // A script measures only the names in its selected database.
+        db.record_growth(argv[2].len());
+    }
     db.copy(argv[1], target, argv[2]);
     db.in_database(target, |db| db.notify(Class::Generic, "copy_to", argv[2]));
     Ok(Reply::Int(1))
@@ -252,23 +257,27 @@ fn scan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
     }
     let options = ScanOptions::parse(&rest)?;
+    let mut filter = options.filter(db);
     let mut found = Vec::new();
     let next = db.scan(cursor, options.count, |key, view| {
         let fits = type_name.is_none_or(|name| name.eq_ignore_ascii_case(type_of(view).as_bytes()));
-        if fits && options.wants(key) {
+        if filter.wants(key) && fits {
             found.push(Reply::bulk(key));
         }
     });
+    filter.finish(db)?;
     scan::reply(next, found)
 }
 
 fn keys(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut found = Vec::new();
+    let mut filter = Filter::new(db, Some(argv[1]));
     db.scan(0, usize::MAX, |key, _| {
-        if glob::matches(argv[1], key) {
+        if filter.wants(key) {
             found.push(Reply::bulk(key));
         }
     });
+    filter.finish(db)?;
     Ok(Reply::Array(found))
 }
 

@@ -170,6 +170,7 @@ pub(super) fn lcs(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
         ));
     }
+    db.charge(cells as usize)?;
     let table = Table::new(first, second, !options.length);
     if options.length {
         return Ok(Reply::count(table.length));

@@ -3,34 +3,47 @@
 #[cfg(test)]
 mod tests;
 
+use super::Cost::{Plain, Reports};
 use super::numkeys::Pop;
 use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, write};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::listpack::packed_form;
-use crate::value::ListValue;
 use crate::value::list::End;
+use crate::value::{Element, ListValue};
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("lpush", -3, ONE, |db, argv| push(db, argv, End::Head)).with("fast RW+insert"),
-    grow("rpush", -3, ONE, |db, argv| push(db, argv, End::Tail)).with("fast RW+insert"),
-    grow("lpushx", -3, ONE, |db, argv| push_if_there(db, argv, End::Head)).with("fast RW+insert"),
-    grow("rpushx", -3, ONE, |db, argv| push_if_there(db, argv, End::Tail)).with("fast RW+insert"),
-    write("lpop", -2, ONE, |db, argv| pop(db, argv, "lpop", End::Head)).with("fast RW+access+delete"),
-    write("rpop", -2, ONE, |db, argv| pop(db, argv, "rpop", End::Tail)).with("fast RW+access+delete"),
-    write("lmpop", -4, Keys::Counted { at: 1 }, lmpop).with("RW+access+delete"),
-    read("llen", 2, ONE, llen).with("fast RO"),
-    read("lrange", 4, ONE, lrange),
-    read("lindex", 3, ONE, lindex),
-    grow("lset", 4, ONE, lset),
-    write("lrem", 4, ONE, lrem).with("RW+delete"),
-    write("ltrim", 4, ONE, ltrim).with("RW+delete"),
-    grow("linsert", 5, ONE, linsert).with("RW+insert"),
-    grow("lmove", 5, TWO, lmove).with("RW+access+delete RW+insert"),
-    grow("rpoplpush", 3, TWO, rpoplpush).with("RW+access+delete RW+insert"),
-    read("lpos", -3, ONE, lpos),
+    grow("lpush", -3, ONE, Plain, |db, argv| push(db, argv, End::Head)).with("fast RW+insert"),
+    grow("rpush", -3, ONE, Plain, |db, argv| push(db, argv, End::Tail)).with("fast RW+insert"),
+    grow("lpushx", -3, ONE, Plain, |db, argv| {
+        push_if_there(db, argv, End::Head)
+    })
+    .with("fast RW+insert"),
+    grow("rpushx", -3, ONE, Plain, |db, argv| {
+        push_if_there(db, argv, End::Tail)
+    })
+    .with("fast RW+insert"),
+    write("lpop", -2, ONE, Plain, |db, argv| {
+        pop(db, argv, "lpop", End::Head)
+    })
+    .with("fast RW+access+delete"),
+    write("rpop", -2, ONE, Plain, |db, argv| {
+        pop(db, argv, "rpop", End::Tail)
+    })
+    .with("fast RW+access+delete"),
+    write("lmpop", -4, Keys::Counted { at: 1 }, Plain, lmpop).with("RW+access+delete"),
+    read("llen", 2, ONE, Plain, llen).with("fast RO"),
+    read("lrange", 4, ONE, Reports, lrange),
+    read("lindex", 3, ONE, Reports, lindex),
+    grow("lset", 4, ONE, Reports, lset),
+    write("lrem", 4, ONE, Reports, lrem).with("RW+delete"),
+    write("ltrim", 4, ONE, Plain, ltrim).with("RW+delete"),
+    grow("linsert", 5, ONE, Reports, linsert).with("RW+insert"),
+    grow("lmove", 5, TWO, Plain, lmove).with("RW+access+delete RW+insert"),
+    grow("rpoplpush", 3, TWO, Plain, rpoplpush).with("RW+access+delete RW+insert"),
+    read("lpos", -3, ONE, Reports, lpos),
 ];
 
 fn push_event(end: End) -> &'static str {
@@ -112,12 +125,58 @@ fn llen(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::count(list.map_or(0, ListValue::len)))
 }
 
+/// The steps to find the element at `index`: a walk over nodes from the nearer end, and one within a node. The
+/// nodes of a list are equal on all peers, because snapshots contain them as they are.
+fn seek_steps(list: &ListValue, index: usize) -> usize {
+    const WALKED_PER_STEP: usize = 8;
+    let distance = index.min(list.len().saturating_sub(index));
+    let nodes = list.packs().len().max(1);
+    (distance.min(nodes) + distance.min(list.len() / nodes)) / WALKED_PER_STEP
+}
+
+/// Compares the elements of a list with a text, and counts the work until the search ends.
+struct Comparer<'t> {
+    wanted: Element<'t>,
+    elements: usize,
+    bytes: usize,
+}
+
+impl<'t> Comparer<'t> {
+    fn new(text: &'t [u8]) -> Comparer<'t> {
+        Comparer {
+            wanted: packed_form(text),
+            elements: 0,
+            bytes: 0,
+        }
+    }
+
+    fn matches(&mut self, element: Element<'_>) -> bool {
+        self.elements += 1;
+        if let (Element::Bytes(found), Element::Bytes(wanted)) = (element, self.wanted)
+            && found.len() == wanted.len()
+        {
+            self.bytes += found.len();
+        }
+        element == self.wanted
+    }
+
+    fn steps(&self) -> usize {
+        search_steps(self.elements, self.bytes)
+    }
+}
+
+/// The steps to compare `elements` with a total of `bytes`.
+fn search_steps(elements: usize, bytes: usize) -> usize {
+    elements / 2 + bytes / 128
+}
+
 fn lrange(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let ends = index_range::ends(argv[2], argv[3])?;
     let Some(list) = db.get::<ListValue>(argv[1])? else {
         return Ok(Reply::Array(Vec::new()));
     };
     let wanted = index_range::indexes(ends, list.len());
+    db.charge(seek_steps(list, wanted.start))?;
     let mut found = Vec::with_capacity(wanted.len());
     let elements = list.iter_from(wanted.start).take(wanted.len());
     found.extend(elements.map(|element| Reply::Bulk(element.to_vec())));
@@ -129,7 +188,9 @@ fn lindex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let Some(list) = db.get::<ListValue>(argv[1])? else {
         return Ok(Reply::Null);
     };
-    let found = index_range::index(args::int(argv[2])?, list.len()).and_then(|index| list.get(index));
+    let index = index_range::index(args::int(argv[2])?, list.len());
+    db.charge(seek_steps(list, index.unwrap_or(0)))?;
+    let found = index.and_then(|index| list.get(index));
     Ok(found.map_or(Reply::Null, |element| Reply::Bulk(element.to_vec())))
 }
 
@@ -138,6 +199,7 @@ fn lset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return Err(Status::NoSuchKey);
     };
     let index = index_range::index(args::int(argv[2])?, list.len()).ok_or(Status::IndexOutOfRange)?;
+    db.charge(seek_steps(list, index))?;
     db.edit(argv[1], |list: &mut ListValue| list.set(index, argv[3]))?;
     db.notify(Class::List, "lset", argv[1]);
     Ok(Reply::OK)
@@ -150,9 +212,16 @@ fn lrem(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         Ok(0) | Err(_) => usize::MAX,
         Ok(limit) => limit,
     };
+    let mut steps = 0;
     let removed = db.edit(argv[1], |list: &mut ListValue| {
-        list.remove_equal(argv[3], limit, end)
+        // After a removal, the list looks for nodes that it can merge.
+        steps += list.packs().len() / 2;
+        list.remove_equal(argv[3], limit, end, |node| {
+            let compared_bytes = node.as_bytes().len().min(node.len() * argv[3].len());
+            steps += 1 + search_steps(node.len(), compared_bytes);
+        })
     })?;
+    db.record_steps(steps);
     db.notify_removal(Class::List, "lrem", argv[1], removed.unwrap_or(0));
     Ok(Reply::count(removed.unwrap_or(0)))
 }
@@ -174,12 +243,13 @@ fn linsert(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         arg if args::is_option(arg, "AFTER") => 1,
         _ => return Err(Status::Syntax),
     };
-    let pivot = packed_form(argv[3]);
+    let mut pivot = Comparer::new(argv[3]);
     let len = db.edit(argv[1], |list: &mut ListValue| {
-        let found = list.iter().position(|element| element == pivot)?;
+        let found = list.iter().position(|element| pivot.matches(element))?;
         list.insert(found + offset, argv[4]);
         Some(list.len())
     })?;
+    db.record_steps(pivot.steps());
     if len.flatten().is_some() {
         db.notify(Class::List, "linsert", argv[1]);
     }
@@ -288,10 +358,9 @@ fn parse_search(options: &[&[u8]]) -> Result<Search, Status> {
     Ok(search)
 }
 
-fn op_search(list: &ListValue, text: &[u8], search: &Search) -> Vec<usize> {
-    let wanted = packed_form(text);
+fn op_search(list: &ListValue, wanted: &mut Comparer<'_>, search: &Search) -> Vec<usize> {
     let limit = search.count.unwrap_or(1);
-    let matches = |(index, element)| (element == wanted).then_some(index);
+    let matches = |(index, element)| wanted.matches(element).then_some(index);
     if search.backwards {
         let last = list.len() - 1;
         let elements = list.iter_rev().enumerate().take(search.compared_max);
@@ -310,7 +379,9 @@ fn op_search(list: &ListValue, text: &[u8], search: &Search) -> Vec<usize> {
 fn lpos(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let search = parse_search(&argv[3..])?;
     let list = db.get::<ListValue>(argv[1])?;
-    let found = list.map_or(Vec::new(), |list| op_search(list, argv[2], &search));
+    let mut wanted = Comparer::new(argv[2]);
+    let found = list.map_or(Vec::new(), |list| op_search(list, &mut wanted, &search));
+    db.record_steps(wanted.steps());
     let mut found = found.into_iter().map(Reply::count);
     Ok(match search.count {
         Some(_) => Reply::Array(found.collect()),

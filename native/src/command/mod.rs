@@ -8,6 +8,7 @@ pub mod args;
 mod bitfield;
 mod bitmap;
 mod blocking;
+mod cost;
 mod database;
 mod execute;
 mod expiry;
@@ -45,6 +46,7 @@ mod watch;
 pub mod zset;
 
 pub use crate::keyspace::OUT_OF_MEMORY;
+pub use cost::Cost;
 pub use database::{origin_of, parse_database, split_database};
 pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, fast_key, find, grows, known, resolve,
@@ -170,6 +172,8 @@ pub struct Spec {
     pub keys: Keys,
     /// The segments that are locked.
     pub locks: Locks,
+    /// How the work and the memory of the command are counted.
+    pub cost: Cost,
     /// The function of the command. Callers use [`Spec::run`].
     pub(crate) handler: Handler,
     /// What `COMMAND` and ACLs need in addition to the other fields: flags, categories, tips, and the use of
@@ -211,7 +215,7 @@ impl Spec {
 }
 
 /// A row for a command that only reads.
-pub const fn read(name: &'static str, arity: i32, keys: Keys, handler: Handler) -> Spec {
+pub const fn read(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
     Spec {
         name,
         arity,
@@ -219,6 +223,7 @@ pub const fn read(name: &'static str, arity: i32, keys: Keys, handler: Handler) 
         grows: Grows::Never,
         keys,
         locks: Locks::Keys,
+        cost,
         handler,
         traits: "",
         subcommands: &[],
@@ -228,18 +233,18 @@ pub const fn read(name: &'static str, arity: i32, keys: Keys, handler: Handler) 
 }
 
 /// A row for a command that may write, but needs no memory.
-pub const fn write(name: &'static str, arity: i32, keys: Keys, handler: Handler) -> Spec {
+pub const fn write(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
     Spec {
         write: true,
-        ..read(name, arity, keys, handler)
+        ..read(name, arity, keys, cost, handler)
     }
 }
 
 /// A row for a command that may write and need memory.
-pub const fn grow(name: &'static str, arity: i32, keys: Keys, handler: Handler) -> Spec {
+pub const fn grow(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
     Spec {
         grows: Grows::Always,
-        ..write(name, arity, keys, handler)
+        ..write(name, arity, keys, cost, handler)
     }
 }
 

@@ -1,5 +1,6 @@
 //! `OBJECT` and `MEMORY USAGE`.
 
+use super::Cost::{PerArgument, Plain};
 use super::args::{int, is_option};
 use super::subcommand::{dispatch, help};
 use super::{Args, CommandResult, Keys, SECOND, Spec, read};
@@ -9,20 +10,23 @@ use crate::status::Status;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    read("object", -2, SECOND, |db, argv| dispatch(db, argv, OBJECT))
+    read("object", -2, SECOND, Plain, |db, argv| dispatch(db, argv, OBJECT))
         .with("@keyspace random RO")
         .subcommands(OBJECT),
-    read("memory", -2, SECOND, |db, argv| dispatch(db, argv, MEMORY)).subcommands(MEMORY),
+    read("memory", -2, SECOND, PerArgument(64), |db, argv| {
+        dispatch(db, argv, MEMORY)
+    })
+    .subcommands(MEMORY),
 ];
 
 const OBJECT: &[Spec] = &[
-    read("encoding", 3, SECOND, object),
-    read("freq", 3, SECOND, access),
-    read("idletime", 3, SECOND, access),
-    read("refcount", 3, SECOND, object),
-    read("help", 2, Keys::None, |_, _| help(OBJECT_HELP)),
+    read("encoding", 3, SECOND, Plain, object),
+    read("freq", 3, SECOND, Plain, access),
+    read("idletime", 3, SECOND, Plain, access),
+    read("refcount", 3, SECOND, Plain, object),
+    read("help", 2, Keys::None, Plain, |_, _| help(OBJECT_HELP)),
 ];
-const MEMORY: &[Spec] = &[read("usage", -3, SECOND, usage).with("RO")];
+const MEMORY: &[Spec] = &[read("usage", -3, SECOND, PerArgument(64), usage).with("RO")];
 
 const OBJECT_HELP: &[&str] = &[
     "OBJECT <subcommand> [<key>]. Subcommands are:",

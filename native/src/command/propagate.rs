@@ -81,7 +81,7 @@ impl Spec {
         if self.write && (db.backlog().is_active() || self.locks == Locks::Nothing) {
             return self.run_and_propagate(db, argv);
         }
-        (self.handler)(db, argv)
+        self.call_handler(db, argv)
     }
 
     #[cold]
@@ -92,7 +92,7 @@ impl Spec {
                 .for_each(|key| db.remove_if_expired(key));
         }
         let writes = db.writes();
-        let reply = (self.handler)(db, argv)?;
+        let reply = self.call_handler(db, argv)?;
         if db.backlog().is_active() && (db.writes() > writes || KEYLESS.contains(&self.name)) {
             match rule_of(self.name) {
                 Some(rule) => rule(db, argv, &reply),

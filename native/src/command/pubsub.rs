@@ -1,5 +1,6 @@
 //! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
 
+use super::Cost::Plain;
 use super::subcommand::{dispatch, help, misused};
 use super::{Args, CommandResult, Keys, ONE, Spec, read, write};
 use crate::glob;
@@ -9,12 +10,19 @@ use crate::reply::Reply;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("publish", 3, Keys::None, |db, argv| publish(db, argv, Channel)).with("pubsub loading stale fast"),
-    write("spublish", 3, ONE, |db, argv| publish(db, argv, ShardChannel))
-        .with("pubsub loading stale fast not_key"),
-    read("pubsub", -2, Keys::None, |db, argv| dispatch(db, argv, PUBSUB))
-        .with("pubsub loading stale")
-        .subcommands(PUBSUB),
+    write("publish", 3, Keys::None, Plain, |db, argv| {
+        publish(db, argv, Channel)
+    })
+    .with("pubsub loading stale fast"),
+    write("spublish", 3, ONE, Plain, |db, argv| {
+        publish(db, argv, ShardChannel)
+    })
+    .with("pubsub loading stale fast not_key"),
+    read("pubsub", -2, Keys::None, Plain, |db, argv| {
+        dispatch(db, argv, PUBSUB)
+    })
+    .with("pubsub loading stale")
+    .subcommands(PUBSUB),
 ];
 
 const HELP: &[&str] = &[
@@ -38,18 +46,22 @@ fn publish(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
 }
 
 const PUBSUB: &[Spec] = &[
-    read("channels", -2, Keys::None, |db, argv| channels(db, argv, Channel)),
-    read("numsub", -2, Keys::None, |db, argv| counts(db, argv, Channel)),
-    read("shardchannels", -2, Keys::None, |db, argv| {
+    read("channels", -2, Keys::None, Plain, |db, argv| {
+        channels(db, argv, Channel)
+    }),
+    read("numsub", -2, Keys::None, Plain, |db, argv| {
+        counts(db, argv, Channel)
+    }),
+    read("shardchannels", -2, Keys::None, Plain, |db, argv| {
         channels(db, argv, ShardChannel)
     }),
-    read("shardnumsub", -2, Keys::None, |db, argv| {
+    read("shardnumsub", -2, Keys::None, Plain, |db, argv| {
         counts(db, argv, ShardChannel)
     }),
-    read("numpat", 2, Keys::None, |db, _| {
+    read("numpat", 2, Keys::None, Plain, |db, _| {
         Ok(Reply::count(db.broker().name_count(Pattern)))
     }),
-    read("help", 2, Keys::None, |_, _| help(HELP)),
+    read("help", 2, Keys::None, Plain, |_, _| help(HELP)),
 ];
 
 fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {

@@ -1,8 +1,11 @@
 //! `DUMP` and `RESTORE`.
 
+use super::Cost::{Builds, Reports};
 use super::args::{int, is_option};
 use super::{Args, CommandResult, ONE, Spec, grow, read};
-use crate::keyspace::{Class, DATABASES, Db, Expiry, Keyspace, SEGMENTS, Usage};
+use crate::keyspace::{
+    Class, DATABASES, Db, EntryView, Expiry, Keyspace, SEGMENTS, Usage, WRITTEN_BYTES_PER_STEP, size_within,
+};
 use crate::rdb::load::Built;
 use crate::rdb::payload::{self, PayloadError};
 use crate::reply::Reply;
@@ -11,18 +14,22 @@ use std::iter::repeat;
 
 /// The family.
 pub const COMMANDS: &[Spec] = &[
-    read("dump", 2, ONE, dump).with("random"),
-    grow("restore", -4, ONE, restore).with("@dangerous OW+update"),
+    read("dump", 2, ONE, Reports, dump).with("random"),
+    grow("restore", -4, ONE, Builds, restore).with("@dangerous OW+update"),
 ];
 
 fn dump(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
-    Ok(match db.view(args[1]) {
-        Some(content) if db.is_in_replicated_script() => {
-            Reply::Bulk(payload::dump_elements(content, db.wall_offset()))
-        }
-        Some(content) => Reply::Bulk(payload::dump(content, db.wall_offset())),
-        None => Reply::Null,
-    })
+    let Some(content) = db.view(args[1]) else {
+        return Ok(Reply::Null);
+    };
+    // The payload is compressed, so the size of the reply does not show the work.
+    db.charge_copy(args[1], false)?;
+    let encode = if db.is_in_replicated_script() {
+        payload::dump_elements
+    } else {
+        payload::dump
+    };
+    Ok(Reply::Bulk(encode(content, db.wall_offset())))
 }
 
 /// Replaces each collection with the result of saving and loading it. The keyspace must have no log.
@@ -63,11 +70,7 @@ fn restore(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
     }
     let ttl = int(ttl)?;
     let expiry = expiry_of(ttl, options.absolute, db)?;
-    let built =
-        payload::restore(payload, db.limits(), db.wall_offset()).map_err(|refusal| match refusal {
-            PayloadError::Footer => Status::Text("ERR DUMP payload version or checksum are wrong"),
-            PayloadError::Value(_) => Status::Text("ERR Bad data format"),
-        })?;
+    let built = build(db, payload)?;
     if matches!(expiry, Expiry::At(ms) if ms <= db.now_ms()) {
         db.delete(key);
         return Ok(Reply::OK);
@@ -82,6 +85,32 @@ fn restore(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {
         db.set_usage(key, usage);
     }
     Ok(Reply::OK)
+}
+
+/// Decodes a payload, and reserves the memory of its value. Compression lets a payload grow to 88 times its size.
+fn build(db: &mut Db<'_>, payload: &[u8]) -> Result<Built, Status> {
+    /// The slots of short elements make an ordinary value up to this many times larger than its payload. `SADD`
+    /// with the same elements would not be refused, and `Store.load` has to work in a full cache.
+    const ORDINARY_GROWTH: usize = 8;
+    db.exempt(payload.len() * ORDINARY_GROWTH);
+    let affordable = db.steps_to_limit().saturating_mul(WRITTEN_BYTES_PER_STEP);
+    let granted = db.room().map_or(affordable, |room| affordable.min(room + 1));
+    let mut inflatable = granted;
+    let built = payload::restore_within(payload, db.limits(), db.wall_offset(), &mut inflatable);
+    db.charge((granted - inflatable) / WRITTEN_BYTES_PER_STEP)?;
+    db.check_room(granted - inflatable)?;
+    let built = built.map_err(|refusal| match refusal {
+        PayloadError::Footer => Status::Text("ERR DUMP payload version or checksum are wrong"),
+        PayloadError::Value(_) => Status::Text("ERR Bad data format"),
+    })?;
+    let bytes = match &built {
+        Built::Str(text) => text.len(),
+        Built::Value(value) => size_within(EntryView::Value(value), usize::MAX),
+        Built::Nothing => 0,
+    };
+    db.charge(bytes / WRITTEN_BYTES_PER_STEP)?;
+    db.reserve(bytes)?;
+    Ok(built)
 }
 
 fn expiry_of(ttl: i64, absolute: bool, db: &Db<'_>) -> Result<Expiry, Status> {

@@ -2,6 +2,7 @@
 //! and on the random numbers of the command, so all peers agree.
 
 use super::args;
+use crate::keyspace::Db;
 use crate::random::Rng;
 use crate::status::Status;
 
@@ -64,6 +65,24 @@ pub fn positions(rng: &mut Rng, len: usize, count: i64) -> Result<Vec<usize>, St
     } else {
         rng.distinct(len, count)
     })
+}
+
+/// Returns the elements at `positions`, unless their reply is too long. `len` returns the bytes of an element.
+///
+/// # Errors
+/// As [`Db::charge`] and [`Db::check_reply`].
+pub fn elements<T>(
+    db: &Db<'_>,
+    positions: Vec<usize>,
+    nth: impl FnMut(usize) -> Option<T>,
+    len: impl Fn(&T) -> usize,
+) -> Result<std::vec::IntoIter<T>, Status> {
+    /// A position in a compact collection is found by a walk from its start.
+    const POSITION_STEPS: usize = 32;
+    db.charge(positions.len() * POSITION_STEPS)?;
+    let chosen: Vec<T> = positions.into_iter().filter_map(nth).collect();
+    db.check_reply(chosen.iter().map(len))?;
+    Ok(chosen.into_iter())
 }
 
 #[cfg(test)]

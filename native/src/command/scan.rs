@@ -2,6 +2,7 @@
 
 use super::{CommandResult, args};
 use crate::glob;
+use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::reply::Reply;
 use crate::status::Status;
 
@@ -61,9 +62,44 @@ impl<'a> ScanOptions<'a> {
         Ok((options, has_no_values))
     }
 
+    /// Returns the filter for the elements of this scan.
+    pub fn filter(&self, db: &Db<'_>) -> Filter<'a> {
+        Filter::new(db, self.pattern)
+    }
+}
+
+/// Matches elements, and counts the steps. A pattern can take the product of its length and that of an element.
+#[derive(Debug)]
+pub struct Filter<'a> {
+    pattern: Option<&'a [u8]>,
+    granted_steps: usize,
+    left_steps: usize,
+}
+
+impl<'a> Filter<'a> {
+    /// Creates a filter with the steps that the request has left. Without a pattern, all elements match.
+    pub fn new(db: &Db<'_>, pattern: Option<&'a [u8]>) -> Self {
+        let steps = db.steps_to_limit();
+        Filter {
+            pattern,
+            granted_steps: steps,
+            left_steps: steps,
+        }
+    }
+
     /// Whether `element` matches the pattern.
-    pub fn wants(&self, element: &[u8]) -> bool {
-        self.pattern.is_none_or(|pattern| glob::matches(pattern, element))
+    pub fn wants(&mut self, element: &[u8]) -> bool {
+        self.left_steps = self.left_steps.saturating_sub(ELEMENT_STEPS);
+        self.pattern
+            .is_none_or(|pattern| glob::matches_within(pattern, element, &mut self.left_steps))
+    }
+
+    /// Counts the steps for the request.
+    ///
+    /// # Errors
+    /// As [`Db::charge`]. In this case [`Filter::wants`] may have missed elements.
+    pub fn finish(self, db: &Db<'_>) -> Result<(), Status> {
+        db.charge(self.granted_steps - self.left_steps)
     }
 }
 
@@ -94,10 +130,10 @@ mod tests {
     fn options_in_any_order_and_case() {
         let options = ScanOptions::parse(&[b"count", b"5", b"Match", b"a*"]).unwrap();
         assert_eq!(options.count, 5);
-        assert!(options.wants(b"abc") && !options.wants(b"bc"));
+        assert_eq!(options.pattern, Some(&b"a*"[..]));
         let options = ScanOptions::parse(&[]).unwrap();
         assert_eq!(options.count, 10);
-        assert!(options.wants(b"") && options.wants(b"\xff"));
+        assert_eq!(options.pattern, None);
     }
 
     #[test]

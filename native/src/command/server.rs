@@ -1,5 +1,6 @@
 //! Commands for the whole keyspace, and `PING`, `ECHO` and `TIME`.
 
+use super::Cost::{PerArgument, Plain};
 use super::args::is_option;
 use super::{Args, CommandResult, Keys, Spec, read, write};
 use crate::keyspace::{Database, Db};
@@ -8,17 +9,19 @@ use crate::status::Status;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    read("ping", -1, Keys::None, ping).with("@connection fast all_shards/all_succeeded"),
-    read("echo", 2, Keys::None, echo).with("@connection loading stale fast"),
-    read("time", 1, Keys::None, time).with("loading stale fast random"),
-    read("dbsize", 1, Keys::All, dbsize).with("fast @keyspace all_shards/agg_sum"),
+    read("ping", -1, Keys::None, Plain, ping).with("@connection fast all_shards/all_succeeded"),
+    read("echo", 2, Keys::None, Plain, echo).with("@connection loading stale fast"),
+    read("time", 1, Keys::None, Plain, time).with("loading stale fast random"),
+    read("dbsize", 1, Keys::All, Plain, dbsize).with("fast @keyspace all_shards/agg_sum"),
     // The replicated part of `CONFIG SET`.
-    write("holdfast.config", -3, Keys::All, |db, argv| {
+    write("holdfast.config", -3, Keys::All, Plain, |db, argv| {
         db.configure(&argv[1..]).map(|()| Reply::OK)
     }),
-    write("flushall", -1, Keys::All, |db, argv| flush(db, argv, None))
-        .with("@keyspace @dangerous all_shards/all_succeeded"),
-    write("flushdb", -1, Keys::All, |db, argv| {
+    write("flushall", -1, Keys::All, PerArgument(20_000), |db, argv| {
+        flush(db, argv, None)
+    })
+    .with("@keyspace @dangerous all_shards/all_succeeded"),
+    write("flushdb", -1, Keys::All, PerArgument(2_000), |db, argv| {
         flush(db, argv, Some(db.database()))
     })
     .with("@keyspace @dangerous all_shards/all_succeeded"),

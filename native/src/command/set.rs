@@ -1,5 +1,6 @@
 //! Set commands.
 
+use super::Cost::{Builds, Plain, Reports};
 use super::numkeys::{self, Miscount};
 use super::scan::{self, ScanOptions};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write};
@@ -10,23 +11,23 @@ use crate::value::{Collection, Element, SetValue};
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("sadd", -3, ONE, sadd).with("fast RW+insert"),
-    write("srem", -3, ONE, srem).with("fast RW+delete"),
-    read("sismember", 3, ONE, sismember).with("fast RO"),
-    read("smismember", -3, ONE, smismember).with("fast"),
-    read("smembers", 2, ONE, smembers).with("unordered"),
-    read("scard", 2, ONE, scard).with("fast RO"),
-    write("smove", 4, TWO, smove).with("fast RW+access+delete RW+insert"),
-    write("spop", -2, ONE, spop).with("fast random RW+access+delete"),
-    read("srandmember", -2, ONE, srandmember).with("random"),
-    read("sunion", -2, REST, sunion).with("unordered"),
-    read("sinter", -2, REST, sinter).with("unordered"),
-    read("sdiff", -2, REST, sdiff).with("unordered"),
-    read("sintercard", -3, Keys::Counted { at: 1 }, sintercard),
-    grow("sunionstore", -3, REST, sunionstore).with("OW+update RO+access"),
-    grow("sinterstore", -3, REST, sinterstore).with("OW+update RO+access"),
-    grow("sdiffstore", -3, REST, sdiffstore).with("OW+update RO+access"),
-    read("sscan", -3, ONE, sscan).with("random"),
+    grow("sadd", -3, ONE, Plain, sadd).with("fast RW+insert"),
+    write("srem", -3, ONE, Plain, srem).with("fast RW+delete"),
+    read("sismember", 3, ONE, Plain, sismember).with("fast RO"),
+    read("smismember", -3, ONE, Plain, smismember).with("fast"),
+    read("smembers", 2, ONE, Plain, smembers).with("unordered"),
+    read("scard", 2, ONE, Plain, scard).with("fast RO"),
+    write("smove", 4, TWO, Plain, smove).with("fast RW+access+delete RW+insert"),
+    write("spop", -2, ONE, Plain, spop).with("fast random RW+access+delete"),
+    read("srandmember", -2, ONE, Reports, srandmember).with("random"),
+    read("sunion", -2, REST, Reports, sunion).with("unordered"),
+    read("sinter", -2, REST, Reports, sinter).with("unordered"),
+    read("sdiff", -2, REST, Reports, sdiff).with("unordered"),
+    read("sintercard", -3, Keys::Counted { at: 1 }, Reports, sintercard),
+    grow("sunionstore", -3, REST, Builds, sunionstore).with("OW+update RO+access"),
+    grow("sinterstore", -3, REST, Builds, sinterstore).with("OW+update RO+access"),
+    grow("sdiffstore", -3, REST, Builds, sdiffstore).with("OW+update RO+access"),
+    read("sscan", -3, ONE, Reports, sscan).with("random"),
 ];
 
 fn sadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -182,10 +183,8 @@ fn srandmember(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let len = db.get::<SetValue>(argv[1])?.map_or(0, SetValue::len);
     let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
     let set = db.get::<SetValue>(argv[1])?;
-    let mut chosen = positions
-        .into_iter()
-        .filter_map(|position| set?.nth(position))
-        .map(Reply::from);
+    let mut chosen =
+        sample::elements(db, positions, |position| set?.nth(position), Element::byte_len)?.map(Reply::from);
     Ok(match count {
         None => chosen.next().unwrap_or(Reply::Null),
         Some(_) => Reply::Array(chosen.collect()),
@@ -198,60 +197,104 @@ fn sets<'d>(db: &'d Db<'_>, keys: Args<'_>) -> Result<Vec<Option<&'d SetValue>>,
 }
 
 /// The union. Members are in the order of the sets, then in the order within each set.
-fn union(db: &Db<'_>, keys: Args<'_>) -> Result<SetValue, Status> {
+fn union(db: &Db<'_>, keys: Args<'_>, stores: bool) -> Result<SetValue, Status> {
     let mut result: SetValue = db.create();
     for member in sets(db, keys)?.into_iter().flatten().flat_map(SetValue::iter) {
-        add(&mut result, member);
+        add_counted(db, &mut result, member, stores)?;
     }
     Ok(result)
 }
 
-fn add(set: &mut SetValue, member: Element<'_>) {
-    set.add(member.as_bytes(&mut itoa::Buffer::new()));
+fn add(set: &mut SetValue, member: Element<'_>) -> bool {
+    set.add(member.as_bytes(&mut itoa::Buffer::new()))
+}
+
+/// Adds a member to a result, and counts the work. Reserves its memory if the command `stores` the result.
+fn add_counted(db: &Db<'_>, result: &mut SetValue, member: Element<'_>, stores: bool) -> Result<(), Status> {
+    db.charge_lookup(member.byte_len())?;
+    if add(result, member) {
+        db.charge_insertion(member.byte_len(), result.len() - 1, stores)?;
+    }
+    Ok(())
+}
+
+/// Whether the result of `contains` is `expected` for all `sets`. Counts only the lookups that it needs.
+fn agree(db: &Db<'_>, sets: &[&SetValue], member: Element<'_>, expected: bool) -> Result<bool, Status> {
+    db.charge(1)?;
+    for set in sets {
+        db.charge_lookup(member.byte_len())?;
+        if set.contains_element(member) != expected {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 /// Calls `visit` with up to `limit` members that are in all sets, in the order of the smallest set. The first
 /// one counts if several sets are the smallest.
-fn intersect(sets: Vec<Option<&SetValue>>, limit: usize, visit: impl FnMut(Element<'_>)) {
-    let Some(mut sets) = sets.into_iter().collect::<Option<Vec<_>>>() else {
-        return;
-    };
+fn intersect(
+    db: &Db<'_>,
+    keys: Args<'_>,
+    mut limit: usize,
+    mut visit: impl FnMut(Element<'_>) -> Result<(), Status>,
+) -> Result<(), Status> {
+    let mut sets = (sets(db, keys)?.into_iter().collect::<Option<Vec<_>>>()).unwrap_or_default();
     sets.sort_by_key(|set| set.len());
     let Some((smallest, others)) = sets.split_first() else {
-        return;
+        return Ok(());
     };
-    let in_all = |member: &Element<'_>| others.iter().all(|set| set.contains_element(*member));
-    smallest.iter().filter(in_all).take(limit).for_each(visit);
+    for member in smallest.iter() {
+        if limit == 0 {
+            break;
+        }
+        if agree(db, others, member, true)? {
+            visit(member)?;
+            limit -= 1;
+        }
+    }
+    Ok(())
 }
 
 /// Calls `visit` with each member of the first set that is in no other set, in the order of the first.
-fn subtract(sets: &[Option<&SetValue>], visit: impl FnMut(Element<'_>)) {
+fn subtract(
+    db: &Db<'_>,
+    sets: &[Option<&SetValue>],
+    mut visit: impl FnMut(Element<'_>) -> Result<(), Status>,
+) -> Result<(), Status> {
     let Some((Some(first), others)) = sets.split_first() else {
-        return;
+        return Ok(());
     };
-    let mut others: Vec<_> = others.iter().flatten().collect();
+    let mut others: Vec<_> = others.iter().flatten().copied().collect();
     // The largest set is the most likely to contain the member.
     others.sort_by_key(|set| std::cmp::Reverse(set.len()));
-    let in_none = |member: &Element<'_>| !others.iter().any(|set| set.contains_element(*member));
-    first.iter().filter(in_none).for_each(visit);
+    for member in first.iter() {
+        if agree(db, &others, member, false)? {
+            visit(member)?;
+        }
+    }
+    Ok(())
 }
 
 fn sunion(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let result = union(db, &argv[1..])?;
+    let result = union(db, &argv[1..], false)?;
     Ok(Reply::Set(result.iter().map(Reply::from).collect()))
 }
 
 fn sinter(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut found = Vec::new();
-    intersect(sets(db, &argv[1..])?, usize::MAX, |member| {
-        found.push(member.into())
-    });
+    intersect(db, &argv[1..], usize::MAX, |member| {
+        found.push(member.into());
+        Ok(())
+    })?;
     Ok(Reply::Set(found))
 }
 
 fn sdiff(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut found = Vec::new();
-    subtract(&sets(db, &argv[1..])?, |member| found.push(member.into()));
+    subtract(db, &sets(db, &argv[1..])?, |member| {
+        found.push(member.into());
+        Ok(())
+    })?;
     Ok(Reply::Set(found))
 }
 
@@ -262,15 +305,15 @@ fn store(db: &mut Db<'_>, event: &str, key: &[u8], result: SetValue) -> CommandR
 }
 
 fn sunionstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let result = union(db, &argv[2..])?;
+    let result = union(db, &argv[2..], true)?;
     store(db, "sunionstore", argv[1], result)
 }
 
 fn sinterstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut result: SetValue = db.create();
-    intersect(sets(db, &argv[2..])?, usize::MAX, |member| {
-        add(&mut result, member)
-    });
+    intersect(db, &argv[2..], usize::MAX, |member| {
+        add_counted(db, &mut result, member, true)
+    })?;
     store(db, "sinterstore", argv[1], result)
 }
 
@@ -291,14 +334,15 @@ fn sdiffstore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut result: SetValue = db.create();
     if copies_first(&sets) {
         let mut sets = sets.into_iter().flatten();
-        let first = sets.next().into_iter().flat_map(SetValue::iter);
-        first.for_each(|member| add(&mut result, member));
+        let mut first = sets.next().into_iter().flat_map(SetValue::iter);
+        first.try_for_each(|member| add_counted(db, &mut result, member, true))?;
         let mut buffer = itoa::Buffer::new();
         for member in sets.flat_map(SetValue::iter) {
+            db.charge_lookup(member.byte_len())?;
             result.remove(member.as_bytes(&mut buffer));
         }
     } else {
-        subtract(&sets, |member| add(&mut result, member));
+        subtract(db, &sets, |member| add_counted(db, &mut result, member, true))?;
     }
     store(db, "sdiffstore", argv[1], result)
 }
@@ -310,7 +354,10 @@ fn sintercard(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     })?;
     let limit = numkeys::limit(options)?;
     let mut count = 0;
-    intersect(sets(db, keys)?, limit, |_| count += 1);
+    intersect(db, keys, limit, |_| {
+        count += 1;
+        Ok(())
+    })?;
     Ok(Reply::Int(count))
 }
 
@@ -320,12 +367,14 @@ fn sscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let options = ScanOptions::parse(&argv[3..])?;
+    let mut filter = options.filter(db);
     let mut found = Vec::new();
     let next = set.scan(cursor, options.count, &mut |member| {
-        if options.wants(member.as_bytes(&mut itoa::Buffer::new())) {
+        if filter.wants(member.as_bytes(&mut itoa::Buffer::new())) {
             found.push(member.into());
         }
     });
+    filter.finish(db)?;
     scan::reply(next, found)
 }
 

@@ -3,9 +3,10 @@
 //! Elements are ordered by their weight, and those of equal weight by their bytes, so that the order is the same on every
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
+use super::Cost::{Builds, Reports};
 use super::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
 use crate::keyspace::slot::hash_tag;
-use crate::keyspace::{Class, Db, EntryView};
+use crate::keyspace::{Class, Db, EntryView, PACKED_BYTES, READ_BYTES_PER_STEP, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Element, ListValue, Value};
@@ -14,14 +15,19 @@ use std::cmp::Ordering;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("sort", -2, Keys::Found(|argv| keys(argv, true)), |db, argv| {
-        sort(db, argv, true)
-    })
+    grow(
+        "sort",
+        -2,
+        Keys::Found(|argv| keys(argv, true)),
+        Builds,
+        |db, argv| sort(db, argv, true),
+    )
     .with("@set @sortedset @list @dangerous RO+access=1 OW+update=STORE:2"),
     read(
         "sort_ro",
         -2,
         Keys::Found(|argv| keys(argv, false)),
+        Reports,
         |db, argv| sort(db, argv, false),
     )
     .with("@set @sortedset @list @dangerous RO+access=1"),
@@ -155,6 +161,17 @@ fn look_up<'d>(db: &'d Db<'_>, pattern: &[u8], element: Element<'d>) -> Option<C
     }
 }
 
+/// As [`look_up`], and counts the work.
+fn look_up_counted<'d>(
+    db: &'d Db<'_>,
+    pattern: &[u8],
+    element: Element<'d>,
+) -> Result<Option<Cow<'d, [u8]>>, Status> {
+    db.charge_lookup(element.byte_len())?;
+    db.charge(pattern.len() / 4)?;
+    Ok(look_up(db, pattern, element))
+}
+
 fn weight(text: &[u8]) -> Result<f64, Status> {
     args::float(args::lenient(text)).map_err(|_| NOT_A_WEIGHT)
 }
@@ -199,20 +216,22 @@ fn sorted<'d>(
     options: &Options<'_>,
     alpha: bool,
 ) -> Result<Vec<Element<'d>>, Status> {
-    let value_of = |element: Element<'d>| match by {
-        Some(pattern) => look_up(db, pattern, element),
-        None => Some(element.to_cow()),
+    let comparisons = 1 + elements.len().max(1).ilog2() as usize;
+    let value_of = |element: Element<'d>| {
+        let value = match by {
+            Some(pattern) => look_up_counted(db, pattern, element)?,
+            None => Some(element.to_cow()),
+        };
+        let len = value.as_ref().map_or(0, |value| value.len());
+        let parsed_steps = if alpha { 0 } else { len / 4 };
+        db.charge(parsed_steps + comparisons * (1 + (len + element.byte_len()) / READ_BYTES_PER_STEP))?;
+        Ok(value)
     };
     if alpha {
         // Missing values come first.
-        return sort_by_key(
-            elements,
-            options.descending,
-            |element| Ok(value_of(element)),
-            Ord::cmp,
-        );
+        return sort_by_key(elements, options.descending, value_of, Ord::cmp);
     }
-    let number_of = |element: Element<'d>| value_of(element).map_or(Ok(0.0), |text| weight(&text));
+    let number_of = |element: Element<'d>| value_of(element)?.map_or(Ok(0.0), |text| weight(&text));
     let compare = |a: &f64, b: &f64| a.partial_cmp(b).unwrap_or(Ordering::Equal);
     sort_by_key(elements, options.descending, number_of, compare)
 }
@@ -227,42 +246,64 @@ fn apply_limit<T>(elements: &[T], limit: Option<(i64, i64)>) -> &[T] {
 }
 
 /// The values of the reply. `None` if a pattern has no value.
-fn op_sort(db: &Db<'_>, key: &[u8], options: &Options<'_>) -> Result<Vec<Option<Vec<u8>>>, Status> {
+fn op_sort<'d>(
+    db: &'d Db<'_>,
+    key: &[u8],
+    options: &Options<'_>,
+) -> Result<Vec<Option<Cow<'d, [u8]>>>, Status> {
     let is_set = matches!(db.view(key), Some(EntryView::Value(Value::Set(_))));
     let mut unsorted = options.by.is_some_and(|pattern| !has_star(pattern));
     // A set that is stored needs an order that is the same on all peers. Redis also sorts it for scripts.
     let forced = unsorted && is_set && (options.store.is_some() || db.is_for_script());
     unsorted = unsorted && !forced;
     let mut elements = elements(db, key, unsorted && options.descending)?;
+    db.charge(elements.len())?;
     if !unsorted {
         let by = options.by.filter(|_| !forced);
         elements = sorted(db, elements, by, options, options.alpha || forced)?;
     }
-    let chosen = apply_limit(&elements, options.limit).iter();
-    Ok(if options.gets.is_empty() {
-        chosen.map(|element| Some(element.to_vec())).collect()
-    } else {
-        let values = |element: &Element<'_>| {
-            let found = options.gets.iter().map(|pattern| look_up(db, pattern, *element));
-            found.map(|value| value.map(Cow::into_owned)).collect::<Vec<_>>()
-        };
-        chosen.flat_map(values).collect()
-    })
+    let chosen = apply_limit(&elements, options.limit);
+    if options.gets.is_empty() {
+        return Ok(chosen.iter().map(|element| Some(element.to_cow())).collect());
+    }
+    // Each `GET` multiplies the result, so even the list of its values can be too long.
+    if options.gets.len() > 1 {
+        db.check_reply(
+            chosen
+                .iter()
+                .map(|_| (options.gets.len() - 1) * size_of::<Reply>()),
+        )?;
+    }
+    let pairs = chosen
+        .iter()
+        .flat_map(|element| options.gets.iter().map(move |pattern| (pattern, *element)));
+    pairs
+        .map(|(pattern, element)| look_up_counted(db, pattern, element))
+        .collect()
 }
 
 fn sort(db: &mut Db<'_>, argv: Args<'_>, store_allowed: bool) -> CommandResult {
     let options = Options::parse(argv, store_allowed)?;
     let found = op_sort(db, argv[1], &options)?;
+    let lengths = found
+        .iter()
+        .map(|value| value.as_ref().map_or(0, |value| value.len()));
+    if !options.gets.is_empty() {
+        db.check_reply(lengths.clone())?;
+    }
     let Some(destination) = options.store else {
         let replies = found
-            .into_iter()
-            .map(|value| value.map_or(Reply::Null, Reply::Bulk));
+            .iter()
+            .map(|value| value.as_deref().map_or(Reply::Null, Reply::bulk));
         return Ok(Reply::Array(replies.collect()));
     };
+    let bytes = lengths.sum::<usize>() + found.len() * PACKED_BYTES + argv[destination].len();
+    db.reserve(bytes)?;
+    db.charge(bytes / WRITTEN_BYTES_PER_STEP)?;
     let mut list: ListValue = db.create();
-    found
-        .iter()
-        .for_each(|value| list.push_back(value.as_deref().unwrap_or_default()));
+    for value in found {
+        list.push_back(&value.unwrap_or_default());
+    }
     let count = list.len();
     db.store(Class::List, "sortstore", argv[destination], Value::List(list));
     Ok(Reply::count(count))

@@ -14,6 +14,7 @@ mod read;
 #[cfg(test)]
 mod tests;
 
+use super::Cost::{Builds, PerArgument, Plain, Reports};
 use super::args::{int, is_option};
 use super::subcommand::{self, dispatch};
 use super::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
@@ -29,28 +30,38 @@ use info::XINFO;
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("xadd", -5, ONE, xadd).with("fast random"),
-    read("xlen", 2, ONE, xlen).with("fast RO"),
-    read("xrange", -4, ONE, |db, argv| {
+    grow("xadd", -5, ONE, Plain, xadd).with("fast random"),
+    read("xlen", 2, ONE, Plain, xlen).with("fast RO"),
+    read("xrange", -4, ONE, Plain, |db, argv| {
         range(db, argv, argv[2], argv[3], false)
     }),
-    read("xrevrange", -4, ONE, |db, argv| {
+    read("xrevrange", -4, ONE, Plain, |db, argv| {
         range(db, argv, argv[3], argv[2], true)
     }),
-    write("xdel", -3, ONE, xdel).with("fast RW+delete"),
-    write("xtrim", -4, ONE, xtrim).with("random RW+delete"),
-    grow("xsetid", -3, ONE, xsetid).with("fast"),
-    read("xread", -4, Keys::Found(read::keys), read::xread).with("blocking RO+access=STREAMS:1"),
-    write("xreadgroup", -7, Keys::Found(read::keys), read::xreadgroup).with("blocking RO+access=STREAMS:4"),
+    write("xdel", -3, ONE, PerArgument(32), xdel).with("fast RW+delete"),
+    write("xtrim", -4, ONE, Plain, xtrim).with("random RW+delete"),
+    grow("xsetid", -3, ONE, Plain, xsetid).with("fast"),
+    read("xread", -4, Keys::Found(read::keys), Reports, read::xread).with("blocking RO+access=STREAMS:1"),
+    write(
+        "xreadgroup",
+        -7,
+        Keys::Found(read::keys),
+        Builds,
+        read::xreadgroup,
+    )
+    .with("blocking RO+access=STREAMS:4"),
     Spec {
         grows: Grows::Some(|argv| subcommand::grows(argv, XGROUP)),
-        ..write("xgroup", -2, SECOND, |db, argv| dispatch(db, argv, XGROUP)).subcommands(XGROUP)
+        ..write("xgroup", -2, SECOND, Builds, |db, argv| {
+            dispatch(db, argv, XGROUP)
+        })
+        .subcommands(XGROUP)
     },
-    write("xack", -4, ONE, group::xack).with("fast"),
-    read("xpending", -3, ONE, pending::xpending).with("random"),
-    write("xclaim", -6, ONE, claim::xclaim).with("fast random"),
-    write("xautoclaim", -6, ONE, claim::xautoclaim).with("fast random RW+delete"),
-    read("xinfo", -2, SECOND, |db, argv| dispatch(db, argv, XINFO)).subcommands(XINFO),
+    write("xack", -4, ONE, Plain, group::xack).with("fast"),
+    read("xpending", -3, ONE, Reports, pending::xpending).with("random"),
+    write("xclaim", -6, ONE, Builds, claim::xclaim).with("fast random"),
+    write("xautoclaim", -6, ONE, Builds, claim::xautoclaim).with("fast random RW+delete"),
+    read("xinfo", -2, SECOND, Reports, |db, argv| dispatch(db, argv, XINFO)).subcommands(XINFO),
 ];
 
 /// Maximum size of the fields and values of an entry.

@@ -1,11 +1,13 @@
 //! String commands.
 
+use super::Cost::{Builds, Plain, Reports};
 use super::args::{int, is_option};
 use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, expiry, grow, lcs, read, write};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
+use smallvec::SmallVec;
 
 /// Keys and values alternate, as in `MSET`.
 const PAIRS: Keys = Keys::Range {
@@ -16,34 +18,34 @@ const PAIRS: Keys = Keys::Range {
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    read("get", 2, ONE, get).with("fast"),
-    grow("set", -3, ONE, set).with("RW+access+update+variable_flags"),
-    grow("setnx", 3, ONE, setnx).with("fast OW+insert"),
-    grow("setex", 4, ONE, setex).with("OW+update"),
-    grow("psetex", 4, ONE, psetex).with("OW+update"),
-    grow("getset", 3, ONE, getset).with("fast RW+access+update"),
-    write("getdel", 2, ONE, getdel).with("fast RW+access+delete"),
-    write("delifeq", 3, ONE, delifeq).with("fast RM+delete"),
-    write("getex", -2, ONE, getex).with("fast RW+access+update"),
-    read("mget", -2, REST, mget).with("fast multi_shard/"),
-    grow("mset", -3, PAIRS, mset).with("OW+update multi_shard/all_succeeded"),
-    grow("msetnx", -3, PAIRS, msetnx).with("OW+insert multi_shard/agg_min"),
-    grow("append", 3, ONE, append).with("fast RW+insert"),
-    read("strlen", 2, ONE, strlen).with("fast RO"),
-    read("getrange", 4, ONE, getrange),
-    read("substr", 4, ONE, getrange),
-    read("lcs", -3, TWO, lcs::lcs).with("RO+access RO+access"),
-    grow("setrange", 4, ONE, setrange),
-    grow("incr", 2, ONE, incr).with("fast RW+access+update"),
-    grow("decr", 2, ONE, decr).with("fast RW+access+update"),
-    grow("incrby", 3, ONE, incrby).with("fast RW+access+update"),
-    grow("decrby", 3, ONE, decrby).with("fast RW+access+update"),
-    grow("incrbyfloat", 3, ONE, incrbyfloat).with("fast RW+access+update"),
+    read("get", 2, ONE, Plain, get).with("fast"),
+    grow("set", -3, ONE, Plain, set).with("RW+access+update+variable_flags"),
+    grow("setnx", 3, ONE, Plain, setnx).with("fast OW+insert"),
+    grow("setex", 4, ONE, Plain, setex).with("OW+update"),
+    grow("psetex", 4, ONE, Plain, psetex).with("OW+update"),
+    grow("getset", 3, ONE, Plain, getset).with("fast RW+access+update"),
+    write("getdel", 2, ONE, Plain, getdel).with("fast RW+access+delete"),
+    write("delifeq", 3, ONE, Plain, delifeq).with("fast RM+delete"),
+    write("getex", -2, ONE, Plain, getex).with("fast RW+access+update"),
+    read("mget", -2, REST, Reports, mget).with("fast multi_shard/"),
+    grow("mset", -3, PAIRS, Plain, mset).with("OW+update multi_shard/all_succeeded"),
+    grow("msetnx", -3, PAIRS, Plain, msetnx).with("OW+insert multi_shard/agg_min"),
+    grow("append", 3, ONE, Plain, append).with("fast RW+insert"),
+    read("strlen", 2, ONE, Plain, strlen).with("fast RO"),
+    read("getrange", 4, ONE, Plain, getrange),
+    read("substr", 4, ONE, Plain, getrange),
+    read("lcs", -3, TWO, Reports, lcs::lcs).with("RO+access RO+access"),
+    grow("setrange", 4, ONE, Builds, setrange),
+    grow("incr", 2, ONE, Plain, incr).with("fast RW+access+update"),
+    grow("decr", 2, ONE, Plain, decr).with("fast RW+access+update"),
+    grow("incrby", 3, ONE, Plain, incrby).with("fast RW+access+update"),
+    grow("decrby", 3, ONE, Plain, decrby).with("fast RW+access+update"),
+    grow("incrbyfloat", 3, ONE, Reports, incrbyfloat).with("fast RW+access+update"),
     #[cfg(feature = "next-version")]
-    grow("nextset", 3, ONE, set).since(2),
+    grow("nextset", 3, ONE, Plain, set).since(2),
     // A deliberate defect that the tests of two releases must find: the row lacks `since`.
     #[cfg(feature = "next-version")]
-    grow("brokenset", 3, ONE, set),
+    grow("brokenset", 3, ONE, Plain, set),
 ];
 
 /// The string as a reply, null if the key does not exist.
@@ -224,8 +226,11 @@ fn getex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn mget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let value = |key: &&[u8]| bulk(db, key).unwrap_or(Reply::Null);
-    Ok(Reply::Array(argv[1..].iter().map(value).collect()))
+    let found = argv[1..].iter().map(|key| db.string(key).unwrap_or_default());
+    let found: SmallVec<[_; 16]> = found.collect();
+    db.check_reply(found.iter().map(|value| value.map_or(0, <[u8]>::len)))?;
+    let replies = found.iter().map(|value| value.map_or(Reply::Null, Reply::bulk));
+    Ok(Reply::Array(replies.collect()))
 }
 
 fn mset(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -324,14 +329,15 @@ fn decrby(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn incrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let old = db
-        .string(argv[1])?
-        .map_or_else(|| long_double::parse(b"0"), long_double::parse)?;
+    let old = db.string(argv[1])?.unwrap_or(b"0");
+    db.charge(long_double::parse_steps(old) + long_double::parse_steps(argv[2]))?;
+    let old = long_double::parse(old)?;
     let sum = match (old, long_double::parse(argv[2])?) {
         (Parsed::Finite(old), Parsed::Finite(by)) => old.plus(by),
         _ => None,
     };
     let text = sum.ok_or(Status::NotFinite)?.format().into_bytes();
+    db.record_steps(long_double::parse_steps(&text));
     db.put_string(argv[1], &text, Expiry::Keep);
     db.notify(Class::String, "incrbyfloat", argv[1]);
     Ok(Reply::Bulk(text))

@@ -3,8 +3,10 @@
 //! Leading [`watch::UNWATCH`] requests are conditions without replies. If one fails, nothing else runs.
 
 use super::execute::{KeyList, resolve};
-use super::{Args, CommandResult, Locks, Spec, split_database, watch};
-use crate::keyspace::{Keyspace, OUT_OF_MEMORY, Scope};
+use super::{Args, CommandResult, Cost, Locks, Spec, split_database, watch};
+use crate::keyspace::{
+    Db, Keyspace, OUT_OF_MEMORY, REPLY_BYTES_MAX, REQUEST_STEPS_MAX, Scope, WRITTEN_BYTES_PER_STEP,
+};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::version::LOCAL;
@@ -90,6 +92,7 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
     for (spec, argv) in specs.iter().zip(requests) {
         super::upstream::check_write(&db, spec, argv)?;
     }
+    let mut totals = Totals::default();
     let replies = specs
         .iter()
         .zip(requests)
@@ -101,9 +104,53 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
                 db.hide_due_fields(&spec.keys_of(argv));
             }
             db.expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
-            spec.run(&mut db, argv)
+            totals.run(&mut db, spec, argv)
         });
     reply_of(&specs, replies)
+}
+
+/// The work that a transaction has done. A short transaction can repeat a command on a large key many times, so it has
+/// the limits of a single command.
+#[derive(Default)]
+struct Totals {
+    /// Reads and writes count separately. The reply of a read such as `HSCAN` differs between peers, so it must
+    /// not decide whether a write runs.
+    read_steps: usize,
+    write_steps: usize,
+    reply_bytes: usize,
+}
+
+impl Totals {
+    /// Replies up to this size are always kept: the size of the request bounds their sum.
+    const SHORT_BYTES: usize = 1024;
+    const DROPPED: Status = Status::Text(
+        "ERR the command has run, but the replies of the transaction are too long; request less in one call",
+    );
+
+    fn run(&mut self, db: &mut Db<'_>, spec: &Spec, argv: Args<'_>) -> CommandResult {
+        let steps = if spec.write {
+            &mut self.write_steps
+        } else {
+            &mut self.read_steps
+        };
+        if *steps > REQUEST_STEPS_MAX {
+            return Err(Status::TooManySteps);
+        }
+        let result = spec.run(db, argv);
+        let bytes = result.as_ref().map_or(0, Reply::bytes);
+        *steps = steps
+            .saturating_add(db.take_steps())
+            .saturating_add(spec.declared_steps(argv));
+        // A script has its own limit, and its reply may differ between peers.
+        if spec.cost != Cost::Script {
+            *steps = steps.saturating_add(bytes / WRITTEN_BYTES_PER_STEP);
+        }
+        if bytes > Totals::SHORT_BYTES && self.reply_bytes > REPLY_BYTES_MAX {
+            return Err(Totals::DROPPED);
+        }
+        self.reply_bytes += bytes;
+        result
+    }
 }
 
 /// Collects the replies, unless a condition fails. A request runs when `replies` returns its item.

@@ -4,8 +4,10 @@
 //! position from `expected` to `next`, together with the keys. So a repeated or late request has no effect.
 
 use super::args::{self, int, is_option};
-use super::{Args, CommandResult, Grows, Keys, Locks, Spec, hyperloglog, resolve, split_database, write};
-use crate::keyspace::{DATABASES, Db, Scope};
+use super::{
+    Args, CommandResult, Cost, Grows, Keys, Locks, Spec, hyperloglog, resolve, split_database, write,
+};
+use crate::keyspace::{Caller, DATABASES, Db, Scope};
 use crate::reply::Reply;
 use crate::resp::{self, Progress};
 use crate::status::Status;
@@ -15,7 +17,7 @@ use crate::value::HashValue;
 pub const COMMANDS: &[Spec] = &[Spec {
     locks: Locks::OnDemand,
     grows: Grows::Some(|argv| argv.len() > 4),
-    ..write("holdfast.follow", -1, Keys::All, follow)
+    ..write("holdfast.follow", -1, Keys::All, Cost::Plain, follow)
 }];
 
 /// Precedes the position after a command has failed. The keys then belong to no position.
@@ -78,7 +80,10 @@ fn follow(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         run(db, &[b"FUNCTION", b"FLUSH"])?;
     }
     upstream.set_position(next);
-    run_all(db, requests).inspect_err(|_| upstream.set_position(&[FAILED, expected].concat()))
+    db.set_caller(Caller::Upstream);
+    let result = run_all(db, requests);
+    db.set_caller(Caller::Client);
+    result.inspect_err(|_| upstream.set_position(&[FAILED, expected].concat()))
 }
 
 fn has_data(db: &mut Db<'_>) -> bool {

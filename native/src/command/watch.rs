@@ -1,6 +1,7 @@
 //! The requests that implement `WATCH`. Their arguments are the number of the watcher, and keys. Watches are
 //! replicated state, so all of them count as writes.
 
+use super::Cost::Plain;
 use super::args::int;
 use super::{Args, CommandResult, Keys, Spec, write};
 use crate::keyspace::Db;
@@ -20,8 +21,8 @@ const WATCHED: Keys = Keys::Range {
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    write("holdfast.watch", -3, WATCHED, watch),
-    write(UNWATCH, -3, WATCHED, unwatch),
+    write("holdfast.watch", -3, WATCHED, Plain, watch),
+    write(UNWATCH, -3, WATCHED, Plain, unwatch),
 ];
 
 fn watch(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -9,6 +9,7 @@ mod range;
 #[cfg(test)]
 mod tests;
 
+use super::Cost::{Builds, Plain, Reports};
 use super::numkeys::Pop;
 use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write};
 use crate::keyspace::{Class, Db};
@@ -28,38 +29,50 @@ const STORE_KEYS: Keys = Keys::Found(combine::keys_after_destination);
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("zadd", -4, ONE, zadd).with("fast"),
-    grow("zincrby", 4, ONE, zincrby).with("fast RW+access+update"),
-    write("zrem", -3, ONE, zrem).with("fast RW+delete"),
-    read("zscore", 3, ONE, zscore).with("fast"),
-    read("zmscore", -3, ONE, zmscore).with("fast"),
-    read("zcard", 2, ONE, zcard).with("fast RO"),
-    read("zrank", -3, ONE, |db, argv| rank(db, argv, "zrank", false)).with("fast"),
-    read("zrevrank", -3, ONE, |db, argv| rank(db, argv, "zrevrank", true)).with("fast"),
-    write("zpopmin", -2, ONE, |db, argv| pop(db, argv, false)).with("fast RW+access+delete"),
-    write("zpopmax", -2, ONE, |db, argv| pop(db, argv, true)).with("fast RW+access+delete"),
-    write("zmpop", -4, NUMKEYS, zmpop).with("RW+access+delete"),
-    read("zrandmember", -2, ONE, zrandmember).with("random"),
-    read("zscan", -3, ONE, zscan).with("random"),
-    read("zcount", 4, ONE, range::zcount).with("fast"),
-    read("zlexcount", 4, ONE, range::zlexcount).with("fast"),
-    read("zrange", -4, ONE, range::zrange),
-    read("zrangebyscore", -4, ONE, range::zrangebyscore),
-    read("zrevrange", -4, ONE, range::zrevrange),
-    read("zrevrangebyscore", -4, ONE, range::zrevrangebyscore),
-    read("zrangebylex", -4, ONE, range::zrangebylex),
-    read("zrevrangebylex", -4, ONE, range::zrevrangebylex),
-    grow("zrangestore", -5, TWO, range::zrangestore).with("OW+update RO+access"),
-    read("zunion", -3, NUMKEYS, |db, argv| reply(db, argv, Union)),
-    read("zinter", -3, NUMKEYS, |db, argv| reply(db, argv, Inter)),
-    read("zdiff", -3, NUMKEYS, |db, argv| reply(db, argv, Diff)),
-    read("zintercard", -3, NUMKEYS, combine::zintercard),
-    grow("zunionstore", -4, STORE_KEYS, |db, argv| store(db, argv, Union)).with("OW+update=1 RO+access=#2"),
-    grow("zinterstore", -4, STORE_KEYS, |db, argv| store(db, argv, Inter)).with("OW+update=1 RO+access=#2"),
-    grow("zdiffstore", -4, STORE_KEYS, |db, argv| store(db, argv, Diff)).with("OW+update=1 RO+access=#2"),
-    write("zremrangebyrank", 4, ONE, range::zremrangebyrank).with("RW+delete"),
-    write("zremrangebyscore", 4, ONE, range::zremrangebyscore).with("RW+delete"),
-    write("zremrangebylex", 4, ONE, range::zremrangebylex).with("RW+delete"),
+    grow("zadd", -4, ONE, Plain, zadd).with("fast"),
+    grow("zincrby", 4, ONE, Plain, zincrby).with("fast RW+access+update"),
+    write("zrem", -3, ONE, Plain, zrem).with("fast RW+delete"),
+    read("zscore", 3, ONE, Plain, zscore).with("fast"),
+    read("zmscore", -3, ONE, Plain, zmscore).with("fast"),
+    read("zcard", 2, ONE, Plain, zcard).with("fast RO"),
+    read("zrank", -3, ONE, Plain, |db, argv| rank(db, argv, "zrank", false)).with("fast"),
+    read("zrevrank", -3, ONE, Plain, |db, argv| {
+        rank(db, argv, "zrevrank", true)
+    })
+    .with("fast"),
+    write("zpopmin", -2, ONE, Plain, |db, argv| pop(db, argv, false)).with("fast RW+access+delete"),
+    write("zpopmax", -2, ONE, Plain, |db, argv| pop(db, argv, true)).with("fast RW+access+delete"),
+    write("zmpop", -4, NUMKEYS, Plain, zmpop).with("RW+access+delete"),
+    read("zrandmember", -2, ONE, Reports, zrandmember).with("random"),
+    read("zscan", -3, ONE, Reports, zscan).with("random"),
+    read("zcount", 4, ONE, Plain, range::zcount).with("fast"),
+    read("zlexcount", 4, ONE, Plain, range::zlexcount).with("fast"),
+    read("zrange", -4, ONE, Plain, range::zrange),
+    read("zrangebyscore", -4, ONE, Plain, range::zrangebyscore),
+    read("zrevrange", -4, ONE, Plain, range::zrevrange),
+    read("zrevrangebyscore", -4, ONE, Plain, range::zrevrangebyscore),
+    read("zrangebylex", -4, ONE, Plain, range::zrangebylex),
+    read("zrevrangebylex", -4, ONE, Plain, range::zrevrangebylex),
+    grow("zrangestore", -5, TWO, Builds, range::zrangestore).with("OW+update RO+access"),
+    read("zunion", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Union)),
+    read("zinter", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Inter)),
+    read("zdiff", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Diff)),
+    read("zintercard", -3, NUMKEYS, Reports, combine::zintercard),
+    grow("zunionstore", -4, STORE_KEYS, Builds, |db, argv| {
+        store(db, argv, Union)
+    })
+    .with("OW+update=1 RO+access=#2"),
+    grow("zinterstore", -4, STORE_KEYS, Builds, |db, argv| {
+        store(db, argv, Inter)
+    })
+    .with("OW+update=1 RO+access=#2"),
+    grow("zdiffstore", -4, STORE_KEYS, Builds, |db, argv| {
+        store(db, argv, Diff)
+    })
+    .with("OW+update=1 RO+access=#2"),
+    write("zremrangebyrank", 4, ONE, Plain, range::zremrangebyrank).with("RW+delete"),
+    write("zremrangebyscore", 4, ONE, Plain, range::zremrangebyscore).with("RW+delete"),
+    write("zremrangebylex", 4, ONE, Plain, range::zremrangebylex).with("RW+delete"),
 ];
 
 const NOT_A_NUMBER: Status = Status::Text("ERR resulting score is not a number (NaN)");
@@ -371,7 +384,12 @@ fn zrandmember(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let len = db.get::<ZSetValue>(argv[1])?.map_or(0, ZSetValue::len);
     let positions = sample::positions(db.rng(), len, count.unwrap_or(1))?;
     let zset = db.get::<ZSetValue>(argv[1])?;
-    let mut chosen = positions.into_iter().filter_map(|rank| zset?.nth(rank));
+    let mut chosen = sample::elements(
+        db,
+        positions,
+        |rank| zset?.nth(rank),
+        |(member, _)| member.byte_len(),
+    )?;
     Ok(match count {
         None => chosen
             .next()
@@ -387,12 +405,14 @@ fn zscan(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         return scan::reply(0, Vec::new());
     };
     let options = scan::ScanOptions::parse(&argv[3..])?;
+    let mut filter = options.filter(db);
     let mut found = Vec::new();
     let next = zset.scan(cursor, options.count, &mut |member, score| {
-        if options.wants(&member.to_cow()) {
+        if filter.wants(&member.to_cow()) {
             found.push(member_reply(member));
             found.push(Reply::Bulk(format_double(score).into_bytes()));
         }
     });
+    filter.finish(db)?;
     scan::reply(next, found)
 }

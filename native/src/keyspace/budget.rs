@@ -11,6 +11,11 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicUsize, Ordering};
 
+/// A request may exceed the limit by this fraction of it, or by [`MARGIN_BYTES_MIN`] if that is more. A cache is
+/// always at its limit, so the margin is all that a script or a `COPY` can add there.
+const MARGIN_DIVISOR: usize = 8;
+const MARGIN_BYTES_MIN: usize = 16 << 20;
+
 /// The eviction policy, with the names of Redis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Policy {
@@ -112,6 +117,8 @@ pub struct Budget {
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
+    /// See [`Budget::add_overdue`].
+    pub(super) overdue: AtomicUsize,
 }
 
 impl Drop for Budget {
@@ -129,6 +136,7 @@ impl Budget {
             tracks_frequency: AtomicBool::new(false),
             total: Arc::default(),
             own: Count::default(),
+            overdue: AtomicUsize::new(0),
         };
         budget.set_limit(limit);
         budget
@@ -184,6 +192,20 @@ impl Budget {
     #[inline]
     pub fn is_exceeded(&self) -> bool {
         self.bytes().is_some_and(|bytes| self.used() > bytes)
+    }
+
+    /// Returns the free memory below the limit plus the margin, or `None` if there is no limit.
+    pub(super) fn room(&self) -> Option<usize> {
+        let limit = self.bytes()?;
+        Some(limit.saturating_sub(self.used()) + (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN))
+    }
+
+    /// Records that a request without a log has added `bytes` more than its arguments. The next write evicts
+    /// that much before it runs, however long this takes. Otherwise a series of `COPY` would add a margin with
+    /// each call, and evict only for half a millisecond in between.
+    pub(super) fn add_overdue(&self, bytes: usize) {
+        self.overdue
+            .fetch_add(bytes.min(self.excess()), Ordering::Relaxed);
     }
 
     /// Returns the bytes that this keyspace has to free: a part of the excess in proportion to its memory

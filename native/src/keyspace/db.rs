@@ -3,6 +3,7 @@
 //! Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
 
 use super::blocking::ChangedKeys;
+use super::meter::Meter;
 use super::notify::Expired;
 use super::strings::string_encoding;
 use super::{
@@ -57,6 +58,7 @@ pub struct Db<'k> {
     /// Above 0 if the command may have changed data.
     pub(super) writes: usize,
     pub(super) has_effects: Cell<bool>,
+    pub(super) meter: Meter,
 }
 
 /// Reports the new memory use to the budget, and releases the locks. Then wakes blocked clients, so that they
@@ -78,6 +80,7 @@ impl Drop for Db<'_> {
         if let Some(budget) = self.keyspace.budget() {
             self.locked.report(budget);
         }
+        self.end_request();
         if let Some(snapshot) = self.locked.throttled_by() {
             self.locked = LockedSegments::None;
             snapshot.wait_for_encoders(self.keyspace.follows_log());
@@ -113,6 +116,7 @@ impl<'k> Db<'k> {
             changed_keys: None,
             writes: 0,
             has_effects: Cell::new(false),
+            meter: Meter::default(),
         };
         db.hide_due_fields(keys);
         db
@@ -491,6 +495,7 @@ impl<'k> Db<'k> {
         if !self.prepare_write(hash, key) {
             return false;
         }
+        self.release_key(key);
         if let Some(removed) = self.segment_mut(hash).delete(hash, key) {
             removed.drop_lazily();
         }

@@ -43,6 +43,7 @@ impl<'k> Db<'k> {
             self.insert(hash, entry);
             return Ok(());
         }
+        self.release_key(to);
         let segment = self.segment_mut(hash);
         if segment.must_replace(hash, to) {
             segment

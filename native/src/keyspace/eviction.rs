@@ -107,11 +107,13 @@ impl Keyspace {
     fn evict(&self, budget: &Budget, slice_ns: u64) -> Pressure {
         let mut pool = self.pool.lock();
         let until_ns = clock::boottime_ns() + slice_ns;
+        let mut overdue = budget.overdue.swap(0, Ordering::Relaxed);
         while budget.is_exceeded() {
             for _ in 0..EVICTIONS_PER_LOOK {
                 let Some(victim) = self.draw(&mut pool, budget, &HashSet::new()) else {
                     return Pressure::Full;
                 };
+                overdue = overdue.saturating_sub(victim.bytes);
                 let (_, full_snapshot) =
                     self.remove_victim(victim.key.0, &victim.key.1, budget.limit().policy.is_volatile());
                 if let Some(snapshot) = full_snapshot {
@@ -124,7 +126,7 @@ impl Keyspace {
                     return Pressure::Fits;
                 }
             }
-            if clock::boottime_ns() > until_ns {
+            if overdue == 0 && clock::boottime_ns() > until_ns {
                 return Pressure::Tight;
             }
         }

@@ -35,6 +35,7 @@ mod expiry_index;
 mod hasher;
 pub mod history;
 mod locking;
+mod meter;
 mod notify;
 pub mod registry;
 mod replica_state;
@@ -42,6 +43,7 @@ mod scan;
 mod scripts;
 mod segment;
 mod settings;
+mod size;
 pub mod slot;
 pub mod snapshot;
 mod spin_lock;
@@ -59,11 +61,16 @@ pub use db::{Db, Expiry};
 pub use entry::{STRING_BYTES_MAX, StringBuilder};
 pub use eviction::OUT_OF_MEMORY;
 pub use hasher::KeyHasher;
+pub use meter::{
+    Caller, ELEMENT_STEPS, EntryRoom, READ_BYTES_PER_STEP, REPLY_BYTES_MAX, REQUEST_STEPS_MAX,
+    WRITTEN_BYTES_PER_STEP,
+};
 pub use notify::{Class, Classes, Listeners};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};
+pub use size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
 pub use staging::{StagingPlan, StagingTable};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
@@ -182,6 +189,8 @@ pub struct Keyspace {
     upstream: Upstream,
     hasher: CurrentHasher,
     budget: Budget,
+    /// The memory that the requests of the present log entry may still add.
+    pub entry_room: EntryRoom,
     /// The clock for access times of keys, in seconds. Updated by the cron thread and by the log.
     access_s: AtomicU32,
     clock: Clock,
@@ -244,6 +253,7 @@ impl Keyspace {
             upstream: Upstream::default(),
             hasher: CurrentHasher::default(),
             budget,
+            entry_room: EntryRoom::default(),
             access_s: AtomicU32::new(seconds(clock::wall_ms())),
             clock: Clock::default(),
             faulted: AtomicBool::new(false),

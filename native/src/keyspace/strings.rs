@@ -2,7 +2,7 @@
 
 use super::db::check_length;
 use super::snapshot::RemovedEntry;
-use super::{Db, Entry, Expiry, STRING_BYTES_MAX, drop_entry};
+use super::{Db, Entry, Expiry, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP, drop_entry};
 use crate::heap;
 use crate::status::Status;
 use crate::structure::listpack::canonical_int;
@@ -75,6 +75,7 @@ impl Db<'_> {
     /// [`Status::WrongType`] if the key has another type, or [`Status::StringTooLong`] if the result would be too long.
     pub fn patch_string(&mut self, key: &[u8], offset: Option<usize>, patch: &[u8]) -> Result<usize, Status> {
         let len = self.string(key)?.map(<[u8]>::len);
+        let appends = offset.is_none();
         let offset = offset.unwrap_or(len.unwrap_or(0));
         if offset
             .checked_add(patch.len())
@@ -83,6 +84,9 @@ impl Db<'_> {
             return Err(Status::StringTooLong);
         }
         self.check_growth(len.unwrap_or(0), offset + patch.len())?;
+        if !appends {
+            self.reserve_extension(len.unwrap_or(0), offset + patch.len())?;
+        }
         let hash = self.ensure_string(key)?;
         let range = offset..offset + patch.len();
         let patched = self
@@ -109,6 +113,7 @@ impl Db<'_> {
             return Err(Status::StringTooLong);
         }
         self.check_growth(old_len, len)?;
+        self.reserve_extension(old_len, len)?;
         let hash = self.ensure_string(key)?;
         let edited = self
             .segment_mut(hash)
@@ -127,6 +132,15 @@ impl Db<'_> {
             return Ok(());
         }
         check_memory(new)
+    }
+
+    /// Counts the extension of a string from `old` to `new` bytes. A short offset in a request can cause 512 MiB.
+    fn reserve_extension(&self, old: usize, new: usize) -> Result<(), Status> {
+        if new <= old {
+            return Ok(());
+        }
+        self.reserve(new - old)?;
+        self.charge((new - old) / WRITTEN_BYTES_PER_STEP)
     }
 
     /// Creates an empty string unless the key exists. Returns the hash of the key.

@@ -31,6 +31,24 @@ pub enum Parsed {
     Infinite,
 }
 
+/// The steps of a script for parsing or formatting `text`. The arithmetic has as many digits as the number has
+/// without an exponent, so `1e4000` takes as long as a text of 4000 bytes.
+pub fn parse_steps(text: &[u8]) -> usize {
+    let text = &text[..text.len().min(TEXT_BYTES_MAX)];
+    let exponent = text
+        .iter()
+        .rposition(|byte| b"eEpP".contains(byte))
+        .map(|at| &text[at + 1..]);
+    let digits = exponent
+        .unwrap_or_default()
+        .iter()
+        .filter(|byte| byte.is_ascii_digit());
+    let exponent = digits.fold(0, |sum, digit| {
+        TEXT_BYTES_MAX.min(sum * 10 + usize::from(digit - b'0'))
+    });
+    32 + 4 * (text.len() + exponent)
+}
+
 /// An unsigned integer of any length: 32-bit words, the least significant first, without leading zeros.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Natural(Vec<u32>);

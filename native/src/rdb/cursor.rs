@@ -53,12 +53,19 @@ pub struct Cursor<'a> {
     at: usize,
     /// File offset of the first byte.
     base: u64,
+    /// Strings are only decompressed while their total size stays below this. 0 after one was refused.
+    pub inflatable: usize,
 }
 
 impl<'a> Cursor<'a> {
     #[inline]
     pub fn new(bytes: &'a [u8], base: u64) -> Self {
-        Cursor { bytes, at: 0, base }
+        Cursor {
+            bytes,
+            at: 0,
+            base,
+            inflatable: usize::MAX,
+        }
     }
 
     /// Number of bytes that have been read.
@@ -249,6 +256,10 @@ impl<'a> Cursor<'a> {
     fn compressed(&mut self) -> Parsed<Text<'a>> {
         let from = self.offset() - 1;
         let (packed, length) = self.compressed_head()?;
+        self.inflatable = self.inflatable.saturating_sub(length);
+        if self.inflatable == 0 {
+            return bad_at(from, "the decompressed strings are too long".to_string());
+        }
         match lzf::decompress(self.take(packed)?, length) {
             Ok(bytes) => Ok(Text::Bytes(Cow::Owned(bytes))),
             Err(reason) => bad_at(from, reason),

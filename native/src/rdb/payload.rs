@@ -77,8 +77,10 @@ pub fn dump_as(content: EntryView<'_>, offset: WallOffset, version: u32) -> Vec<
 /// # Errors
 /// If that version cannot represent the value.
 pub fn rewrite(body: &[u8], magic: Magic, version: u32) -> Result<Vec<u8>, String> {
-    let built = read_value(body, magic, LimitsRef::default(), WallOffset::default())
-        .map_err(|error| error.to_string())?;
+    let built = read_value(body, magic, LimitsRef::default(), WallOffset::default(), &mut {
+        usize::MAX
+    })
+    .map_err(|error| error.to_string())?;
     let mut encoder = Encoder::new(EncodeOptions {
         version,
         exact: false,
@@ -118,8 +120,21 @@ pub fn seal(mut value: Vec<u8>, version: u16) -> Vec<u8> {
 /// # Errors
 /// See [`PayloadError`].
 pub fn restore(payload: &[u8], limits: LimitsRef, offset: WallOffset) -> Result<Built, PayloadError> {
+    restore_within(payload, limits, offset, &mut { usize::MAX })
+}
+
+/// As [`restore`], and subtracts the size of decompressed strings from `inflatable`. Fails when that reaches 0.
+///
+/// # Errors
+/// See [`PayloadError`].
+pub fn restore_within(
+    payload: &[u8],
+    limits: LimitsRef,
+    offset: WallOffset,
+    inflatable: &mut usize,
+) -> Result<Built, PayloadError> {
     let (body, magic) = unseal(payload)?;
-    read_value(body, magic, limits, offset).map_err(PayloadError::Value)
+    read_value(body, magic, limits, offset, inflatable).map_err(PayloadError::Value)
 }
 
 /// Checks version and checksum, and returns the bytes before them.
@@ -162,7 +177,13 @@ impl Sink for TimeConverter {
     }
 }
 
-fn read_value(body: &[u8], magic: Magic, limits: LimitsRef, offset: WallOffset) -> Result<Built, RdbError> {
+fn read_value(
+    body: &[u8],
+    magic: Magic,
+    limits: LimitsRef,
+    offset: WallOffset,
+    inflatable: &mut usize,
+) -> Result<Built, RdbError> {
     let fail = |offset: usize, reason: String| RdbError {
         offset: offset as u64,
         reason,
@@ -191,7 +212,10 @@ fn read_value(body: &[u8], magic: Magic, limits: LimitsRef, offset: WallOffset) 
     let mut read = 0;
     loop {
         let mut cursor = Cursor::new(&value[read..], (value_at + read) as u64);
-        let complete = match reading.step(&mut cursor, &mut sink) {
+        cursor.inflatable = *inflatable;
+        let stepped = reading.step(&mut cursor, &mut sink);
+        *inflatable = cursor.inflatable;
+        let complete = match stepped {
             Ok(complete) => complete,
             Err(Stop::Need(_)) => return Err(cut()),
             Err(Stop::Bad(error)) => return Err(error),

@@ -12,6 +12,10 @@ pub const EVICT: &[u8] = b"HOLDFAST.EVICT";
 /// removed it.
 pub const EVICT_EXPIRING: &[u8] = b"HOLDFAST.EVICT-EXPIRING";
 
+/// The name of the request that limits the memory which the rest of the entry may add. Only a leader with a memory
+/// limit writes it.
+const ROOM: &[u8] = b"HOLDFAST.ROOM";
+
 /// A request of the group.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Control<'a> {
@@ -19,6 +23,13 @@ pub enum Control<'a> {
     Open(SessionId),
     /// Keeps a session open.
     Touch(SessionId),
+    /// Limits the memory that the following requests of the entry may add.
+    Room {
+        /// The leader's free memory plus the margin.
+        bytes: u64,
+        /// The last entry that the leader had applied at that time.
+        measured_at: u64,
+    },
     /// Evicts keys.
     Evict {
         /// The database of each key.
@@ -36,11 +47,15 @@ impl<'a> Control<'a> {
         let Ok(Progress::Done(argv, consumed)) = resp::parse_request(bytes) else {
             return None;
         };
-        let id = |text| std::str::from_utf8(text).ok()?.parse().ok();
+        let number = |text| std::str::from_utf8(text).ok()?.parse().ok();
         match &argv[..] {
             _ if consumed < bytes.len() => None,
-            [SESSION, b"OPEN", text] => id(text).map(Control::Open),
-            [SESSION, b"TOUCH", text] => id(text).map(Control::Touch),
+            [SESSION, b"OPEN", text] => number(text).map(Control::Open),
+            [SESSION, b"TOUCH", text] => number(text).map(Control::Touch),
+            [ROOM, bytes, index] => Some(Control::Room {
+                bytes: number(bytes).filter(|&bytes| bytes < 1 << 60)?,
+                measured_at: number(index)?,
+            }),
             [name @ (EVICT | EVICT_EXPIRING), databases, keys @ ..]
                 if databases.len() == keys.len() && databases.iter().all(|&n| n < DATABASES) =>
             {

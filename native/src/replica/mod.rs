@@ -6,6 +6,7 @@
 mod background;
 mod control;
 mod entry_payload;
+mod growth;
 mod outcomes;
 mod request;
 mod session;
@@ -30,6 +31,7 @@ use crate::reply::Reply;
 use crate::resp::{self, Protocol};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
+use growth::RecentGrowth;
 use request::Request;
 
 /// The reply to a part that executes nothing. The caller sees it only if earlier parts are missing.
@@ -83,6 +85,9 @@ pub struct Replica {
     version: u16,
     clocks: Clocks,
     sessions: Sessions,
+    growth: RecentGrowth,
+    /// The room of the present entry before its requests, if it has a limit.
+    granted_bytes: Option<usize>,
 }
 
 impl Replica {
@@ -95,6 +100,8 @@ impl Replica {
             version: OLDEST,
             clocks: Clocks::default(),
             sessions: Sessions::default(),
+            growth: RecentGrowth::default(),
+            granted_bytes: None,
         }
     }
 
@@ -169,6 +176,7 @@ impl Replica {
             let outcomes = (run.session == own).then_some(&mut *outcomes);
             self.apply_session_run(run, payload, &mut ordinal, outcomes);
         }
+        self.end_room();
         self.history().end_entry(index);
         Ok(())
     }
@@ -191,11 +199,13 @@ impl Replica {
         self.sessions.received_bytes()
     }
 
-    /// The watches and sessions, for a snapshot (rules D5, X5). Their layout belongs to [`Replica::version`].
+    /// The watches, the sessions and the recent growth, for a snapshot (rules D5, X5). Their layout belongs to
+    /// [`Replica::version`].
     pub fn save_sessions(&self) -> Vec<u8> {
         [
             watches::save(&self.registered.keyspace.watches()),
             self.sessions.save(),
+            self.growth.save(),
         ]
         .concat()
     }
@@ -212,13 +222,23 @@ impl Replica {
         sessions: &[u8],
     ) -> Result<(), MalformedPayload> {
         let (watches, sessions) = watches::load(sessions)?;
-        self.sessions = Sessions::load(sessions)?;
+        let (sessions, growth) = Sessions::load(sessions)?;
+        (self.sessions, self.growth) = (sessions, RecentGrowth::load(growth)?);
         self.registered.keyspace.restore_watches(&watches);
         self.applied = index;
         self.version = version;
         self.set_clocks(clocks);
         self.history().restart(index, clocks.group_ms);
         Ok(())
+    }
+
+    /// Records how much of its room the entry has used. The next entry has no limit unless it brings one.
+    fn end_room(&mut self) {
+        let room = &self.registered.keyspace.entry_room;
+        if let Some((granted, left)) = self.granted_bytes.take().zip(room.get()) {
+            self.growth.record(self.applied, granted - left);
+            room.set(None);
+        }
     }
 
     fn history(&self) -> &History {
@@ -344,6 +364,10 @@ impl Replica {
         match request {
             Control::Open(id) => self.sessions.open(*id, self.session_ms()),
             Control::Touch(id) => self.sessions.touch(*id, self.session_ms()),
+            Control::Room { bytes, measured_at } => {
+                self.granted_bytes = Some(self.growth.room(*bytes, *measured_at));
+                self.registered.keyspace.entry_room.set(self.granted_bytes);
+            }
             Control::Evict {
                 databases,
                 keys,

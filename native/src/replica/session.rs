@@ -182,11 +182,11 @@ impl Sessions {
         out
     }
 
-    /// Decodes the sessions of a snapshot.
+    /// Decodes the sessions of a snapshot. Also returns the remaining bytes.
     ///
     /// # Errors
-    /// If the bytes are not exactly one table of sessions.
-    pub fn load(bytes: &[u8]) -> Result<Sessions, MalformedPayload> {
+    /// If the bytes do not begin with a table of sessions.
+    pub fn load(bytes: &[u8]) -> Result<(Sessions, &[u8]), MalformedPayload> {
         let mut cursor = Cursor { bytes, at: 0 };
         let mut sessions = Sessions {
             swept_ms: cursor.i64(FIELD)?,
@@ -208,10 +208,7 @@ impl Sessions {
             }
             sessions.table.insert(id, session);
         }
-        match cursor.at == bytes.len() {
-            true => Ok(sessions),
-            false => Err(cursor.error("end of the sessions")),
-        }
+        Ok((sessions, &bytes[cursor.at..]))
     }
 }
 

@@ -92,6 +92,9 @@ impl Run<'_> {
             .as_mut()
             .and_then(Iterator::next)
             .unwrap_or_else(|| host.call(argv));
+        if matches!(reply, Reply::Error(Status::ReplyTooLong)) {
+            lua.stop_for_memory();
+        }
         // A stop can unwind out of the conversion. The reply is recorded before it, because the second run would
         // otherwise run the command again.
         let reply = if self.replayed.is_none() {

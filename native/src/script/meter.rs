@@ -38,8 +38,10 @@ pub struct Limits {
     subject: &'static str,
     steps_name: &'static str,
     advice: &'static str,
+    /// Maximum steps of a call.
     pub steps: usize,
-    bytes: usize,
+    /// Maximum size of the state.
+    pub bytes: usize,
     block_bytes: usize,
     /// The least size of Lua's table of strings. Strings in the same bucket count as steps.
     ///

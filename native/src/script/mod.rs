@@ -27,7 +27,7 @@ pub use loader::LibraryLoader;
 #[cfg(fuzzing)]
 pub use lua::planned_stop::{PlannedStop, with_planned_stop};
 pub use mentions::Mentions;
-pub use meter::{NO_SYSTEM_MEMORY, steps_within};
+pub use meter::{Limits, NO_SYSTEM_MEMORY, steps_within};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};
 
 /// The version of Redis that scripts see.

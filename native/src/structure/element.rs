@@ -32,6 +32,11 @@ impl<'a> Element<'a> {
         }
     }
 
+    /// Returns the number of bytes, which does not depend on whether the element is stored as an integer.
+    pub fn byte_len(&self) -> usize {
+        self.as_bytes(&mut itoa::Buffer::new()).len()
+    }
+
     /// Returns a copy of the bytes.
     pub fn to_vec(&self) -> Vec<u8> {
         heap::copy(self.as_bytes(&mut itoa::Buffer::new()))

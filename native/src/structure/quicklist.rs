@@ -239,8 +239,15 @@ impl<L: NodeLimits> Quicklist<L> {
         count
     }
 
-    /// Removes at most `limit` elements equal to `text`. Returns their number.
-    pub fn remove_equal(&mut self, text: &[u8], limit: usize, end: End) -> usize {
+    /// Removes at most `limit` elements equal to `text`. Returns their number. Calls `visit` with each node
+    /// that it searches.
+    pub fn remove_equal(
+        &mut self,
+        text: &[u8],
+        limit: usize,
+        end: End,
+        mut visit: impl FnMut(&Listpack),
+    ) -> usize {
         let mut left = limit;
         for step in 0..self.nodes.len() {
             let node = match end {
@@ -250,6 +257,7 @@ impl<L: NodeLimits> Quicklist<L> {
             if left == 0 {
                 break;
             }
+            visit(self.node(node));
             left -= self.change(node, |pack| match end {
                 End::Head => remove_forwards(pack, text, left),
                 End::Tail => remove_backwards(pack, text, left),

@@ -127,17 +127,23 @@ impl ListValue {
         self.nodes.remove_range(start, count)
     }
 
-    /// Removes at most `limit` elements equal to `text`, starting at `end`. Returns their number.
-    pub fn remove_equal(&mut self, text: &[u8], limit: usize, end: End) -> usize {
-        self.nodes.remove_equal(text, limit, end)
+    /// Removes at most `limit` elements equal to `text`, starting at `end`. Returns their number. Calls
+    /// `visit` with each node that it searches.
+    pub fn remove_equal(
+        &mut self,
+        text: &[u8],
+        limit: usize,
+        end: End,
+        visit: impl FnMut(&Listpack),
+    ) -> usize {
+        self.nodes.remove_equal(text, limit, end, visit)
     }
 
     /// Returns the result of `OBJECT ENCODING` in a keyspace with these limits.
     pub fn encoding_within(&self, limits: LimitsRef) -> &'static str {
         let mut packs = self.packs();
-        let one = packs.len() <= 1;
-        let small = packs.all(|pack| pack.as_bytes().len() <= limits.bytes());
-        if one && small { "listpack" } else { "quicklist" }
+        let is_compact = packs.len() <= 1 && packs.all(|pack| pack.as_bytes().len() <= limits.bytes());
+        if is_compact { "listpack" } else { "quicklist" }
     }
 
     /// Panics if an invariant is broken.
@@ -211,7 +217,7 @@ mod tests {
         assert_eq!(texts(&list), ["a", "b", "1", "b"]);
         assert_eq!(list.get(2), Some(Element::Int(1)));
         assert!(list.iter_rev().map(|e| e.to_vec()).eq([b"b", b"1", b"b", b"a"]));
-        assert_eq!(list.remove_equal(b"b", 1, End::Tail), 1);
+        assert_eq!(list.remove_equal(b"b", 1, End::Tail, |_| ()), 1);
         assert_eq!(texts(&list), ["a", "b", "1"]);
         assert_eq!(
             (list.pop_back(), list.pop_front()),

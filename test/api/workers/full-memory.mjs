@@ -52,7 +52,7 @@ async function grown(kind) {
 
 /** Replies with the same strings again and again. */
 function replies() {
-  const keys = Array.from({ length: 5000 }, (_, n) => `long${n % 20}`);
+  const keys = Array.from({ length: 1000 }, (_, n) => `long${n % 20}`);
   for (const key of new Set(keys)) keyspace.set(key, new Uint8Array(1e6).fill(120));
   for (let n = 0; n < 200; n++) keyspace.rpush('list', keyspace.get('long0'));
   return {

@@ -7,6 +7,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
+use super::Cost::{Builds, PerArgument, Plain, Reports};
 use super::{Args, CommandResult, FoundKeys, Keys, ONE, Spec, TWO, args, grow, read};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
@@ -20,18 +21,30 @@ const STORING: Keys = Keys::Found(storing_keys);
 
 /// The family's rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("geoadd", -5, ONE, geoadd),
-    read("geopos", -2, ONE, geopos),
-    read("geodist", -4, ONE, geodist),
-    read("geohash", -2, ONE, geohash),
-    read("geosearch", -7, ONE, search::geosearch),
-    grow("geosearchstore", -8, TWO, search::geosearchstore).with("OW+update RO+access"),
-    grow("georadius", -6, STORING, search::georadius)
+    grow("geoadd", -5, ONE, Plain, geoadd),
+    read("geopos", -2, ONE, PerArgument(32), geopos),
+    read("geodist", -4, ONE, Plain, geodist),
+    read("geohash", -2, ONE, PerArgument(16), geohash),
+    read("geosearch", -7, ONE, Reports, search::geosearch),
+    grow("geosearchstore", -8, TWO, Builds, search::geosearchstore).with("OW+update RO+access"),
+    grow("georadius", -6, STORING, Builds, search::georadius)
         .with("RO+access=1 OW+update=STORE:6 OW+update=STOREDIST:6"),
-    read("georadius_ro", -6, ONE, search::georadius_ro),
-    grow("georadiusbymember", -5, STORING, search::georadiusbymember)
-        .with("RO+access=1 OW+update=STORE:5 OW+update=STOREDIST:5"),
-    read("georadiusbymember_ro", -5, ONE, search::georadiusbymember_ro),
+    read("georadius_ro", -6, ONE, Reports, search::georadius_ro),
+    grow(
+        "georadiusbymember",
+        -5,
+        STORING,
+        Builds,
+        search::georadiusbymember,
+    )
+    .with("RO+access=1 OW+update=STORE:5 OW+update=STOREDIST:5"),
+    read(
+        "georadiusbymember_ro",
+        -5,
+        ONE,
+        Reports,
+        search::georadiusbymember_ro,
+    ),
 ];
 
 /// If there are several destinations, the last one applies.

@@ -6,10 +6,14 @@ use super::{distance_reply, position_reply};
 use crate::command::{Args, CommandResult};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
+use crate::status::Status;
 use crate::structure::geohash::{self, Cell, Position};
 use crate::value::zset::{Bounds, ScoreBound};
 use crate::value::{Element, Value, ZSetValue};
 use std::cmp::Ordering;
+
+/// Steps for the distance of a member from the center, and for its share of sorting.
+const DISTANCE_STEPS: usize = 16;
 
 /// A member within the shape.
 struct Match<'z> {
@@ -44,11 +48,12 @@ fn scores_of(cell: Cell) -> Bounds<'static> {
 }
 
 /// Finds at most `limit` matches, cell by cell.
-fn matches<'z>(source: &'z ZSetValue, query: &Query<'_>, limit: usize) -> Vec<Match<'z>> {
+fn matches<'z>(db: &Db<'_>, source: &'z ZSetValue, query: &Query<'_>, limit: usize) -> Vec<Match<'z>> {
     let shape = query.shape();
     let cells = geohash::cells(shape, query.center).into_iter();
     let candidates = cells.flat_map(|cell| source.range(source.ranks(&scores_of(cell))));
     let inside = |(member, score)| {
+        db.record_steps(DISTANCE_STEPS);
         let at = geohash::decode(score);
         let distance = shape.distance_within(query.center, at)?;
         Some(Match {
@@ -68,9 +73,9 @@ fn matches<'z>(source: &'z ZSetValue, query: &Query<'_>, limit: usize) -> Vec<Ma
 }
 
 /// Returns the matches in the order that the query specifies.
-fn find<'z>(source: &'z ZSetValue, query: &Query<'_>) -> Vec<Match<'z>> {
+fn find<'z>(db: &Db<'_>, source: &'z ZSetValue, query: &Query<'_>) -> Vec<Match<'z>> {
     let count = query.count.unwrap_or(usize::MAX);
-    let mut found = matches(source, query, if query.any { count } else { usize::MAX });
+    let mut found = matches(db, source, query, if query.any { count } else { usize::MAX });
     // With `COUNT` and without `ANY`, the nearest matches are returned.
     let nearest = (query.count.is_some() && !query.any).then_some(Order::Ascending);
     if let Some(order) = query.order.or(nearest) {
@@ -105,9 +110,11 @@ fn reply(found: Vec<Match<'_>>, query: &Query<'_>) -> Reply {
     Reply::Array(found.into_iter().map(one).collect())
 }
 
-/// Adds the matches to `zset`, which is empty.
-fn stored(found: Vec<Match<'_>>, query: &Query<'_>, mut zset: ZSetValue) -> ZSetValue {
+/// Returns a sorted set of the matches.
+fn stored(db: &Db<'_>, found: Vec<Match<'_>>, query: &Query<'_>) -> Result<ZSetValue, Status> {
+    let mut zset: ZSetValue = db.create();
     for one in found {
+        db.charge_insertion(one.member.byte_len(), zset.len(), true)?;
         let score = if query.store_distance {
             one.distance / query.unit
         } else {
@@ -115,17 +122,17 @@ fn stored(found: Vec<Match<'_>>, query: &Query<'_>, mut zset: ZSetValue) -> ZSet
         };
         zset.insert(score, &one.member.to_cow());
     }
-    zset
+    Ok(zset)
 }
 
 fn run(db: &mut Db<'_>, argv: Args<'_>, key: &[u8], kind: CommandKind) -> CommandResult {
     let source = db.get::<ZSetValue>(key)?;
     let query = Query::parse(argv, kind, source)?;
-    let found = source.map_or(Vec::new(), |source| find(source, &query));
+    let found = source.map_or(Vec::new(), |source| find(db, source, &query));
     let Some(destination) = query.destination else {
         return Ok(reply(found, &query));
     };
-    let zset = stored(found, &query, db.create());
+    let zset = stored(db, found, &query)?;
     let count = zset.len();
     let event = match kind {
         CommandKind::SearchStore => "geosearchstore",

@@ -3,6 +3,7 @@
 //! An expired field is invisible to all commands at once, and so is a hash that has only expired fields. In
 //! Redis, `HLEN`, `DBSIZE` and `EXISTS` may count them until they are freed.
 
+use crate::command::Cost::Plain;
 use crate::command::args::{int, is_option};
 use crate::command::expiry::{self, Unit};
 use crate::command::key::remaining_ms;
@@ -14,15 +15,15 @@ use crate::value::HashValue;
 
 /// The rows.
 pub const COMMANDS: &[Spec] = &[
-    grow("hexpire", -6, ONE, hexpire).with("fast"),
-    grow("hpexpire", -6, ONE, hpexpire).with("fast"),
-    grow("hexpireat", -6, ONE, hexpireat).with("fast"),
-    grow("hpexpireat", -6, ONE, hpexpireat).with("fast"),
-    read("httl", -5, ONE, httl).with("fast random"),
-    read("hpttl", -5, ONE, hpttl).with("fast random"),
-    read("hexpiretime", -5, ONE, hexpiretime).with("fast"),
-    read("hpexpiretime", -5, ONE, hpexpiretime).with("fast"),
-    write("hpersist", -5, ONE, hpersist).with("fast"),
+    grow("hexpire", -6, ONE, Plain, hexpire).with("fast"),
+    grow("hpexpire", -6, ONE, Plain, hpexpire).with("fast"),
+    grow("hexpireat", -6, ONE, Plain, hexpireat).with("fast"),
+    grow("hpexpireat", -6, ONE, Plain, hpexpireat).with("fast"),
+    read("httl", -5, ONE, Plain, httl).with("fast random"),
+    read("hpttl", -5, ONE, Plain, hpttl).with("fast random"),
+    read("hexpiretime", -5, ONE, Plain, hexpiretime).with("fast"),
+    read("hpexpiretime", -5, ONE, Plain, hpexpiretime).with("fast"),
+    write("hpersist", -5, ONE, Plain, hpersist).with("fast"),
 ];
 
 /// The latest expiry of a field. Redis stores it in 46 bits.

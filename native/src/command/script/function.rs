@@ -3,6 +3,7 @@
 use super::caller::Caller;
 use super::host::{self, Access};
 use super::{is_flush_mode, split_arguments};
+use crate::command::Cost::Plain;
 use crate::command::args::{self, is_option};
 use crate::command::subcommand::{help, misused};
 use crate::command::{Args, CommandResult, Keys, Spec, grow, read, write};
@@ -51,15 +52,15 @@ pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>
 
 /// The subcommands of `FUNCTION`.
 pub const FUNCTION: &[Spec] = &[
-    grow("load", -3, Keys::None, load).with("write all_shards/all_succeeded"),
-    write("delete", 3, Keys::None, delete).with("write all_shards/all_succeeded"),
-    write("flush", -2, Keys::None, flush).with("write all_shards/all_succeeded"),
-    read("list", -2, Keys::None, list).with("unordered"),
-    read("stats", 2, Keys::None, stats).with("allow_busy random all_shards/special"),
-    read("dump", 2, Keys::None, dump),
-    grow("restore", -3, Keys::None, restore).with("write all_shards/all_succeeded"),
-    read("kill", 2, Keys::None, host::kill).with("allow_busy all_shards/one_succeeded"),
-    read("help", 2, Keys::None, |_, _| help(HELP)),
+    grow("load", -3, Keys::None, Plain, load).with("write all_shards/all_succeeded"),
+    write("delete", 3, Keys::None, Plain, delete).with("write all_shards/all_succeeded"),
+    write("flush", -2, Keys::None, Plain, flush).with("write all_shards/all_succeeded"),
+    read("list", -2, Keys::None, Plain, list).with("unordered"),
+    read("stats", 2, Keys::None, Plain, stats).with("allow_busy random all_shards/special"),
+    read("dump", 2, Keys::None, Plain, dump),
+    grow("restore", -3, Keys::None, Plain, restore).with("write all_shards/all_succeeded"),
+    read("kill", 2, Keys::None, Plain, host::kill).with("allow_busy all_shards/one_succeeded"),
+    read("help", 2, Keys::None, Plain, |_, _| help(HELP)),
 ];
 
 fn delete(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -13,6 +13,7 @@ pub use caller::wrap_for_client;
 pub use host::kill_script;
 pub use observed::observe;
 
+use super::Cost::{self, Plain};
 use super::args::{self, is_option};
 use super::subcommand::{self, dispatch, help};
 use super::{Args, CommandResult, Grows, Handler, Keys, Locks, Spec, read, write};
@@ -72,7 +73,7 @@ const fn runs_script(name: &'static str, access: Access, handler: Handler) -> Sp
             Read => "readonly noscript stale skip_monitor no_mandatory_keys",
             Write => "noscript stale skip_monitor no_mandatory_keys RW+access+update",
         },
-        ..read(name, -3, Keys::Counted { at: 2 }, handler)
+        ..read(name, -3, Keys::Counted { at: 2 }, Cost::Script, handler)
     }
 }
 
@@ -80,7 +81,7 @@ const fn runs_script(name: &'static str, access: Access, handler: Handler) -> Sp
 const fn manages_scripts(name: &'static str, handler: Handler) -> Spec {
     Spec {
         locks: Locks::Nothing,
-        ..write(name, -2, Keys::All, handler)
+        ..write(name, -2, Keys::All, Cost::Script, handler)
     }
 }
 
@@ -168,15 +169,15 @@ const SCRIPT_HELP: &[&str] = &[
 ];
 
 const SCRIPT: &[Spec] = &[
-    write("load", 3, Keys::None, |db, argv| {
+    write("load", 3, Keys::None, Plain, |db, argv| {
         Ok(Reply::bulk(&load(db, argv[2], Write)?.sha))
     })
     .with("stale all_nodes/all_succeeded"),
-    read("exists", -3, Keys::None, exists).with("all_shards/agg_logical_and"),
-    write("flush", -2, Keys::None, flush).with("all_nodes/all_succeeded"),
-    read("kill", 2, Keys::None, host::kill).with("allow_busy all_shards/one_succeeded"),
-    read("debug", 3, Keys::None, debug),
-    read("help", 2, Keys::None, |_, _| help(SCRIPT_HELP)),
+    read("exists", -3, Keys::None, Plain, exists).with("all_shards/agg_logical_and"),
+    write("flush", -2, Keys::None, Plain, flush).with("all_nodes/all_succeeded"),
+    read("kill", 2, Keys::None, Plain, host::kill).with("allow_busy all_shards/one_succeeded"),
+    read("debug", 3, Keys::None, Plain, debug),
+    read("help", 2, Keys::None, Plain, |_, _| help(SCRIPT_HELP)),
 ];
 
 fn exists(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

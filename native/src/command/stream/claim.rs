@@ -15,6 +15,8 @@ const ATTEMPTS_PER_ENTRY: usize = 10;
 /// Maximum `COUNT` of `XAUTOCLAIM`, as in Redis.
 const COUNT_MAX: i64 = i64::MAX / 16;
 const COUNT_DEFAULT: usize = 100;
+/// Steps for an entry that is considered. Finding it takes a walk through its node.
+const ATTEMPT_STEPS: usize = 64;
 
 /// Parses an integer. Returns `refusal` for other text.
 fn int_or(arg: &[u8], refusal: &'static str) -> Result<i64, Status> {
@@ -128,13 +130,17 @@ impl Claim {
         Ok(claim)
     }
 
-    fn run(&self, log: &EntryLog, group: &mut Group, consumer: &[u8]) -> Vec<Reply> {
+    /// An id can be repeated, so the reply has a limit. The entries after `bytes_max` are not claimed.
+    fn run(&self, log: &EntryLog, group: &mut Group, consumer: &[u8], bytes_max: usize) -> Vec<Reply> {
         let terms = &self.terms;
         group.last_id = group.last_id.max(self.last_id);
         let (slot, _) = group.create_consumer(consumer, terms.now_ms);
         group.touch_seen(slot, terms.now_ms);
-        let mut claimed = Vec::new();
+        let (mut claimed, mut bytes) = (Vec::new(), 0);
         for &id in &self.ids {
+            if bytes > bytes_max {
+                break;
+            }
             if !log.contains(id) {
                 group.release(id);
                 continue;
@@ -144,7 +150,9 @@ impl Claim {
                 None if terms.force => 1,
                 _ => continue,
             };
-            claimed.extend(terms.assign(log, group, slot, id, before));
+            let reply = terms.assign(log, group, slot, id, before);
+            bytes += reply.as_ref().map_or(0, Reply::bytes);
+            claimed.extend(reply);
         }
         claimed
     }
@@ -156,8 +164,10 @@ fn unrecognized(option: &[u8]) -> Status {
 }
 
 /// # Errors
-/// An error if the key or the group does not exist, or if the key has another type.
+/// An error if the key or the group does not exist, or if the key has another type. `OOM` if the request has
+/// no room left for a consumer.
 fn check_group(db: &Db<'_>, argv: Args<'_>) -> Result<(), Status> {
+    db.check_room(0)?;
     let stream = db.get::<StreamValue>(argv[1])?;
     let group = stream.and_then(|stream| stream.group(argv[2]));
     group
@@ -168,7 +178,11 @@ fn check_group(db: &Db<'_>, argv: Args<'_>) -> Result<(), Status> {
 pub fn xclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     check_group(db, argv)?;
     let claim = Claim::parse(argv, db)?;
-    let claimed = consume(db, argv[1], argv[2], |log, group| claim.run(log, group, argv[3]))?;
+    db.charge(claim.ids.len() * ATTEMPT_STEPS)?;
+    let bytes_max = db.reply_bytes_max();
+    let claimed = consume(db, argv[1], argv[2], argv[3], |log, group| {
+        claim.run(log, group, argv[3], bytes_max)
+    })?;
     Ok(Reply::Array(claimed.unwrap_or_default()))
 }
 
@@ -186,6 +200,8 @@ struct AutoClaimed {
     next: StreamId,
     claimed: Vec<Reply>,
     deleted: Vec<Reply>,
+    /// Number of pending entries that were considered.
+    attempts: usize,
 }
 
 impl AutoClaim {
@@ -218,13 +234,13 @@ impl AutoClaim {
         let (slot, _) = group.create_consumer(consumer, terms.now_ms);
         group.touch_seen(slot, terms.now_ms);
         let (mut result, mut next) = (AutoClaimed::default(), Some(self.from));
-        let mut attempts = self.count.saturating_mul(ATTEMPTS_PER_ENTRY);
+        let attempts_max = self.count.saturating_mul(ATTEMPTS_PER_ENTRY);
         while let Some((id, pending)) = next_pending(group, next) {
-            if attempts == 0 || result.claimed.len() + result.deleted.len() == self.count {
+            if result.attempts == attempts_max || result.claimed.len() + result.deleted.len() == self.count {
                 result.next = id;
                 break;
             }
-            attempts -= 1;
+            result.attempts += 1;
             next = id.next();
             if !log.contains(id) {
                 group.release(id);
@@ -246,12 +262,16 @@ fn next_pending(group: &Group, from: Option<StreamId>) -> Option<(StreamId, Pend
 pub fn xautoclaim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let claim = AutoClaim::parse(argv, db.clock_ms())?;
     check_group(db, argv)?;
-    let result = consume(db, argv[1], argv[2], |log, group| claim.run(log, group, argv[3]))?;
+    let result = consume(db, argv[1], argv[2], argv[3], |log, group| {
+        claim.run(log, group, argv[3])
+    })?;
     let AutoClaimed {
         next,
         claimed,
         deleted,
+        attempts,
     } = result.unwrap_or_default();
+    db.record_steps(attempts * ATTEMPT_STEPS);
     Ok(Reply::Array(vec![
         id_reply(next),
         Reply::Array(claimed),

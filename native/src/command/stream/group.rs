@@ -1,10 +1,11 @@
 //! `XGROUP` and `XACK`.
 
+use super::super::Cost::{Builds, Plain};
 use super::super::args::{int, is_option};
 use super::super::subcommand::{help, misused};
 use super::super::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
 use super::args::{id, id_or_end, ids, no_group};
-use crate::keyspace::{Class, Db};
+use crate::keyspace::{Class, Db, GROUP_BYTES, SLOT_BYTES};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -29,12 +30,12 @@ const HELP: [&str; 13] = [
 
 /// The subcommands of `XGROUP`.
 pub const XGROUP: &[Spec] = &[
-    grow("create", -5, SECOND, create).with("RW+insert"),
-    write("setid", -5, SECOND, set_id),
-    write("destroy", 4, SECOND, destroy).with("RW+delete"),
-    grow("createconsumer", 5, SECOND, create_consumer).with("RW+insert"),
-    write("delconsumer", 5, SECOND, delete_consumer).with("RW+delete"),
-    read("help", 2, Keys::None, |_, _| help(&HELP)),
+    grow("create", -5, SECOND, Builds, create).with("RW+insert"),
+    write("setid", -5, SECOND, Plain, set_id),
+    write("destroy", 4, SECOND, Plain, destroy).with("RW+delete"),
+    grow("createconsumer", 5, SECOND, Builds, create_consumer).with("RW+insert"),
+    write("delconsumer", 5, SECOND, Plain, delete_consumer).with("RW+delete"),
+    read("help", 2, Keys::None, Plain, |_, _| help(&HELP)),
 ];
 
 const KEY_MISSING: Status = Status::Text(
@@ -90,6 +91,8 @@ fn create(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         arg => id(arg, 0)?,
     };
     let is_new = stream.is_none();
+    db.charge(stream.map_or(0, |stream| stream.groups().len()))?;
+    db.reserve(name.len() + GROUP_BYTES)?;
     let group = Group::new(name, last_id, options.entries_read);
     let added = db.upsert(key, |stream: &mut StreamValue| stream.add_group(group))?;
     if added {
@@ -115,7 +118,13 @@ fn edit<R>(
     edited.ok_or(KEY_MISSING)?.ok_or_else(|| no_group(key, name))
 }
 
-/// Changes a group for a command that may create a consumer. Returns `None` if the group does not exist.
+/// The steps to insert or remove a consumer, which moves the slots of the following ones.
+fn shift_steps(group: &Group) -> usize {
+    group.consumer_count() / 64
+}
+
+/// Changes a group for a command that may create `consumer` and pending entries, and records their memory. Returns
+/// `None` if the group does not exist.
 ///
 /// # Errors
 /// [`Status::WrongType`] if the key has another type.
@@ -123,18 +132,24 @@ pub fn consume<R>(
     db: &mut Db<'_>,
     key: &[u8],
     name: &[u8],
+    consumer: &[u8],
     change: impl FnOnce(&EntryLog, &mut Group) -> R,
 ) -> Result<Option<R>, Status> {
-    let mut created = false;
+    let (mut created, mut added, mut steps) = (false, 0, 0);
     let result = db.edit(key, |stream: &mut StreamValue| {
         stream.edit_group(name, |log, group| {
-            let before = group.consumer_count();
+            let (consumers, pending) = (group.consumer_count(), group.pending_count());
             let result = change(log, group);
-            created = group.consumer_count() > before;
+            created = group.consumer_count() > consumers;
+            added = group.pending_count().saturating_sub(pending);
+            steps = shift_steps(group);
             result
         })
     })?;
+    db.record_growth(added * SLOT_BYTES);
     if created {
+        db.record_growth(consumer.len() + GROUP_BYTES);
+        db.record_steps(steps);
         db.announce(Class::Stream, "xgroup-createconsumer", key);
     }
     Ok(result.flatten())
@@ -173,8 +188,13 @@ fn destroy(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 
 fn create_consumer(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let now_ms = db.clock_ms();
-    let (_, created) = edit(db, argv, |_, group| group.create_consumer(argv[4], now_ms))?;
+    db.check_room(argv[4].len() + GROUP_BYTES)?;
+    let create =
+        |_: &EntryLog, group: &mut Group| (group.create_consumer(argv[4], now_ms).1, shift_steps(group));
+    let (created, steps) = edit(db, argv, create)?;
     if created {
+        db.record_growth(argv[4].len() + GROUP_BYTES);
+        db.record_steps(steps);
         db.announce(Class::Stream, "xgroup-createconsumer", argv[2]);
     }
     Ok(Reply::flag(created))

@@ -1,5 +1,6 @@
 //! `XINFO`.
 
+use super::super::Cost::{Plain, Reports};
 use super::super::args::{int, is_option};
 use super::super::subcommand::{help, misused};
 use super::super::{Args, CommandResult, Keys, SECOND, Spec, read};
@@ -41,10 +42,10 @@ fn optional(n: Option<i64>) -> Reply {
 
 /// The subcommands of `XINFO`.
 pub const XINFO: &[Spec] = &[
-    read("stream", -3, SECOND, stream),
-    read("groups", 3, SECOND, groups),
-    read("consumers", 4, SECOND, consumers).with("random"),
-    read("help", 2, Keys::None, |_, _| help(&HELP)),
+    read("stream", -3, SECOND, Reports, stream),
+    read("groups", 3, SECOND, Plain, groups),
+    read("consumers", 4, SECOND, Plain, consumers).with("random"),
+    read("help", 2, Keys::None, Plain, |_, _| help(&HELP)),
 ];
 
 fn find<'db>(db: &'db Db<'_>, key: &[u8]) -> Result<&'db StreamValue, Status> {
@@ -54,19 +55,24 @@ fn find<'db>(db: &'db Db<'_>, key: &[u8]) -> Result<&'db StreamValue, Status> {
 fn stream(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let stream = find(db, argv[2])?;
     let (mut rows, offset) = (counters(stream), db.wall_offset());
-    match argv[3..] {
-        [] => rows.extend(edges(stream)),
-        [full] if is_option(full, "FULL") => rows.extend(everything(stream, offset, COUNT_DEFAULT)),
-        [full, count, n] if is_option(full, "FULL") && is_option(count, "COUNT") => {
-            let count = usize::try_from(int(n)?).unwrap_or(COUNT_DEFAULT);
-            rows.extend(everything(
-                stream,
-                offset,
-                if count == 0 { usize::MAX } else { count },
-            ));
+    let count = match argv[3..] {
+        [] => {
+            rows.extend(edges(stream));
+            return Ok(Reply::Map(rows));
         }
+        [full] if is_option(full, "FULL") => COUNT_DEFAULT,
+        [full, count, n] if is_option(full, "FULL") && is_option(count, "COUNT") => match int(n)? {
+            0 => usize::MAX,
+            n => usize::try_from(n).unwrap_or(COUNT_DEFAULT),
+        },
         _ => return Err(misused(argv, "XINFO")),
-    }
+    };
+    // Each pending entry repeats the name of its consumer.
+    db.check_reply(stream.groups().iter().flat_map(|group| {
+        let pending = group.pending_between(StreamId::MIN, StreamId::MAX).take(count);
+        pending.map(|(_, pending)| group.consumer(pending.consumer()).name().len())
+    }))?;
+    rows.extend(everything(stream, offset, count));
     Ok(Reply::Map(rows))
 }
 

@@ -3,7 +3,7 @@
 use super::super::args::{int, is_option};
 use super::super::{Args, CommandResult};
 use super::args::{elapsed_ms, id_reply, interval_end, interval_start, no_key_or_group};
-use crate::keyspace::Db;
+use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
@@ -56,8 +56,11 @@ pub fn xpending(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let group = stream.and_then(|stream| stream.group(argv[2]));
     let group = group.ok_or_else(|| no_key_or_group(argv[1], argv[2], ""))?;
     Ok(match query {
-        Some(query) => Reply::Array(list(db, group, &query)),
-        None => summary(group),
+        Some(query) => Reply::Array(list(db, group, &query)?),
+        None => {
+            db.charge(group.consumer_count())?;
+            summary(group)
+        }
     })
 }
 
@@ -85,28 +88,37 @@ fn summary(group: &Group) -> Reply {
     ])
 }
 
-fn list(db: &Db<'_>, group: &Group, query: &Query<'_>) -> Vec<Reply> {
+fn list(db: &Db<'_>, group: &Group, query: &Query<'_>) -> Result<Vec<Reply>, Status> {
+    // With `IDLE`, the command can visit all pending entries and return none.
+    let is_idle = |(_, pending): &(StreamId, Pending)| {
+        db.record_steps(if query.consumer.is_some() {
+            ELEMENT_STEPS
+        } else {
+            2
+        });
+        query.min_idle_ms == 0 || elapsed_ms(db, pending.delivered_at_ms) >= query.min_idle_ms
+    };
+    let found: Vec<_> = match query.consumer.map(|name| group.find_consumer(name)) {
+        None => {
+            let all = group.pending_between(query.from, query.to);
+            all.filter(is_idle).take(query.count).collect()
+        }
+        Some(None) => Vec::new(),
+        Some(Some(slot)) => {
+            let owned = group.consumer(slot).owned(query.from, query.to);
+            let owned = owned.filter_map(|id| group.pending(id).map(|pending| (id, pending)));
+            owned.filter(is_idle).take(query.count).collect()
+        }
+    };
+    let owner = |pending: &Pending| group.consumer(pending.consumer()).name();
+    db.check_reply(found.iter().map(|(_, pending)| owner(pending).len()))?;
     let row = |(id, pending): (StreamId, Pending)| {
-        let idle_ms = elapsed_ms(db, pending.delivered_at_ms);
-        let owner = group.consumer(pending.consumer());
-        let is_idle = query.min_idle_ms == 0 || idle_ms >= query.min_idle_ms;
-        is_idle.then(|| {
-            Reply::Array(vec![
-                id_reply(id),
-                Reply::bulk(owner.name()),
-                Reply::Int(idle_ms),
-                Reply::Int(pending.deliveries as i64),
-            ])
-        })
+        Reply::Array(vec![
+            id_reply(id),
+            Reply::bulk(owner(&pending)),
+            Reply::Int(elapsed_ms(db, pending.delivered_at_ms)),
+            Reply::Int(pending.deliveries as i64),
+        ])
     };
-    let Some(consumer) = query.consumer else {
-        let all = group.pending_between(query.from, query.to);
-        return all.filter_map(row).take(query.count).collect();
-    };
-    let Some(slot) = group.find_consumer(consumer) else {
-        return Vec::new();
-    };
-    let owned = group.consumer(slot).owned(query.from, query.to);
-    let owned = owned.filter_map(|id| group.pending(id).map(|pending| (id, pending)));
-    owned.filter_map(row).take(query.count).collect()
+    Ok(found.into_iter().map(row).collect())
 }

@@ -5,7 +5,7 @@ use super::super::args::{int, is_option};
 use super::super::{Args, CommandResult, FoundKeys};
 use super::args::{entry_reply, id, id_reply, no_key_or_group};
 use super::group::consume;
-use crate::keyspace::Db;
+use crate::keyspace::{Db, READ_BYTES_PER_STEP, SLOT_BYTES};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
@@ -138,14 +138,19 @@ pub fn xread(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let after: Result<Vec<_>, Status> = streams
         .map(|(key, arg)| after(db.get::<StreamValue>(key)?, arg))
         .collect();
-    let mut found = Vec::new();
+    let (mut found, mut bytes) = (Vec::new(), 0);
     for (key, after) in request.keys.iter().zip(after?) {
+        // A key can be repeated.
+        db.check_reply([bytes])?;
         let Some(stream) = db.get::<StreamValue>(key)? else {
             continue;
         };
         let Some(from) = after.next() else { continue };
         let entries = stream.log().range(from, StreamId::MAX);
         let entries: Vec<_> = entries.take(request.limit()).map(entry_reply).collect();
+        let entry_bytes: usize = entries.iter().map(Reply::bytes).sum();
+        db.charge(entry_bytes / READ_BYTES_PER_STEP)?;
+        bytes += entry_bytes;
         if !entries.is_empty() {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
@@ -213,17 +218,28 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         asked.push(From::parse(arg)?);
     }
     let now_ms = db.clock_ms();
-    let mut found = Vec::new();
+    db.check_room(SLOT_BYTES)?;
+    let (mut found, mut bytes) = (Vec::new(), 0);
     for (key, from) in request.keys.iter().zip(asked) {
-        let served = consume(db, key, group, |log, group| {
+        // A key can be repeated. An error would hide the entries that earlier keys have delivered, so at a limit
+        // the command returns fewer entries, as with a lower `COUNT`.
+        if bytes > db.reply_bytes_max() {
+            break;
+        }
+        let room = db.room().filter(|_| !request.noack);
+        let count = request
+            .limit()
+            .min(room.map_or(usize::MAX, |room| room / SLOT_BYTES));
+        let served = consume(db, key, group, consumer, |log, group| {
             let (slot, _) = group.create_consumer(consumer, now_ms);
             group.touch_seen(slot, now_ms);
             match from {
-                From::New => deliver(log, group, slot, &request, now_ms),
+                From::New => deliver(log, group, slot, count, request.noack, now_ms),
                 From::History(after) => Some(deliver_again(log, group, slot, after, request.limit(), now_ms)),
             }
         })?;
         if let Some(entries) = served.flatten() {
+            bytes += entries.iter().map(Reply::bytes).sum::<usize>();
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
     }
@@ -235,12 +251,13 @@ fn deliver(
     log: &EntryLog,
     group: &mut Group,
     slot: Slot,
-    request: &Request<'_>,
+    count: usize,
+    noack: bool,
     now_ms: i64,
 ) -> Option<Vec<Reply>> {
     let from = group.last_id.next()?;
     let mut entries = Vec::new();
-    for entry in log.range(from, StreamId::MAX).take(request.limit()) {
+    for entry in log.range(from, StreamId::MAX).take(count) {
         let id = entry.id;
         match group.entries_read {
             Some(read) if !log.has_tombstones_from(id) => group.entries_read = Some(read + 1),
@@ -248,7 +265,7 @@ fn deliver(
             _ => {}
         }
         group.last_id = id;
-        if !request.noack {
+        if !noack {
             group.assign(id, slot, now_ms, 1);
             group.touch_active(slot, Some(now_ms));
         }

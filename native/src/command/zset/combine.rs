@@ -11,7 +11,7 @@ use crate::keyspace::{Class, Db, EntryView};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::structure::index_map::{Entry as _, IndexMap, Keyed};
-use crate::value::{Collection, Element, LimitsRef, SetValue, Value, ZSetValue};
+use crate::value::{Element, SetValue, Value, ZSetValue};
 
 /// How to combine the inputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,85 +98,106 @@ impl<'d> Source<'d> {
 }
 
 /// The inputs with their weights.
-struct Inputs<'d> {
+struct Inputs<'d, 'k> {
+    db: &'d Db<'k>,
     sources: Vec<(Source<'d>, f64)>,
     aggregate: Aggregate,
-    /// Limits for the encodings of the result.
-    limits: LimitsRef,
+    /// Whether the command stores the result, which then needs room below the memory limit.
+    stores: bool,
 }
 
-impl Inputs<'_> {
-    /// Calls `visit` with the members that are in all inputs, until it returns false.
-    fn intersect(&self, visit: &mut dyn FnMut(&[u8], f64) -> bool) {
-        let Some(((smallest, weight), others)) = self.sources.split_first() else {
-            return;
-        };
-        let mut buffer = itoa::Buffer::new();
-        for (member, score) in smallest.iter() {
-            let member = member.as_bytes(&mut buffer);
-            let joined =
-                others
-                    .iter()
-                    .try_fold(number_or_zero(score * weight), |joined, (source, weight)| {
-                        let score = source.score(member)?;
-                        Some(self.aggregate.join(joined, score * weight))
-                    });
-            if let Some(score) = joined
-                && !visit(member, score)
-            {
-                return;
-            }
-        }
+impl Inputs<'_, '_> {
+    /// Looks a member up in an input, and counts the work.
+    fn score(&self, source: Source<'_>, member: &[u8]) -> Result<Option<f64>, Status> {
+        self.db.charge_lookup(member.len())?;
+        Ok(source.score(member))
     }
 
-    fn unite(&self) -> ZSetValue {
+    fn insert(&self, result: &mut ZSetValue, score: f64, member: &[u8]) -> Result<(), Status> {
+        self.db
+            .charge_insertion(member.len(), result.len(), self.stores)?;
+        result.insert(score, member);
+        Ok(())
+    }
+
+    /// Calls `visit` with the members that are in all inputs, until it returns false.
+    fn intersect(&self, mut visit: impl FnMut(&[u8], f64) -> Result<bool, Status>) -> Result<(), Status> {
+        let Some(((smallest, weight), others)) = self.sources.split_first() else {
+            return Ok(());
+        };
+        let mut buffer = itoa::Buffer::new();
+        'members: for (member, score) in smallest.iter() {
+            self.db.charge(1)?;
+            let member = member.as_bytes(&mut buffer);
+            let mut joined = number_or_zero(score * weight);
+            for (source, weight) in others {
+                let Some(score) = self.score(*source, member)? else {
+                    continue 'members;
+                };
+                joined = self.aggregate.join(joined, score * weight);
+            }
+            if !visit(member, joined)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn unite(&self) -> Result<ZSetValue, Status> {
         let mut scores: IndexMap<Keyed<f64>> = IndexMap::new();
         let mut buffer = itoa::Buffer::new();
         for (source, weight) in &self.sources {
             for (member, score) in source.iter() {
                 let member = member.as_bytes(&mut buffer);
                 let score = number_or_zero(score * weight);
-                if let Err(there) = scores.insert_with(member, || Keyed::new(member, score)) {
-                    scores.edit_at(there, |entry| {
-                        entry.payload = self.aggregate.join(entry.payload, score);
-                    });
+                self.db.charge_lookup(member.len())?;
+                match scores.insert_with(member, || Keyed::new(member, score)) {
+                    // The member is counted here, so that `scores` does not outgrow the limit either.
+                    Ok(_) => self
+                        .db
+                        .charge_insertion(member.len(), scores.len() - 1, self.stores)?,
+                    Err(there) => {
+                        scores.edit_at(there, |entry| {
+                            entry.payload = self.aggregate.join(entry.payload, score);
+                        });
+                    }
                 }
             }
         }
-        let mut result = ZSetValue::default().limited(self.limits);
+        let mut result: ZSetValue = self.db.create();
         for entry in scores.iter() {
             result.insert(entry.payload, entry.key());
         }
-        result
+        Ok(result)
     }
 
     /// The members of the first input that are in no other input, with their scores.
-    fn subtract(&self) -> ZSetValue {
-        let mut result = ZSetValue::default().limited(self.limits);
+    fn subtract(&self) -> Result<ZSetValue, Status> {
+        let mut result = self.db.create();
         let Some(((first, _), others)) = self.sources.split_first() else {
-            return result;
+            return Ok(result);
         };
         let mut buffer = itoa::Buffer::new();
-        for (member, score) in first.iter() {
+        'members: for (member, score) in first.iter() {
             let member = member.as_bytes(&mut buffer);
-            if !others.iter().any(|(source, _)| source.score(member).is_some()) {
-                result.insert(score, member);
+            for (source, _) in others {
+                if self.score(*source, member)?.is_some() {
+                    continue 'members;
+                }
             }
+            self.insert(&mut result, score, member)?;
         }
-        result
+        Ok(result)
     }
 
-    fn combine(&self, operation: Operation) -> ZSetValue {
+    fn combine(&self, operation: Operation) -> Result<ZSetValue, Status> {
         match operation {
             Operation::Union => self.unite(),
             Operation::Diff => self.subtract(),
             Operation::Inter => {
-                let mut result = ZSetValue::default().limited(self.limits);
-                self.intersect(&mut |member, score| {
-                    result.insert(score, member);
-                    true
-                });
-                result
+                let mut result = self.db.create();
+                self.intersect(|member, score| self.insert(&mut result, score, member).map(|()| true))?;
+                Ok(result)
             }
         }
     }
@@ -249,14 +270,14 @@ fn op_combine(
     argv: Args<'_>,
     count: usize,
     operation: Operation,
-    scores_allowed: bool,
+    stores: bool,
 ) -> Result<(ZSetValue, bool), Status> {
     let (keys, rest) = split(argv, count)?;
     let sources: Vec<Source<'_>> = keys
         .iter()
         .map(|key| Source::find(db, key))
         .collect::<Result<_, _>>()?;
-    let options = Options::parse(rest, keys.len(), operation, scores_allowed)?;
+    let options = Options::parse(rest, keys.len(), operation, !stores)?;
     let weights = options.weights.unwrap_or_else(|| vec![1.0; keys.len()]);
     let mut sources: Vec<_> = sources.into_iter().zip(weights).collect();
     if operation != Operation::Diff {
@@ -265,13 +286,14 @@ fn op_combine(
     let inputs = Inputs {
         sources,
         aggregate: options.aggregate,
-        limits: db.limits(),
+        db,
+        stores,
     };
-    Ok((inputs.combine(operation), options.with_scores))
+    Ok((inputs.combine(operation)?, options.with_scores))
 }
 
 pub(super) fn reply(db: &mut Db<'_>, argv: Args<'_>, operation: Operation) -> CommandResult {
-    let (result, with_scores) = op_combine(db, argv, 1, operation, true)?;
+    let (result, with_scores) = op_combine(db, argv, 1, operation, false)?;
     let found = result.iter();
     Ok(if with_scores {
         Reply::Pairs(found.map(pair_reply).collect())
@@ -281,7 +303,7 @@ pub(super) fn reply(db: &mut Db<'_>, argv: Args<'_>, operation: Operation) -> Co
 }
 
 pub(super) fn store(db: &mut Db<'_>, argv: Args<'_>, operation: Operation) -> CommandResult {
-    let (result, _) = op_combine(db, argv, 2, operation, false)?;
+    let (result, _) = op_combine(db, argv, 2, operation, true)?;
     let count = result.len();
     let event = match operation {
         Operation::Union => "zunionstore",
@@ -311,13 +333,14 @@ pub(super) fn zintercard(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let inputs = Inputs {
         sources,
         aggregate: Aggregate::Max,
-        limits: db.limits(),
+        db,
+        stores: false,
     };
     let mut count = 0;
-    inputs.intersect(&mut |_, _| {
+    inputs.intersect(|_, _| {
         count += 1;
-        count < limit
-    });
+        Ok(count < limit)
+    })?;
     Ok(Reply::count(count))
 }
 

@@ -217,6 +217,7 @@ pub(super) fn zrangestore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let mut stored: ZSetValue = db.create();
     if let Some(zset) = db.get::<ZSetValue>(argv[2])? {
         for (member, score) in zset.range(query.ranks(zset)) {
+            db.charge_insertion(member.byte_len(), stored.len(), true)?;
             stored.insert(score, &member.to_cow());
         }
     }

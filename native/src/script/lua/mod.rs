@@ -109,6 +109,11 @@ impl<'a> Lua<'a> {
         self.context.meter.steps()
     }
 
+    /// Stops the script because it needs too much memory outside of Lua.
+    pub fn stop_for_memory(self) {
+        self.context.meter.stop(super::meter::Stop::Memory);
+    }
+
     /// Counts the steps for reading `bytes` bytes.
     pub fn charge_bytes(self, bytes: usize) -> Result<()> {
         self.charge(1 + bytes / BYTES_PER_STEP)

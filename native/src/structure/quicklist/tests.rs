@@ -110,7 +110,7 @@ fn apply(list: &mut Small, model: &mut Vec<Vec<u8>>, op: Op) {
             }
         }
         Op::RemoveEqual(text, limit, end) => {
-            let removed = list.remove_equal(&text, limit, end);
+            let removed = list.remove_equal(&text, limit, end, |_| ());
             assert_eq!(removed, remove_equal(model, &text, limit, end));
         }
         Op::PushPack(texts) => {
@@ -213,7 +213,7 @@ fn only_several_nodes_need_a_deque() {
         match round {
             0 => drop(list.pop_back()),
             1 => drop(list.remove_range(0, list.len() - 1)),
-            _ => drop(list.remove_equal(b"some element of a list", 300, End::Tail)),
+            _ => drop(list.remove_equal(b"some element of a list", 300, End::Tail, |_| ())),
         }
         list.verify();
         assert_eq!((list.packs().len(), list.memory()), (1, packs(&list)));
