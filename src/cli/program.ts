@@ -374,29 +374,30 @@ function recover(finish: Finish): Command {
         'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
       ),
     )
-    .action(
-      async (
-        dir: string | undefined,
-        options: RecoverCommandOptions & { peer?: string },
-        command: Command,
-      ) => {
-        const { backup, peer, peers, shards, limits, name } = options;
-        if (peer !== undefined && dir === undefined) {
-          const { recoverPeerCommand } = await import('./members.js');
-          return finish(await recoverPeerCommand({ ...options, peer: [peer] }));
-        }
-        if (dir === undefined || name === undefined)
-          command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
-        if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
-          command.error('error: --peers, --shards and --limits need --backup');
-        if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
-          command.error('error: use only one of --backup, --before and --list');
-        if (backup !== undefined && peers?.[name] === undefined)
-          command.error(`error: --backup needs --peers with the address of ${name}`);
-        const { recoverCommand } = await import('./recover.js');
-        finish(await recoverCommand(dir, options));
-      },
-    );
+    .action(async (dir, options, command) => finish(await runRecover(dir, options, command)));
+}
+
+/** Checks which options of `holdfast recover` belong together, and runs it. Resolves to the exit code. */
+async function runRecover(
+  dir: string | undefined,
+  options: RecoverCommandOptions & { peer?: string },
+  command: Command,
+): Promise<number> {
+  const { backup, peer, peers, shards, limits, name } = options;
+  if (peer !== undefined && dir === undefined) {
+    const { recoverPeerCommand } = await import('./members.js');
+    return recoverPeerCommand({ ...options, peer: [peer] });
+  }
+  if (dir === undefined || name === undefined)
+    command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
+  if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
+    command.error('error: --peers, --shards and --limits need --backup');
+  if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
+    command.error('error: use only one of --backup, --before and --list');
+  if (backup !== undefined && peers?.[name] === undefined)
+    command.error(`error: --backup needs --peers with the address of ${name}`);
+  const { recoverCommand } = await import('./recover.js');
+  return recoverCommand(dir, options);
 }
 
 /** Defines all commands. */
