@@ -5,9 +5,8 @@
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
+import { leaveSteps } from './steps.js';
 
-/** Uses all but a million steps at once: `format` counts the bytes of arguments that it does not read. */
-const SPEND_STEPS = "local mb = ('x'):rep(1e6) for _ = 1, 498 do (''):format(mb) end ";
 /** How many times longer than those of `GET` the steps of a command may take. Uncounted work exceeds 1,000. */
 const RATIO_MAX = 60;
 const ELEMENTS = 50_000;
@@ -123,7 +122,7 @@ function cpuMsOf(loop: string): number {
   const toLua = (word: string) =>
     word === '$payload' ? 'ARGV[1]' : `'${word}'`.replace('$i', "' .. i .. '");
   const body = commandsOf(loop).map((words) => `redis.call(${words.map(toLua).join()})`);
-  const script = `${SPEND_STEPS} for i = 1, 1e9 do ${body.join(' ')} end`;
+  const script = `${leaveSteps(1)} for i = 1, 1e9 do ${body.join(' ')} end`;
   const before = process.cpuUsage();
   expect(() => keyspace.eval(script, { args: [payload] })).toThrow(/^SCRIPT_LIMIT .* steps/);
   const { user, system } = process.cpuUsage(before);
@@ -158,7 +157,7 @@ test.each([
   large.setbit('bits', 0, 1);
   large.eval("for i = 1, 1e4 do redis.call('sadd', 'set', i) redis.call('geoadd', 'geo', 1, 1, i) end");
   // A hundredth of the limit remains, so a whole script can afford 100,000 of these calls.
-  const script = `${SPEND_STEPS.replace('498', '494')} for _ = 1, 1000 do redis.call(${argv}) end return 1`;
+  const script = `${leaveSteps(5)} for _ = 1, 1000 do redis.call(${argv}) end return 1`;
   expect(large.eval(script)).toBe(1);
 });
 
