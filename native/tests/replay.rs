@@ -22,6 +22,10 @@ const SEEDS_TO_REACH_ALL: u64 = 30;
 /// Number of steps between two complete comparisons.
 const COMPARED_EVERY: usize = 200;
 const STRING_ENCODINGS: [&[u8]; 3] = [b"int", b"embstr", b"raw"];
+/// Returns the replies that only a script of the log receives alike on all peers.
+const INSPECT: &[u8] =
+    b"return { redis.call('OBJECT', 'ENCODING', KEYS[1]), redis.call('MEMORY', 'USAGE', KEYS[1]), \
+    redis.call('DUMP', KEYS[1]), redis.call('RANDOMKEY') }";
 const SHRINK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A step of a log, or an event on only one of the two peers.
@@ -95,7 +99,14 @@ fn contents(keyspace: &Keyspace, now_ms: i64) -> Vec<(Vec<u8>, Reply, Reply)> {
                 Reply::Bulk(name) if name == b"intset" => ask(&[b"SMEMBERS", &key]),
                 _ => ask(&[b"DUMP", &key]),
             };
-            (key, encoding, content)
+            let inspected = execute(
+                keyspace,
+                &[b"EVAL_RO", INSPECT, b"1", &key],
+                now_ms,
+                now_ms as u64,
+            );
+            let inspected = inspected.expect("the key exists");
+            (key, encoding, Reply::Array(vec![content, inspected]))
         })
         .collect()
 }

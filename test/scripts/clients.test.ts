@@ -47,6 +47,15 @@ describe.each(['in memory', 'on a follower'])('%s', (kind) => {
     },
   );
 
+  test.each([
+    ['alone', ['SORT_RO', 'sorted', 'BY', 'weight:*']],
+    ['in a script', ['EVAL', 'return redis.call(unpack(ARGV))', '0', 'SORT_RO', 'sorted', 'BY', 'weight:*']],
+  ])('SORT_RO with a pattern tracks its key, %s', async (_, argv) => {
+    using client = await tracking();
+    expect(await client.ask(argv)).toBe('*0\r\n');
+    await expectOnly(client, 'unread', 'sorted');
+  });
+
   test('a script in a transaction is tracked, and with OPTIN only after CLIENT CACHING', async () => {
     using client = await tracking('OPTIN');
     await client.ask(['EVAL', READ, '0', 'unwanted']);

@@ -1,7 +1,8 @@
 /** Scripts may call the same commands, under the same limits, with and without a log. */
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ShardClient } from '../../dist/cluster/client.js';
 import { native } from '../../dist/native/addon.js';
 import { COMMAND_LIST } from '../../dist/resp/reference/catalog.js';
 import { ask, infoOf } from '../resp/ask.js';
@@ -72,6 +73,38 @@ test('every command has the same outcome on a Keyspace, in memory and with a log
   expect(keyspace.eval(TRY, { args: ['nosuchcommand'] })).toMatch(/Unknown Redis command/);
 });
 
+test('a call does not block the application while a long script of the log holds the keys', {
+  timeout: 120_000,
+}, async () => {
+  await using opened = await openStore(true, { timeoutMs: 100_000 });
+  const { store } = opened;
+  await store.set('k', 'v');
+  using started = await store.subscribe('started');
+  const endless = "redis.call('DBSIZE') redis.call('PUBLISH', 'started', 1) while true do end";
+  const long = expect(store.eval(endless)).rejects.toMatchObject({ code: 'SCRIPT_LIMIT' });
+  await started.next();
+  const asking =
+    "return { redis.call('INFO', 'memory', 'keyspace'), redis.call('OBJECT', 'IDLETIME', KEYS[1]) }";
+  // A call that has waited for the long script would have counted the keys.
+  const reply = await store.eval(asking, { keys: ['k'] });
+  expect(reply).toEqual(['# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:noeviction\r\n', 0]);
+  await long;
+});
+
+test('a pipeline for the log ends when the observed facts have made it large', async () => {
+  await using opened = await openStore(true);
+  const { store } = opened;
+  using _feed = await store.subscribe([...'ab'].map((letter) => letter.repeat(100_000)));
+  const sha = await store.scriptLoad("return #redis.call('PUBSUB', 'CHANNELS')");
+  const batch = vi.spyOn(ShardClient.prototype, 'batch');
+  onTestFinished(() => batch.mockRestore());
+  const redis = createRedis(store);
+  const replies = await redis.pipeline(Array(20).fill(['evalsha', sha, 1, 'k'])).exec();
+  redis.disconnect();
+  expect(replies).toEqual(Array(20).fill([null, 2]));
+  expect(new Set(batch.mock.calls.map(([{ count }]) => count))).toEqual(new Set([1]));
+});
+
 describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) => {
   test('a script that stops without receivers publishes all its messages', async () => {
     await using opened = await openStore(hasLog);
@@ -112,6 +145,13 @@ describe.each([false, true])('with a log: %s', { timeout: 120_000 }, (hasLog) =>
       await expect(store.eval(script)).rejects.toThrow('too many channels');
       expect(await store.eval(`#!lua flags=no-writes\n${script}`)).toContain('gone');
     }
+  });
+
+  test('matching the names of channels counts as steps', async () => {
+    await using opened = await openStore(hasLog, { limits: { luaTimeLimit: 100 } });
+    using _feed = await opened.store.subscribe('a'.repeat(10_000));
+    const script = "return redis.call('PUBSUB', 'CHANNELS', '*[' .. ('b'):rep(10000) .. ']')";
+    await expect(opened.store.eval(script)).rejects.toMatchObject({ code: 'SCRIPT_LIMIT' });
   });
 
   test('access times are real, and those of undeclared keys are refused', async () => {

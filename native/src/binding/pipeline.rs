@@ -28,6 +28,8 @@ use std::sync::LazyLock;
 
 /// Size of the requests of a pipeline. It also ends after replies of this size.
 const BYTES_MAX: usize = 64 * 1024;
+/// A pipeline for the log ends at this size. With its observed facts, a short `EVALSHA` can have hundreds of KiB.
+const ENCODED_BYTES_MAX: usize = 2 * BYTES_MAX;
 /// Number of requests of a pipeline.
 const REQUESTS_MAX: usize = 256;
 /// Reads of larger values end a pipeline for the log: `respPendingBytesMax / respPendingMax`.
@@ -292,7 +294,9 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     let mut out = Vec::with_capacity(OUTPUT_BYTES);
     let mut digits = itoa::Buffer::new();
     let database = digits.format(reader.database).as_bytes();
-    while let Some(request) = reader.peek() {
+    while out.len() < ENCODED_BYTES_MAX
+        && let Some(request) = reader.peek()
+    {
         let fits = match reader.count() {
             0 => follows_write || request.spec.write,
             _ => request.shard as i32 == reader.state[SHARD].get(),

@@ -76,7 +76,7 @@ impl Subscriber {
     #[napi(catch_unwind)]
     pub fn track(&self, argv: Vec<Buffer>) -> bool {
         let argv: Vec<&[u8]> = argv.iter().map(|arg| &**arg).collect();
-        let keys = command::resolve(&argv, LOCAL).map(|spec| spec.keys_of(&argv));
+        let keys = command::resolve(&argv, LOCAL).map(|spec| spec.tracked_keys(&argv));
         keys.iter()
             .flatten()
             .all(|key| self.subscribe(Topic::Key as u32, key))

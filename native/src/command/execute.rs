@@ -92,6 +92,14 @@ impl Spec {
         count == fewest || (self.arity < 0 && count > fewest)
     }
 
+    /// The keys that a client-side cache tracks for a read. [`Spec::keys_of`] has none for a `SORT_RO` with patterns.
+    pub fn tracked_keys<'a>(&self, argv: Args<'a>) -> KeyList<'a> {
+        match self.name {
+            "sort_ro" => KeyList::from_slice(&argv[1..2]),
+            _ => self.keys_of(argv),
+        }
+    }
+
     /// The keys of a request that [`resolve`] has accepted. If `numkeys` is wrong, returns the keys that are
     /// there; the command itself returns the error.
     pub fn keys_of<'a>(&self, argv: Args<'a>) -> KeyList<'a> {

@@ -10,11 +10,33 @@
 use super::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, spin_lock};
 use parking_lot::MutexGuard;
 use smallvec::SmallVec;
+use std::time::Duration;
+
+/// How often a waiting thread checks whether the holder of a segment has turned out to be a long script.
+const BUSY_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Keyspace {
     /// The caller must hold no segment.
     pub(super) fn lock_gate(&self) -> MutexGuard<'_, ()> {
         spin_lock::lock(&self.gate)
+    }
+
+    /// Waits for a segment, unless a long script runs. The caller must hold no segment.
+    pub(super) fn lock_unless_busy(&self, segment: usize) -> Option<Guard<'_>> {
+        let mutex = &self.segments[segment].0;
+        let mut guard = mutex.try_lock();
+        while guard.is_none() && !self.scripts.is_running_long() {
+            guard = mutex.try_lock_for(BUSY_CHECK_INTERVAL);
+        }
+        guard
+    }
+
+    /// Like [`Keyspace::db_for`], but returns `None` instead of waiting for a long script.
+    pub fn db_unless_busy<'k>(&'k self, key: &'k [u8]) -> Option<Db<'k>> {
+        let hash = self.hash_of(key);
+        let segment = segment_of(hash);
+        let locked = LockedSegments::One(segment, self.lock_unless_busy(segment)?);
+        Some(Db::of_one(self, locked, key, hash))
     }
 
     pub(super) fn lock_all(&self) -> Vec<Guard<'_>> {

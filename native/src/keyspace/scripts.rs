@@ -1,16 +1,19 @@
 //! The state of a keyspace that belongs to scripts.
 
-use super::{Db, EntryView, Keyspace, LockedSegments, Scope, Statistics};
+use super::{Db, EntryView, Keyspace, LockedSegments, SEGMENTS, Scope, Statistics};
 use crate::activity::Activity;
+use crate::clock::boottime_ns;
 use crate::script::{Catalog, Engine};
 use crate::value::Value;
 use parking_lot::Mutex;
 use smallvec::SmallVec;
-use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// Number of locked segments for which a script reserves room.
 const USUAL_SEGMENTS: usize = 32;
+/// A script that has run for this time may well need seconds.
+const LONG_SCRIPT_NS: u64 = 100_000_000;
 
 /// See the module.
 #[derive(Default)]
@@ -27,6 +30,8 @@ pub struct Scripts {
     data_id: OnceLock<u64>,
     /// The phase of the running script, for `SCRIPT KILL`.
     pub phase: AtomicU8,
+    /// When the running script has started, or 0.
+    started_ns: AtomicU64,
     catalog: Mutex<Arc<Catalog>>,
 }
 
@@ -39,6 +44,18 @@ impl Scripts {
     /// Records whether this process has sent the next requests of the log.
     pub fn set_own(&self, is_own: bool) {
         self.is_own.store(is_own, Ordering::Relaxed);
+    }
+
+    /// Records the start or the end of a script.
+    pub fn set_running(&self, is_running: bool) {
+        let started_ns = if is_running { boottime_ns() } else { 0 };
+        self.started_ns.store(started_ns, Ordering::Relaxed);
+    }
+
+    /// Whether a script runs, and has done so for a long time.
+    pub(super) fn is_running_long(&self) -> bool {
+        let started_ns = self.started_ns.load(Ordering::Relaxed);
+        started_ns != 0 && boottime_ns().saturating_sub(started_ns) > LONG_SCRIPT_NS
     }
 
     /// The present scripts and libraries. Later changes do not affect the result.
@@ -65,6 +82,15 @@ impl Keyspace {
         let mut db = Db::new(self, locked, &[], now_ms, seed);
         (db.gate, db.version, db.is_full) = (Some(self.lock_gate()), version, is_full);
         db
+    }
+
+    /// Like [`Keyspace::statistics`], but returns `None` instead of waiting for a long script.
+    pub fn statistics_unless_busy(&self) -> Option<Statistics> {
+        let mut sum = self.empty_statistics();
+        for segment in 0..SEGMENTS {
+            sum.add(&*self.lock_unless_busy(segment)?);
+        }
+        Some(sum)
     }
 
     /// The memory of all shards that counts towards the limit, or `None` if there is no limit.

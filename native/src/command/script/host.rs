@@ -68,6 +68,7 @@ pub fn run(
     let seed = db.rng().next_u64();
     let phase = if db.is_replicated() { REPLICATED } else { KILLABLE };
     scripts.phase.store(phase, Relaxed);
+    scripts.set_running(true);
     let result = scripts.engine.call(
         call,
         seed,
@@ -83,6 +84,7 @@ pub fn run(
             is_full,
         },
     );
+    scripts.set_running(false);
     scripts.phase.store(IDLE, Relaxed);
     agreed(db, access, result)
 }
@@ -195,7 +197,7 @@ impl<'d> Commands<'d, '_> {
         self.db.lock_more(Scope::Keys(&keys));
         self.is_accepted = true;
         if let Some(client) = self.caller.client.filter(|_| !spec.write) {
-            client.track(self.db, &keys);
+            client.track(self.db, &spec.tracked_keys(argv));
         }
         if let Some(result) = self.observed_reply(spec, argv, steps) {
             return result;
@@ -240,7 +242,7 @@ impl<'d> Commands<'d, '_> {
     }
 
     fn info(&mut self, argv: Args<'_>, steps: &mut usize) -> Reply {
-        let observed = self.must_agree().then(|| self.observed().sections());
+        let observed = self.must_agree().then(|| self.observed().sections(steps));
         info::info(self.db, argv, steps, observed)
     }
 

@@ -16,18 +16,23 @@ const SECTION_STEPS: usize = 2000;
 /// The lines of sections, by their titles.
 pub type Sections = BTreeMap<String, String>;
 
-/// Returns the sections that differ between peers.
-pub fn process_sections(keyspace: &Keyspace, statistics: &Statistics) -> Sections {
+/// Returns the sections that differ between peers. Without `statistics`, the fields that need them are omitted.
+pub fn process_sections(keyspace: &Keyspace, statistics: Option<&Statistics>) -> Sections {
     let limit = keyspace.limit();
     // Scripts compare `used_memory` with `maxmemory`, which applies to all shards together.
-    let used = keyspace.limited_bytes().unwrap_or(statistics.memory());
+    let used = keyspace.limited_bytes().or(statistics.map(Statistics::memory));
+    let used = used.map_or(String::new(), |bytes| format!("used_memory:{bytes}\r\n"));
     let (max, policy) = (limit.bytes, limit.policy.name());
-    let memory = format!("used_memory:{used}\r\nmaxmemory:{max}\r\nmaxmemory_policy:{policy}\r\n");
-    let databases = statistics.databases.iter().enumerate();
-    let lines = databases
-        .filter(|(_, (keys, _))| *keys > 0)
-        .map(|(number, (keys, expires))| format!("db{number}:keys={keys},expires={expires}\r\n"));
-    [("Memory".into(), memory), ("Keyspace".into(), lines.collect())].into()
+    let memory = format!("{used}maxmemory:{max}\r\nmaxmemory_policy:{policy}\r\n");
+    let mut sections = Sections::from([("Memory".into(), memory)]);
+    if let Some(statistics) = statistics {
+        let databases = statistics.databases.iter().enumerate();
+        let lines = databases
+            .filter(|(_, (keys, _))| *keys > 0)
+            .map(|(number, (keys, expires))| format!("db{number}:keys={keys},expires={expires}\r\n"));
+        sections.insert("Keyspace".into(), lines.collect());
+    }
+    sections
 }
 
 /// Runs `INFO`. `observed` replaces the [`process_sections`] of this process.
@@ -51,7 +56,7 @@ pub fn info(db: &mut Db<'_>, argv: Args<'_>, steps: &mut usize, mut observed: Op
             _ => {
                 let measure = || {
                     let (keyspace, statistics) = db.statistics();
-                    process_sections(keyspace, &statistics)
+                    process_sections(keyspace, Some(&statistics))
                 };
                 observed.get_or_insert_with(measure).remove(title)
             }

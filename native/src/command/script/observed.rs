@@ -17,7 +17,7 @@ use crate::keyspace::broker::{Broker, Topic};
 use crate::keyspace::{Database, Db, Keyspace, Usage};
 use crate::reply::Reply;
 use crate::resp::{Progress, encode_request, parse_request};
-use crate::script::{Call, Mentions};
+use crate::script::{Call, Mentions, steps_within};
 use crate::status::Status;
 use std::collections::BTreeMap;
 
@@ -82,7 +82,10 @@ impl Facts {
         let is_frequency = matches!(keyspace.usage_of_new_key(), Usage::Frequency(_));
         self.add(IS_FREQUENCY, b"", u8::from(is_frequency));
         for key in keys {
-            let mut db = keyspace.db_for(key);
+            // Without a fact, the key counts as new. A script that removes idle keys then keeps it.
+            let Some(mut db) = keyspace.db_unless_busy(key) else {
+                continue;
+            };
             db.select(database);
             if let Some(Usage::IdleSeconds(value) | Usage::Frequency(value)) = db.usage(key) {
                 self.add(USAGE, key, value);
@@ -101,6 +104,9 @@ impl Facts {
 
 /// Returns the facts of this process that the script of a request may ask for. For most requests they are empty.
 /// `argv` is `EVAL`, `EVALSHA` or `FCALL` with a valid arity, alone or inside of `HOLDFAST.AS`.
+///
+/// This runs on the thread of the application, also for a script that only stores the word "info". So it omits the
+/// facts for which it would have to wait until a long script has ended.
 pub fn observe(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
     let is_wrapped = is_option(argv[0], "HOLDFAST.AS");
     let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
@@ -123,7 +129,7 @@ pub fn observe(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u
         facts.add_usage(keyspace, database, arguments);
     }
     if mentions.has(Mentions::INFO) {
-        for (title, text) in info::process_sections(keyspace, &keyspace.statistics()) {
+        for (title, text) in info::process_sections(keyspace, keyspace.statistics_unless_busy().as_ref()) {
             facts.add(SECTION, title.as_bytes(), text);
         }
     }
@@ -137,6 +143,8 @@ pub struct Observed<'a> {
     /// `KEYS` and `ARGV`.
     arguments: Vec<&'a [u8]>,
     mentions: Mentions,
+    /// The limit of the script.
+    steps_max: usize,
 }
 
 impl<'a> Observed<'a> {
@@ -160,6 +168,7 @@ impl<'a> Observed<'a> {
             facts,
             arguments,
             mentions,
+            steps_max: steps_within(db.limits().script_ms),
         }
     }
 
@@ -167,19 +176,24 @@ impl<'a> Observed<'a> {
         number_of(self.facts.get(&kind)?.get(name)?)
     }
 
-    /// Returns the names of a topic that match, with their subscribers.
+    /// Returns the names of a topic that match, with their subscribers. A match can take the product of both
+    /// lengths, so `is_match` receives the steps that are left. If they run out, the script does not continue.
     fn matching(
         &self,
         topic: Topic,
         steps: &mut usize,
-        is_match: impl Fn(&[u8]) -> bool,
+        is_match: impl Fn(&[u8], &mut usize) -> bool,
     ) -> Vec<(&[u8], usize)> {
+        let granted = self.steps_max + 1;
+        let mut left = granted;
         let names = self.facts.get(&(topic as u8)).into_iter().flatten();
         let names = names.inspect(|(name, _)| *steps += 1 + name.len());
-        let matches = names.filter(|(name, _)| is_match(name));
-        matches
+        let matches = names
+            .filter(|(name, _)| is_match(name, &mut left))
             .map(|(name, count)| (&name[..], number_of(count).unwrap_or(0) as usize))
-            .collect()
+            .collect();
+        *steps += granted - left;
+        matches
     }
 
     /// Returns the number of names of a topic if some of them are missing.
@@ -203,7 +217,9 @@ impl<'a> Observed<'a> {
         let direct = self.subscribers(topic, channel, steps);
         let (mut count, mut is_exact) = (direct.unwrap_or(0), direct.is_some());
         if topic == Topic::Channel {
-            let patterns = self.matching(Topic::Pattern, steps, |pattern| glob::matches(pattern, channel));
+            let patterns = self.matching(Topic::Pattern, steps, |pattern, left| {
+                glob::matches_within(pattern, channel, left)
+            });
             count += patterns.iter().map(|(_, count)| count).sum::<usize>();
             is_exact &= self.partial(Topic::Pattern).is_none();
         }
@@ -230,7 +246,11 @@ impl<'a> Observed<'a> {
             }
             (b"channels", [] | [_]) if self.partial(topic).is_some() => Err(TOO_MANY_CHANNELS),
             (b"channels", patterns @ ([] | [_])) => {
-                let is_match = |name: &[u8]| patterns.iter().all(|pattern| glob::matches(pattern, name));
+                let is_match = |name: &[u8], left: &mut usize| {
+                    patterns
+                        .iter()
+                        .all(|pattern| glob::matches_within(pattern, name, left))
+                };
                 let names = self.matching(topic, steps, is_match);
                 Ok(Reply::Array(
                     names.iter().map(|(name, _)| Reply::bulk(name)).collect(),
@@ -271,10 +291,11 @@ impl<'a> Observed<'a> {
     }
 
     /// Returns the result of [`info::process_sections`]. It is empty if the script does not mention `INFO`.
-    pub fn sections(&self) -> info::Sections {
+    pub fn sections(&self, steps: &mut usize) -> info::Sections {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let sections = self.facts.get(&SECTION).into_iter().flatten();
         sections
+            .inspect(|(title, lines)| *steps += 1 + title.len() + lines.len())
             .map(|(title, lines)| (text(title), text(lines)))
             .collect()
     }
