@@ -50,7 +50,8 @@ jobs:
           path: build
           merge-multiple: true
       - run: node release/package.mjs --split
-      - run: npm run build:ts && npx vitest run test/versions/golden.test.ts
+      # A stopped script unwinds through Lua's C code, which only this workflow compiles with zig.
+      - run: npm run build:ts && npx vitest run test/versions/golden.test.ts test/scripts/stops.test.ts
       - name: try the packages
         run: |
           mkdir try && cd try && npm init -y
