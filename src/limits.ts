@@ -114,8 +114,12 @@ export const limits = {
   respPendingBytesMax: 32 * MiB,
   /** The default of `resp.maxInputBytes`, as in Redis. A request of the greatest size fits. */
   respInputBytesMax: 1024 * MiB,
-  /** The lowest value of `resp.maxInputBytes`, and the limit of a client before `AUTH`. */
+  /** The lowest value of `resp.maxInputBytes`. */
   respInputBytesMin: 1 * MiB,
+  /** Waiting input that every client may have. It is the limit before `AUTH`, and holds a line and a few reads. */
+  respSmallInputBytes: 256 * KiB,
+  /** The larger inputs of a thread together may have twice `resp.maxInputBytes`, and at least this size. */
+  respTotalInputBytesMin: 256 * MiB,
   /** Input of a connection that runs before other connections get their turn. */
   respTurnBytes: 1 * MiB,
   /** The same before `AUTH`. It allows about 100 failed logins. */

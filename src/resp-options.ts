@@ -58,7 +58,8 @@ export interface RespOptions {
   maxClients?: number | undefined;
   /**
    * Bytes of requests that a client can send in advance, like `client-query-buffer-limit` in Redis. Above this, the
-   * store closes the connection and emits `clientDropped`. It also limits a transaction. At least 1 MiB. Default: 1 GiB.
+   * store closes the connection and emits `clientDropped`. It also limits a transaction. All clients together can send
+   * twice as much, or 256 MiB if that is more. At least 1 MiB. Default: 1 GiB.
    */
   maxInputBytes?: number | undefined;
 }

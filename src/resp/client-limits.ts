@@ -8,6 +8,7 @@ import type { ClientSettings, OutputLimit } from './client-settings.js';
 const CHECK_EVERY_MS = 1_000;
 /** A stranger can cause any number of reports, and each one is a line in the log of the application. */
 const REPORTS_PER_SECOND_MAX = 10;
+const INPUT_ADVICE = 'send smaller pipelines, or raise resp.maxInputBytes (client-query-buffer-limit)';
 
 type LimitedServer = Pick<ServerContext, 'clients' | 'clientSettings' | 'counters' | 'store'>;
 
@@ -44,6 +45,8 @@ function canBeIdle({
 export class ClientLimits {
   readonly #server: LimitedServer;
   readonly #observations = new WeakMap<Client, Observation>();
+  /** The ids of the clients that had more than `respSmallInputBytes` at their last check. */
+  readonly #withLargeInput = new Set<number>();
   #timer: NodeJS.Timeout | undefined;
   #reports = { count: 0, sinceMs: 0 };
 
@@ -64,15 +67,37 @@ export class ClientLimits {
   /** Disconnects a client that has sent too many requests which cannot run yet. */
   checkInput(client: Client): void {
     const { inputBytes } = client.connection;
-    if (inputBytes <= limits.respInputBytesMin) return;
+    if (inputBytes <= limits.respSmallInputBytes) return;
     const { maxInputBytes } = this.#server.clientSettings.get();
-    if (client.user !== undefined && inputBytes <= maxInputBytes) return;
-    const message =
-      client.user === undefined
-        ? `the client has sent more than ${limits.respInputBytesMin} bytes in advance without logging in`
-        : `the client has sent more than ${maxInputBytes} bytes in advance; ` +
-          'send smaller pipelines, or raise resp.maxInputBytes (client-query-buffer-limit)';
-    this.#drop(client, 'inputDisconnections', message);
+    if (client.user === undefined && !client.isInProcess) {
+      const message = `the client has sent more than ${limits.respSmallInputBytes} bytes in advance without logging in`;
+      this.#drop(client, 'inputDisconnections', message);
+    } else if (inputBytes > maxInputBytes) {
+      const message = `the client has sent more than ${maxInputBytes} bytes in advance; ${INPUT_ADVICE}`;
+      this.#drop(client, 'inputDisconnections', message);
+    } else {
+      this.#withLargeInput.add(client.id);
+      this.#checkTotalInput(Math.max(2 * maxInputBytes, limits.respTotalInputBytesMin));
+    }
+  }
+
+  /**
+   * Disconnects the client with the most input if all together have more than `bytesMax`. During `CLIENT PAUSE`, for
+   * example, each producer could otherwise fill its own limit, and the system would kill the application.
+   */
+  #checkTotalInput(bytesMax: number): void {
+    let totalBytes = 0;
+    let largest: Client | undefined;
+    for (const id of this.#withLargeInput) {
+      const client = this.#server.clients.get(id);
+      const bytes = client === undefined || client.isKilled ? 0 : client.connection.inputBytes;
+      if (bytes <= limits.respSmallInputBytes) this.#withLargeInput.delete(id);
+      totalBytes += bytes;
+      if (bytes > (largest?.connection.inputBytes ?? 0)) largest = client;
+    }
+    if (largest === undefined || totalBytes <= bytesMax) return;
+    const reason = `all clients together have sent more than ${bytesMax} bytes in advance, and this one the most`;
+    this.#drop(largest, 'inputDisconnections', `${reason}; ${INPUT_ADVICE}`);
   }
 
   /**

@@ -143,6 +143,7 @@ export class Dispatcher {
   leave(): void {
     this.#client.stopListening();
     this.#watched.clear();
+    this.#queue?.release();
     this.#blocked?.cancel();
     this.waits.cancel();
   }
@@ -286,6 +287,7 @@ export class Dispatcher {
 
   #setQueue(queue: TransactionQueue | undefined): void {
     if (queue === undefined) this.#watched.clear();
+    this.#queue?.release();
     this.#queue = queue;
     this.#client.queued = queue === undefined ? -1 : 0;
   }

@@ -17,6 +17,11 @@ const ARRAY = '*'.charCodeAt(0);
  */
 const HEAP_BYTES_PER_ARGUMENT = 1024;
 const ARGUMENTS_MAX = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_ARGUMENT);
+/** A transaction of this length is accepted even if those of other clients have used up {@link ARGUMENTS_MAX}. */
+const SHORT_ARGUMENTS_MAX = 256;
+
+/** The arguments in all open transactions of this thread. They share one heap, even if they belong to several stores. */
+let queuedArguments = 0;
 
 /** Returns the size of a request in RESP. */
 function requestBytes(argv: readonly Buffer[]): number {
@@ -58,16 +63,18 @@ export class TransactionQueue {
   /** Queues a command of the store or the connection. Returns the text of an error if the transaction is too large. */
   add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): string | undefined {
     this.#bytes += requestBytes(argv);
-    this.#argumentCount += argv.length;
     if (this.#bytes > this.#bytesMax) {
       const canRise = this.#bytesMax < limits.respTransactionBytesMax;
       const advice = canRise ? ', or raise resp.maxInputBytes (client-query-buffer-limit)' : '';
       return `ERR transactions are limited to ${this.#bytesMax} bytes; split this one${advice}`;
     }
-    if (this.#argumentCount > ARGUMENTS_MAX) {
+    const isShort = this.#argumentCount + argv.length <= SHORT_ARGUMENTS_MAX;
+    if (!isShort && queuedArguments + argv.length > ARGUMENTS_MAX) {
       const advice = 'split this one, or raise --max-old-space-size of Node.js';
-      return `ERR transactions are limited to ${ARGUMENTS_MAX} arguments by the size of the heap; ${advice}`;
+      return `ERR the open transactions of all clients are limited to ${ARGUMENTS_MAX} arguments by the size of the heap; ${advice}`;
     }
+    this.#argumentCount += argv.length;
+    queuedArguments += argv.length;
     if (typeof step !== 'function')
       this.requests.push({ argv, command: step, database: this.#database, origin: this.#origin });
     else if (nameOf(argv[0]) === 'SELECT') {
@@ -77,6 +84,12 @@ export class TransactionQueue {
     this.argvs.push(argv);
     this.#steps.push(typeof step === 'function' ? step : undefined);
     return undefined;
+  }
+
+  /** Leaves its part of the heap to other transactions. Must be called when the transaction or its connection ends. */
+  release(): void {
+    queuedArguments -= this.#argumentCount;
+    this.#argumentCount = 0;
   }
 
   /**

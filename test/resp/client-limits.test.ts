@@ -79,11 +79,25 @@ describe('a client that writes a large pipeline before it reads', () => {
     expect(await infoOf(admin)).toMatchObject({ client_query_buffer_limit_disconnections: '1' });
   });
 
+  test('is disconnected if it has the most input while all clients together have too much', async () => {
+    const { store, client, admin, dropped } = await setUp({ maxInputBytes: 128 * MiB });
+    const address = `127.0.0.1:${client.socket.localPort}`;
+    const others = [await connect(store), await connect(store)];
+    const blocked = (count: number) => `BLPOP list 0\r\n${request('SET', 'k', VALUE).repeat(count)}`;
+    await writeWithoutReading(client, blocked(1200));
+    for (const other of others) await writeWithoutReading(other, blocked(800));
+    const message = expect.stringContaining(`together have sent more than ${256 * MiB} bytes`);
+    await expect.poll(() => dropped, PATIENT).toEqual([{ client: address, code: 'OVERFLOW', message }]);
+    await ask(admin, 'RPUSH list x x');
+    const expected = `*2\r\n$4\r\nlist\r\n$1\r\nx\r\n${'+OK\r\n'.repeat(800)}`;
+    for (const other of others) expect(await other.bytes(expected.length)).toBe(expected);
+  });
+
   test('has a small limit before AUTH', async () => {
     const { client, dropped } = await setUp({ password: 'pw' });
     await writeWithoutReading(client, `GET ${'k'.repeat(30)}\r\n`.repeat(MiB));
     await client.rest();
-    await expect.poll(() => dropped[0]?.message, PATIENT).toContain('without logging in');
+    await expect.poll(() => dropped[0]?.message, PATIENT).toMatch(/262144 bytes.*without logging in/);
   });
 
   test('is only slowed down while the log is the reason for the wait', async () => {
@@ -119,6 +133,16 @@ describe('a transaction', () => {
     const [fitting, tooLarge] = await resultOf(launcher, 'small-heap.mjs');
     expect(fitting).toMatch(/\+PONG\s+\+OK\s+$/);
     expect(tooLarge).toMatch(/limited to \d+ arguments.*max-old-space-size.*\s+-EXECABORT/);
+  });
+
+  test('shares the heap with those of other clients, unless it is short', async () => {
+    const launcher = ['env', 'NODE_OPTIONS=--max-old-space-size=64'] as const;
+    const refused = expect.stringMatching(/^-ERR the open transactions of all clients are limited/);
+    expect(await resultOf(launcher, 'open-transactions.mjs')).toEqual({
+      long: ['+QUEUED', refused, refused, refused],
+      short: '+QUEUED',
+      afterwards: '+QUEUED',
+    });
   });
 
   test('is limited by the bytes that the client has sent', async () => {
