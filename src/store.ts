@@ -509,7 +509,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
 /** @internal Like {@link open} for a store with data. `onCreated` receives it before it waits for other peers. */
 export async function openObserved(options: OpenOptions, onCreated: (store: Store) => void): Promise<Store> {
   const checked = checkOpenOptions(options, TIMERS);
-  return openChecked(checked, onCreated, { deadlineMs: native.boottimeMs() + checked.openTimeoutMs });
+  return openChecked(checked, onCreated, { timeoutMs: checked.openTimeoutMs });
 }
 
 async function openChecked(
@@ -523,6 +523,7 @@ async function openChecked(
   const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);
   const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
   onCreated(store);
+  const beganMs = native.boottimeMs();
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
@@ -532,7 +533,8 @@ async function openChecked(
     await store.close();
     const next = nextAttempt(checked, attempt, error);
     if (next === undefined) throw error;
-    return openChecked(checked, onCreated, next);
+    const timeoutMs = Math.max(1, attempt.timeoutMs - (native.boottimeMs() - beganMs));
+    return openChecked(checked, onCreated, { ...next, timeoutMs });
   }
   return store;
 }

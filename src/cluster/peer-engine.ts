@@ -20,7 +20,6 @@ import type { CheckedOptions } from '../options.js';
 import { saveFile } from '../rdb/index.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../timers.js';
 import { decodeText } from './client.js';
-import { processClock } from './clock.js';
 import { type Engine, StoreReads, type StoreStatus, type Why } from './engine.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from './load.js';
@@ -152,7 +151,7 @@ export class PeerEngine implements Engine {
     const failed = new Promise<never>((_, reject) => {
       fail = reject;
     });
-    const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.deadlineMs - processClock.now());
+    const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.timeoutMs);
     const reporter = setInterval(() => {
       this.#deliver('waiting', { missing: this.#missing, reason: this.#reasonOfWaiting() });
     }, WAITING_EVERY_MS);

@@ -17,8 +17,8 @@ export const LOST_COMMIT =
 
 /** One start of a peer within a call of `open()`. */
 export interface Attempt {
-  /** When `open()` rejects, by the lease clock. */
-  readonly deadlineMs: number;
+  /** The part of `openTimeoutMs` that earlier attempts have left. */
+  readonly timeoutMs: number;
   /** Why the data in the directory cannot be used. It is copied from the other peers. */
   readonly lost?: HoldfastError;
 }

@@ -122,7 +122,8 @@ describe('serve and status', () => {
     try {
       await one.set('greeting', 'ahoy');
       expect(await other.get('greeting')).toBe('ahoy');
-      const settings = await other.config('GET', 'maxmemory*', 'ZSET-MAX-LISTPACK-*', 'appendonly');
+      const memory = ['maxmemory', 'maxmemory-p*', 'maxmemory-s*'];
+      const settings = await other.config('GET', ...memory, 'ZSET-MAX-LISTPACK-*', 'appendonly');
       expect(settings).toEqual([
         ...['appendonly', 'yes', 'maxmemory', String(64 * 1024 ** 2), 'maxmemory-policy', 'volatile-ttl'],
         ...['maxmemory-samples', '7'],

@@ -2,7 +2,7 @@
 import { MessageChannel } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import type { Membership } from '../../src/cluster/membership.js';
+import { Membership, type MembershipDeps } from '../../src/cluster/membership.js';
 import type { SocketsSetup, WorkerSetup } from '../../src/cluster/protocol.js';
 import { RelayNetwork, type ToRelay } from '../../src/cluster/relay.js';
 import { Sockets, type SocketsOwner } from '../../src/cluster/sockets.js';
@@ -32,10 +32,15 @@ async function openRelay(peers: readonly LinkPeer[]): Promise<RelayNetwork> {
     ...{ secret: undefined, listen: self.address, lostData: false },
     relays: [{ port: port1, shards: [1] }],
   };
-  const hello = helloOf(1);
-  const membership = { hello: () => hello, checkPeer: () => undefined, up() {}, down() {}, admit() {} };
+  // Without a founding record, and without `start()`, it only makes the handshakes.
+  const membership = new Membership({
+    ...helloOf(1),
+    self,
+    peers,
+    members: () => [],
+  } as unknown as MembershipDeps);
   const owner = { up() {}, down() {}, refused() {}, transfer() {}, peers() {}, status: () => [] };
-  const known = { self: { ...self, id: 1 }, membership: membership as unknown as Membership, members: [] };
+  const known = { self: { ...self, id: 1 }, membership, members: [] };
   opened = new Sockets(setup, sockets, known, owner as unknown as SocketsOwner);
   const relay = new RelayNetwork(port2, backlog);
   port2.on('message', (message: ToRelay) => {
