@@ -382,7 +382,7 @@ const defects = {
   },
   'snapshot-without-members': {
     text: 'C1: a process that loads a snapshot keeps the members that it knew before',
-    seed: 290,
+    seed: 428,
     install: () =>
       replace(Raft.prototype, 'snapshotInstalled', (original) => {
         return function (this: Raft, now, mark) {
