@@ -97,7 +97,11 @@ function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reaso
   const absent = voters.filter(({ up }) => !up);
   const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
   const survivor = voters.find(({ up, isWitness }) => up && !isWitness);
-  const command = survivor ? `\`holdfast recover --peer ${survivor.address}\`` : '`holdfast recover`';
+  // This process has never caught up, so it can only be recovered from its directory.
+  const isRunning = survivor !== undefined && survivor.id !== opening.id;
+  const command = isRunning
+    ? `\`holdfast recover --peer ${survivor.address}\``
+    : '`holdfast recover` on the directory';
   const recover = `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
   if (voters.length - restarted.length < needed) {
     const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} started again without the previous data`;

@@ -256,6 +256,9 @@ export class PeerEngine implements Engine {
   }
 
   #reasonOfWaiting(): string {
+    // Until a worker has reported, nothing is known about the directory or the other peers.
+    if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
+      return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
     return reasonOfWaiting({
       name: this.#options.self.name,
       id: this.#peer.id,

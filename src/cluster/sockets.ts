@@ -129,6 +129,7 @@ export class Sockets implements Network {
   /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
   async start(): Promise<void> {
     await this.#link?.start();
+    this.announce();
     this.#placementTimer = setInterval(() => {
       this.#transferShards();
       this.#membership.admit();

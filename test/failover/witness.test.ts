@@ -139,7 +139,9 @@ describe('a cluster that a witness has founded', SLOW, () => {
     // On a busy machine, the first attempts end before the directory is read.
     let attempts = 0;
     const failure = () => cluster.start('b', { openTimeoutMs: 500 * 2 ** attempts++ }).catch(String);
-    await expect.poll(failure, SOON).toMatch(/Members: w \(.*cannot be reached.*; c \(.*cannot be reached/);
+    await expect
+      .poll(failure, SOON)
+      .toMatch(/Members: b .*; w \(.*cannot be reached.*; c \(.*cannot be reached/);
   });
 });
 

@@ -1,5 +1,6 @@
 /** The link to Redis replicas: takeover, resynchronization, limits, and the tools that use it. */
 import { execFile, spawn } from 'node:child_process';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
@@ -137,6 +138,8 @@ describe.skipIf(redisVersion() === undefined)('tools', { timeout: 60_000 }, () =
     await store.hset('h', { a: 1 });
     await promisify(execFile)('redis-cli', ['-p', port, '--rdb', file]);
     expect(await content()).toEqual([1, 1, [-1]]);
+    // redis-cli does not truncate an existing file, so the end of the longer one would remain.
+    await rm(file);
     await promisify(execFile)('redis-cli', ['-p', port, '--functions-rdb', file]);
     expect(await content()).toEqual([0, 1, [-2]]);
     await store.call('HEXPIRE', 'h', 9000, 'FIELDS', 1, 'a');
