@@ -219,7 +219,7 @@ const defects = {
   },
   'commit-old-term': {
     text: 'R5: entries of an earlier term commit by count',
-    seed: 6071,
+    seed: 6142,
     rules: rules({
       mayCommit: (_entry: Term, _term: Term, barrierUntil: Milliseconds, now: Milliseconds) =>
         now >= barrierUntil,
