@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, test, vi } from 'vitest';
+import { freeAddress } from '../support/cluster.js';
 
 vi.setConfig({ testTimeout: 60_000 });
 
@@ -187,4 +188,28 @@ test('the keyspaces of a worker that has evaluated the package twice are closed 
       console.log(error.code);
     }`;
   expect(await run(script, twoEvaluations())).toBe('CLOSED');
+});
+
+test('a backup and a restore work after their first call had no free descriptor', async () => {
+  const script = `
+    import { closeSync, openSync } from 'node:fs';
+    import { open } from 'holdfast';
+    import { backupRdb, restoreRdb } from 'holdfast/rdb';
+    const [path, a] = process.argv.slice(1);
+    const store = await open({ name: 'a', peers: { a } });
+    await store.set('k', 'v');
+    const hoarded = [];
+    try {
+      for (;;) hoarded.push(openSync('/dev/null'));
+    } catch {}
+    const failed = await Promise.allSettled([backupRdb(a, path), restoreRdb(path, a)]);
+    for (const fd of hoarded) closeSync(fd);
+    const { keys } = await backupRdb(a, path);
+    const { restored } = await restoreRdb(path, a, { onConflict: 'replace' });
+    console.log(...failed.map(({ reason }) => reason?.code), keys, restored);
+    await store.close();`;
+  const node = [process.execPath, '--input-type=module', '-e', script];
+  const args = [...node, join(temporary(), 'backup.rdb'), await freeAddress()];
+  const { stdout } = await promisify(execFile)('sh', ['-c', 'ulimit -n 256 && exec "$@"', 'sh', ...args]);
+  expect(stdout.trim()).toBe('IO IO 1 1');
 });

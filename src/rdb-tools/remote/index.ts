@@ -6,11 +6,15 @@ import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from '../../
 import type { KeyFilter } from '../../rdb/index.js';
 import { performance } from '../../timers.js';
 import { checkBackupOptions, checkRestoreOptions, type TimeLimits } from './options.js';
-import type { Output } from './output.js';
+import { fileFailure, Output } from './output.js';
+import { backupPeer } from './peer-backup.js';
+import { PeerTarget } from './peer-target.js';
 import { isRedisAddress, redisAt } from './redis-address.js';
+import { dumpRedis } from './redis-backup.js';
 import type { ConnectLimits } from './redis-client.js';
+import { RedisTarget } from './redis-target.js';
 import type { BackupReport, RestoreReport } from './report.js';
-import type { Conflict, RestoreProgress } from './restore-run.js';
+import { type Conflict, type RestoreProgress, RestoreRun } from './restore-run.js';
 import type { Target } from './target.js';
 
 export { type BackupReport, type RefusedKey, RestoreError, type RestoreReport } from './report.js';
@@ -74,7 +78,6 @@ export async function restoreRdb(
   const { onProgress, signal } = options;
   // Aborts connection attempts if the restore ends early. Requests that were sent can still receive a reply.
   const ending = new AbortController();
-  const { RestoreRun } = await import('./restore-run.js');
   const target = await targetOf(to, options, { timeoutMs, signal: ending.signal });
   try {
     return await new RestoreRun(path, target, { ...restoring, onProgress, signal, ending }).run();
@@ -92,12 +95,10 @@ async function targetOf(
   const [first = ''] = addresses;
   if (isRedisAddress(first)) {
     if (addresses.length > 1) throw new TypeError('only one redis:// address is allowed');
-    const { RedisTarget } = await import('./redis-target.js');
     return new RedisTarget(await redisAt(first, tls), limits);
   }
   for (const address of addresses) parseAddress(address);
   if (addresses.length === 0) throw new TypeError('at least one address is required');
-  const { PeerTarget } = await import('./peer-target.js');
   return new PeerTarget(addresses, { secret, tls: await checkPeerTls(tls, false)?.load(), ...limits });
 }
 
@@ -148,7 +149,6 @@ export async function backupRdb(
 ): Promise<BackupReport> {
   const startedMs = performance.now();
   const timeLimits = checkBackupOptions(options);
-  const { fileFailure, Output } = await import('./output.js');
   const output = await Output.for(path);
   try {
     const { report, sources, stalenessMs } = await fetched(from, output, options, timeLimits);
@@ -187,11 +187,9 @@ async function fetched(
     if (stale) throw new TypeError("option 'stale' is for stores only");
     const onSnapshot = (): void => onProgress?.({ stage: 'snapshot', done: 0, total: 1 });
     const reach = { timeoutMs, retryMs, silenceMs: SILENCE_MS, signal, onSnapshot, onProgress: transfer };
-    const { dumpRedis } = await import('./redis-backup.js');
     return { ...(await dumpRedis(await redisAt(first, tls), output, reach)), stalenessMs: 0 };
   }
   for (const address of addresses) parseAddress(address);
-  const { backupPeer } = await import('./peer-backup.js');
   const backup = await backupPeer(addresses, output, {
     secret,
     tls: await checkPeerTls(tls, false)?.load(),
