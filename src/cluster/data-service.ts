@@ -59,14 +59,16 @@ export function temporaryBackupPath(dir: string): string {
   return join(dir, `${BACKUP}${randomUUID()}.rdb`);
 }
 
-/**
- * Removes the temporary files of backups that an earlier process has left. Newer files belong to this
- * process.
- */
-export async function removeLeftBackups(dir: string): Promise<void> {
+/** Removes the temporary files of backups that an earlier process has left. */
+export function removeLeftBackups(dir: string): Promise<void> {
+  return removeLeftFiles(dir, (name) => name.startsWith(BACKUP));
+}
+
+/** Removes the temporary files that an earlier process has left. Newer files belong to this process. */
+export async function removeLeftFiles(dir: string, isTemporary: (name: string) => boolean): Promise<void> {
   for (const name of await readdir(dir)) {
     const path = join(dir, name);
-    if (name.startsWith(BACKUP) && (await stat(path)).mtimeMs < performance.timeOrigin)
+    if (isTemporary(name) && (await stat(path)).mtimeMs < performance.timeOrigin)
       await rm(path, { force: true });
   }
 }

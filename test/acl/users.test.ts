@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { open } from '../../dist/index.js';
@@ -154,6 +154,19 @@ describe('authentication', () => {
     writeFileSync(aclFile, 'user a on\nuser b onn');
     expect(await ask(admin, 'ACL LOAD')).toBe(`ERR ${aclFile}:2, rule 1: Syntax error`);
     expect(await ask(admin, 'ACL LIST')).toEqual(list);
+  });
+
+  test('ACL SAVE removes the temporary file of a killed process', async () => {
+    using files = new Temporary();
+    const aclFile = files.path('users.acl');
+    const paths = [`${aclFile}.${randomUUID()}.tmp`, `${aclFile}.old.${randomUUID()}.tmp`, aclFile];
+    for (const path of paths) {
+      writeFileSync(path, 'user ops on >pw +@all\n');
+      utimesSync(path, 1, 1);
+    }
+    const admin = await clientOf(portOf(await storeWith({ aclFile })), 'ops', 'pw');
+    expect(await ask(admin, 'ACL SAVE')).toBe('OK');
+    expect(paths.map((path) => existsSync(path))).toEqual([false, true, true]);
   });
 });
 

@@ -1,6 +1,8 @@
 /** The subcommands of `ACL`. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { removeLeftFiles } from '../../cluster/data-service.js';
 import { REDACTED } from '../../errors.js';
 import { openPrivate } from '../../private-files.js';
 import type { Client, ServerContext } from '../client.js';
@@ -129,6 +131,9 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
   if (file === undefined) return NO_FILE;
   const temporary = `${file}.${randomUUID()}.tmp`;
   const text = `${sorted(server).map(describeUser).join('\n')}\n`;
+  // A process that was killed during a save has left a file with the hashes of passwords.
+  const isTemporary = (name: string) => name.replace(/\.[\da-f-]{36}\.tmp$/, '/') === `${basename(file)}/`;
+  await removeLeftFiles(dirname(file), isTemporary).catch(() => {});
   try {
     const handle = await openPrivate(temporary, 'w');
     await handle
