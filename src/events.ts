@@ -111,6 +111,7 @@ export interface StoreEvents {
   /**
    * This process has reached another state of following the Redis `server` (`host:port`), or has taken over.
    * `streaming` means that the copy is complete. `code` and `message` contain the reason for connecting again.
+   * `moduleData` counts the records of modules that the copy has skipped, if there were any.
    */
   follow: [
     | {
@@ -118,6 +119,7 @@ export interface StoreEvents {
         readonly server: string;
         readonly code?: string;
         readonly message?: string;
+        readonly moduleData?: number;
       }
     | { readonly state: 'takenOver'; readonly force: boolean },
   ];

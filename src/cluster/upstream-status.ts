@@ -42,6 +42,8 @@ export interface UpstreamStatus {
   readonly lagBytes?: number;
   /** During a full copy: the received or loaded bytes of the RDB file, and its size if that is known. */
   readonly progress?: { readonly bytes: number; readonly totalBytes: number | undefined };
+  /** Records of modules, such as search indexes, that the last full copy of this process has skipped. Absent if none. */
+  readonly moduleData?: number;
   /** Why this process reconnects or has stopped. */
   readonly error?: { readonly code: string; readonly message: string };
 }

@@ -205,11 +205,12 @@ export class Upstream {
   }
 
   /** Emits `follow` if the state has changed. An exception of a listener must not reach the link. */
-  #emitState(following: Following, { state, error }: LinkStatus): void {
+  #emitState(following: Following, { state, error, moduleData }: LinkStatus): void {
     if (state === following.emitted || state === 'detached') return;
     following.emitted = state;
     const server = redisLabel(following.address);
-    queueMicrotask(() => this.#events.emit('follow', { state, server, ...error }));
+    const event = { state, server, ...error, ...(moduleData && { moduleData }) };
+    queueMicrotask(() => this.#events.emit('follow', event));
   }
 
   async #takeOver(force: boolean, timeoutMs: number): Promise<boolean> {

@@ -16,7 +16,7 @@ import {
 } from '../rdb-tools/remote/replica.js';
 import { shortageOf } from '../shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
-import { loadCopy } from './full-copy.js';
+import { type CopyOptions, loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';
 import { StreamDecoder } from './stream.js';
 
@@ -39,7 +39,7 @@ const HINTS: Readonly<Record<string, string>> = {
 };
 
 /** The part of the status that only the process with the link knows. */
-export type LinkStatus = Pick<UpstreamStatus, 'state' | 'lagBytes' | 'progress' | 'error'>;
+export type LinkStatus = Pick<UpstreamStatus, 'state' | 'lagBytes' | 'progress' | 'moduleData' | 'error'>;
 
 /** Options of an {@link UpstreamLink}. */
 export interface LinkOptions {
@@ -62,6 +62,7 @@ export class UpstreamLink {
   /** The decoder of the last connection that has reached the stream. */
   #decoder: StreamDecoder | undefined;
   #serverOffset: number | undefined;
+  #moduleData = 0;
 
   constructor(access: ShardAccess, options: LinkOptions) {
     const { address, peer, signal } = options;
@@ -213,7 +214,11 @@ export class UpstreamLink {
       this.#report({ state: 'receiving' });
       await receiveFile(source, path, onProgress);
       this.#report({ state: 'loading' });
-      return await loadCopy(path, start, this.#writer, { replace, onProgress, signal });
+      const onLoaded: CopyOptions['onProgress'] = (bytes, totalBytes, { moduleData }) => {
+        this.#moduleData = moduleData;
+        onProgress(bytes, totalBytes);
+      };
+      return await loadCopy(path, start, this.#writer, { replace, onProgress: onLoaded, signal });
     } finally {
       await rm(path, { force: true });
     }
@@ -240,7 +245,7 @@ export class UpstreamLink {
   }
 
   #report(status: LinkStatus): void {
-    this.#status = status;
+    this.#status = this.#moduleData === 0 ? status : { ...status, moduleData: this.#moduleData };
     this.#options.onProgress();
   }
 
