@@ -1,12 +1,15 @@
 /** No reader accepts a file and drops a part of it without a word. */
+import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { Readable } from 'node:stream';
 import { Keyspace, open } from 'holdfast';
 import { checkRdb, convertRdb, diffRdb, rdbJson, restoreRdb, writeRdb } from 'holdfast/rdb';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { closePool, requests } from '../../dist/rdb/index.js';
 import { run } from '../cli/run-cli.js';
 import { freePeers } from '../support/cluster.js';
+import { startPrimary } from '../upstream/support.js';
 import { file, smallFile, stringKey } from './build.js';
 import { Temporary } from './temporary.js';
 
@@ -61,6 +64,7 @@ describe('an append-only file', { timeout: 60_000 }, () => {
 test.each([
   ['followed by the commands of an append-only file', followedBy(`#TS:1700000000\r\n${COMMAND}`)],
   ['not an RDB file, but an append-only file', Buffer.from(COMMAND)],
+  ['the base of an append-only file', file(Buffer.from('\xfa\x08aof-base\xc0\x01', 'latin1'))],
   ['followed by another RDB file', followedBy(smallFile())],
   ['followed by unknown bytes', followedBy('\0')],
   ['followed by unknown bytes', followedBy('a'.repeat(40) + COMMAND)],
@@ -85,14 +89,39 @@ test('a library that cannot be loaded refuses its file', async () => {
   expect(keyspace.dbsize()).toBe(0);
 });
 
+// The opcode, the id of a module, the time of the record, and the end of its content.
+const MODULE_RECORD = Buffer.from([0xf7, 0x81, ...Array(8).fill(0x10), 2, 2, 0]);
+const WITH_MODULE = file(MODULE_RECORD, stringKey('k', 'v'));
+
 test('data of modules outside of keys is counted', { timeout: 60_000 }, async () => {
   using temporary = new Temporary();
   using keyspace = new Keyspace();
   await using store = await open();
   const path = temporary.path('module.rdb');
-  // The opcode, the id of a module, the time of the record, and the end of its content.
-  const record = Buffer.from([0xf7, 0x81, ...Array(8).fill(0x10), 2, 2, 0]);
-  writeFileSync(path, file(record, stringKey('k', 'v')));
+  writeFileSync(path, WITH_MODULE);
   for (const target of [keyspace, store])
     expect(await target.load(path)).toMatchObject({ keys: 1, moduleData: 1 });
+});
+
+test('data of modules in the copy of a followed server is counted', { timeout: 60_000 }, async () => {
+  await using primary = await startPrimary();
+  // The server has no module, so a proxy answers the request for the copy.
+  const proxy = createServer((near) => {
+    const far = connect(primary.port, '127.0.0.1');
+    for (const socket of [near, far])
+      socket.on('error', () => {}).on('close', () => [near.destroy(), far.destroy()]);
+    const head = Buffer.from(`+FULLRESYNC ${'a'.repeat(40)} 0\r\n$${WITH_MODULE.length}\r\n`);
+    near.on('data', (piece) =>
+      piece.includes('PSYNC') ? near.write(Buffer.concat([head, WITH_MODULE])) : far.write(piece),
+    );
+    far.pipe(near);
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void proxy.close());
+  await using store = await open();
+  const events: unknown[] = [];
+  store.on('follow', (event) => events.push(event));
+  await store.upstream.follow(`redis://127.0.0.1:${(proxy.address() as AddressInfo).port}`);
+  for (const report of [store.upstream.status(), events.at(-1)])
+    expect(report).toMatchObject({ state: 'streaming', moduleData: 1 });
 });

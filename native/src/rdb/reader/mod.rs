@@ -142,7 +142,8 @@ impl Reader {
         }
     }
 
-    /// Accepts bytes after the end of the file. The caller must return them to the user, or report them.
+    /// Accepts bytes after the end of the file, and the base file of an `appendonlydir`. The caller must return these
+    /// bytes and the auxiliary fields to the user, or report them.
     pub fn allow_rest(&mut self) {
         self.rest = None;
     }
@@ -431,14 +432,11 @@ impl Reader {
             }
             format::AUX => {
                 let (key, value) = (cursor.bytes()?, cursor.bytes()?);
-                emit(
-                    sink,
-                    from,
-                    Event::Aux {
-                        key: &key,
-                        value: &value,
-                    },
-                )
+                let (key, value): (&[u8], &[u8]) = (&key, &value);
+                if self.rest.is_some() && key == b"aof-base" && value == b"1" {
+                    return bad_at(from, rest::REFUSAL_OF_BASE_FILE);
+                }
+                emit(sink, from, Event::Aux { key, value })
             }
             format::FUNCTION => emit(sink, from, Event::Function(&cursor.bytes()?)),
             format::FUNCTION_PRE_GA => {
