@@ -105,7 +105,7 @@ test('data of modules outside of keys is counted', { timeout: 60_000 }, async ()
 
 test('data of modules in the copy of a followed server is counted', { timeout: 60_000 }, async () => {
   await using primary = await startPrimary();
-  // The server has no module, so a proxy answers the request for the copy.
+  // The server has no module, so a proxy sends the copy instead.
   const proxy = createServer((near) => {
     const far = connect(primary.port, '127.0.0.1');
     for (const socket of [near, far])
