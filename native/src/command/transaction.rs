@@ -104,7 +104,9 @@ fn run(version: u16, keyspace: &Keyspace, requests: &[Args<'_>], stamp: Option<(
                 db.hide_due_fields(&spec.keys_of(argv));
             }
             db.expect_reads(if spec.write { 0 } else { spec.keys_of(argv).len() });
-            totals.run(&mut db, spec, argv)
+            let result = totals.run(&mut db, spec, argv);
+            db.renew_rng();
+            result
         });
     reply_of(&specs, replies)
 }

@@ -51,7 +51,7 @@ pub struct Db<'k> {
     now_ms: Cell<Option<i64>>,
     /// See [`Db::expect_reads`].
     pub(super) expected_reads: Cell<usize>,
-    rng: Option<Rng>,
+    pub(super) rng: Option<Rng>,
     pub(super) seed: Option<u64>,
     /// Changed keys that have blocked clients.
     changed_keys: Option<Box<ChangedKeys>>,

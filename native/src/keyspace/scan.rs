@@ -6,6 +6,7 @@
 
 use super::segment::{DEPTH_MAX, SEGMENT_BITS, Segment};
 use super::{Db, EntryView, SEGMENTS, segment_of};
+use crate::random::Rng;
 use std::ops::ControlFlow;
 
 /// Bits of a SCAN cursor: the highest bits of a hash. Clients such as node-redis 4 convert cursors to
@@ -82,6 +83,15 @@ impl Db<'_> {
             if visited >= count && !is_replicated {
                 return position >> SCAN_STEP_BITS;
             }
+        }
+    }
+
+    /// Gives the next command of a transaction random numbers of its own. How many of them a read draws can differ
+    /// between peers: `RANDOMKEY` draws again for each expired key that is not freed yet. With one generator, a
+    /// later `SPOP` would remove different members.
+    pub fn renew_rng(&mut self) {
+        if let Some(seed) = self.seed {
+            (self.seed, self.rng) = (Some(Rng::new(!seed).next_u64()), None);
         }
     }
 
