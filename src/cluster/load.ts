@@ -75,7 +75,7 @@ export async function loadKeys(
     for (const { slot, resp } of records(piece)) {
       if (slot === LIBRARY_SLOT)
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));
-      else pending.add(send(shardOfSlot(slot, shards), resp), resp.length);
+      else pending.add(() => send(shardOfSlot(slot, shards), resp), resp.length);
     }
     await pending.belowMax();
     onProgress?.({ keys: pending.done, totalKeys });
@@ -85,19 +85,29 @@ export async function loadKeys(
   return { keys: pending.done, moduleData, bytes, durationMs: performance.now() - startedMs };
 }
 
-/** Requests without a reply. */
+/**
+ * Requests without a reply.
+ *
+ * The requests in a log entry share the margin above `maxMemory`, and compressed values can exceed it together although
+ * each of them fits. So a request that fails with `OOM` is repeated, unless no other one has succeeded since it was sent.
+ */
 class PendingRequests {
   done = 0;
   #bytes = 0;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  add(request: Promise<unknown>, bytes: number): void {
+  add(send: () => Promise<unknown>, bytes: number): void {
+    const doneBefore = this.done;
     this.#bytes += bytes;
-    request.then(
+    send().then(
       () => this.#onSettled(bytes, 1),
       (error: unknown) => {
-        this.#failure ??= { error };
+        const lacksRoom = error instanceof HoldfastError && error.code === 'OOM';
+        // With `async`, a store that has been closed meanwhile cannot throw in this callback.
+        if (lacksRoom && this.done > doneBefore && this.#failure === undefined)
+          this.add(async () => send(), bytes);
+        else this.#failure ??= { error };
         this.#onSettled(bytes, 0);
       },
     );
