@@ -64,6 +64,10 @@ impl Reply {
         }
     }
 
+    /// The approximate memory of a reply without its content. It decides limits, so unlike `size_of` it must not
+    /// change with the compiler: peers of two releases have to refuse the same commands.
+    pub const BYTES: usize = 32;
+
     /// Returns the approximate memory of the reply.
     pub fn bytes(&self) -> usize {
         let content = match self {
@@ -76,7 +80,7 @@ impl Reply {
                 .sum(),
             _ => 0,
         };
-        size_of::<Reply>() + content
+        Reply::BYTES + content
     }
 
     /// Returns 1 for true and 0 for false.

@@ -1,4 +1,5 @@
 /** Short requests that would need much memory: with and without a log, they stay within the margin above `maxMemory`. */
+import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { encodeControl, encodePayload, encodeRun, RequestWriter } from '../../dist/cluster/entry-payload.js';
@@ -91,6 +92,41 @@ describe.each([
     expect(await usedBy(store)).toBeLessThan(BOUND);
   });
 
+  test.each([
+    "redis.call('COPY', 'zset', i)",
+    "redis.call('COPY', 'set', i)",
+    "redis.call('ZUNIONSTORE', i, 1, 'zset')",
+    "redis.call('ZADD', i, 1, ('x'):rep(65))",
+    "redis.call('XADD', i, '*', 'f', 'v')",
+  ])('small collections count with the size of their encoding: %s', TIMEOUT, async (body) => {
+    await using held = await opened();
+    const script = `for i = 1, 200 do redis.call('ZADD', 'zset', i, i) redis.call('SADD', 'set', 'a' .. i) end
+      for i = 1, 1e6 do ${body} end`;
+    await expect(held.store.eval(script)).rejects.toMatchObject({ code: 'OOM' });
+    expect(await usedBy(held.store)).toBeLessThan(BOUND + 8 * MIB);
+  });
+
+  test('scripts that continue above the limit do not get the margin again', TIMEOUT, async () => {
+    await using held = await opened();
+    const { store } = held;
+    for (let i = 0; i < 3; i++)
+      await codesOf([store.eval(`redis.call('DEL', 'x') ${RUNAWAY}`, { args: [`${i}:`] })]);
+    expect(await usedBy(store)).toBeLessThan(BOUND + 2 * 4 * MIB);
+    await store.eval("redis.call('DEL', '0:1') redis.call('SET', 'done', 1)");
+  });
+
+  test('a cache loads a file of compressed values that is larger than its limit', TIMEOUT, async () => {
+    using dir = temporaryDirectory();
+    const path = join(dir.path, 'bitmaps.rdb');
+    await using source = await open();
+    await source.eval("for i = 1, 1000 do redis.call('SETBIT', i, 8e5, 1) end");
+    await source.save(path);
+    await using cache = await opened({ maxMemoryPolicy: 'allkeys-lru' });
+    expect(await cache.store.load(path)).toMatchObject({ keys: 1000 });
+    await using full = await opened();
+    await expect(full.store.load(path)).rejects.toMatchObject({ code: 'OOM' });
+  });
+
   test('a transaction stops at the margin', TIMEOUT, async () => {
     await using held = await opened();
     const transaction = held.store.multi();
@@ -176,6 +212,45 @@ test('a single command and a transaction have a limit of steps', TIMEOUT, () => 
     .set('after', 1);
   expect(() => transaction.exec()).toThrow('too many steps');
   expect(keyspace.exists(['to', 'after'])).toBe(0);
+});
+
+test('shards share the free memory', TIMEOUT, async () => {
+  using dir = temporaryDirectory();
+  await using store = await open({ dir: dir.path, shards: 2, maxMemory: 4 * LIMIT, timeoutMs: 100_000 });
+  await expect(store.eval(RUNAWAY, { keys: ['{a}'], args: ['{a}'] })).rejects.toMatchObject({ code: 'OOM' });
+  // Half of the limit and the margin is 40 MiB.
+  expect(await usedBy(store)).toBeGreaterThan(35 * MIB);
+  expect(await usedBy(store)).toBeLessThan(50 * MIB);
+});
+
+test('a read in a transaction does not change the random numbers of a later write', () => {
+  /** Returns the members that `SPOP` removes on a peer that has not freed this number of expired keys. */
+  const popped = (expired: number) => {
+    const id = native.replicaCreate();
+    onTestFinished(() => native.replicaClose(id));
+    const apply = (index: number, commands: (string | number)[][]) => {
+      const writer = new RequestWriter();
+      writer.writeTransaction(commands);
+      const time = {
+        groupMs: index * 100,
+        wallMs: index * 100,
+        trustedMs: 1,
+        addedMs: 0,
+        outagePending: false,
+      };
+      const runs = [
+        encodeControl('HOLDFAST.SESSION', 'OPEN', 7),
+        encodeRun({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
+      ];
+      return String(native.replicaApply(id, index, encodePayload(1, time, [1, 2], runs), 7, 100_000));
+    };
+    const members = Array.from({ length: 100 }, (_, i) => `member${i}`);
+    const expiring = Array.from({ length: expired }, (_, i) => ['SET', i, 1, 'PX', 50]);
+    apply(1, [['SADD', 'set', ...members], ...expiring]);
+    return apply(2, [['RANDOMKEY'], ['SPOP', 'set', 5]]).match(/member\d+/g);
+  };
+  expect(popped(0)).toHaveLength(5);
+  expect(popped(1000)).toEqual(popped(0));
 });
 
 test('entries under way share the free memory, also on a peer that has loaded a snapshot', TIMEOUT, () => {

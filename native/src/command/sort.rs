@@ -268,11 +268,7 @@ fn op_sort<'d>(
     }
     // Each `GET` multiplies the result, so even the list of its values can be too long.
     if options.gets.len() > 1 {
-        db.check_reply(
-            chosen
-                .iter()
-                .map(|_| (options.gets.len() - 1) * size_of::<Reply>()),
-        )?;
+        db.check_reply(chosen.iter().map(|_| (options.gets.len() - 1) * Reply::BYTES))?;
     }
     let pairs = chosen
         .iter()

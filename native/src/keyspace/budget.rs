@@ -15,6 +15,9 @@ use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicUsize, Ordering};
 /// always at its limit, so the margin is all that a script or a `COPY` can add there.
 const MARGIN_DIVISOR: usize = 8;
 const MARGIN_BYTES_MIN: usize = 16 << 20;
+/// The room that remains whatever earlier requests have added. Scripts that empty a queue also write, so they would
+/// otherwise fail exactly when memory is full.
+pub const ROOM_BYTES_MIN: usize = 4 << 20;
 
 /// The eviction policy, with the names of Redis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -194,10 +197,14 @@ impl Budget {
         self.bytes().is_some_and(|bytes| self.used() > bytes)
     }
 
-    /// Returns the free memory below the limit plus the margin, or `None` if there is no limit.
-    pub(super) fn room(&self) -> Option<usize> {
+    /// Returns the bytes that a request of one of `shards` may add, or `None` if there is no limit. The shards run at
+    /// the same time, so each gets a part of the memory up to the margin: if each could fill all of it, a faulty script
+    /// that is called for many keys would need the limit once for each shard.
+    pub(super) fn room(&self, shards: usize) -> Option<usize> {
         let limit = self.bytes()?;
-        Some(limit.saturating_sub(self.used()) + (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN))
+        let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
+        let left = limit.saturating_add(margin).saturating_sub(self.used());
+        Some((left / shards).max(left.clamp(ROOM_BYTES_MIN, MARGIN_BYTES_MIN)))
     }
 
     /// Records that a request without a log has added `bytes` more than its arguments. The next write evicts

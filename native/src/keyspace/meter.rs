@@ -74,10 +74,11 @@ impl EntryRoom {
 }
 
 impl Keyspace {
-    /// Returns the bytes that requests may add now: the free memory below the limit, and the margin. Returns
+    /// Returns the bytes that requests may add now: this shard's part of the free memory and the margin. Returns
     /// `None` without a limit.
     pub fn room(&self) -> Option<usize> {
-        self.budget.room()
+        let shards = self.scripts().shard.get().map_or(1, |&(_, shards)| shards);
+        self.budget.room(shards.max(1))
     }
 }
 
@@ -179,7 +180,7 @@ impl Db<'_> {
         lengths.try_for_each(|len| {
             // The caller has looked the string up, and a refusal leaves no reply that shows this work.
             self.record_steps(1);
-            left = (left.checked_sub(len + size_of::<Reply>())).ok_or(Status::ReplyTooLong)?;
+            left = (left.checked_sub(len + Reply::BYTES)).ok_or(Status::ReplyTooLong)?;
             Ok(())
         })
     }

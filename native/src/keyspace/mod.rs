@@ -56,7 +56,7 @@ mod upstream;
 mod usage;
 mod watch;
 
-pub use budget::{Budget, MemoryLimit, Policy, Pressure};
+pub use budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use db::{Db, Expiry};
 pub use entry::{STRING_BYTES_MAX, StringBuilder};
 pub use eviction::OUT_OF_MEMORY;

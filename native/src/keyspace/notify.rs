@@ -298,6 +298,7 @@ impl<'k> Db<'k> {
     /// Stores and reports the result of a command such as `SUNIONSTORE`. An empty result deletes the key.
     pub fn store(&mut self, class: Class, event: &str, key: &[u8], result: Value) {
         let existed = self.exists(key);
+        self.record_growth(super::size::unreserved_bytes(&result));
         self.put(key, result, Expiry::Never);
         if self.exists(key) {
             self.notify(class, event, key);

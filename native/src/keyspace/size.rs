@@ -5,7 +5,7 @@
 
 use super::{Db, EntryView};
 use crate::value::stream::StreamId;
-use crate::value::{Element, StreamValue, Value};
+use crate::value::{Collection, Element, StreamValue, Value};
 
 /// Bytes for a key in addition to its name.
 const KEY_BYTES: usize = 64;
@@ -15,10 +15,14 @@ pub const PACKED_BYTES: usize = 4;
 pub const SLOT_BYTES: usize = 64;
 /// Bytes for a group or a consumer of a stream in addition to its name.
 pub const GROUP_BYTES: usize = 256;
-/// Hashes, sets and sorted sets with up to this number of elements count as listpacks.
+/// Bytes of an empty table, of the first node of a tree, and of a stream without entries.
+const TABLE_BYTES: usize = 256;
+const TREE_BYTES: usize = 1024;
+const STREAM_BYTES: usize = 384;
+/// While a set or a sorted set is built, it counts as a listpack up to this number of elements.
 const PACKED_ELEMENTS_MAX: usize = 512;
 
-/// The bytes of a hash, a set or a sorted set with `count` elements, without their content.
+/// The bytes of a set or a sorted set that is being built and has `count` elements, without their content.
 pub(super) fn table_bytes(count: usize) -> usize {
     count
         * if count > PACKED_ELEMENTS_MAX {
@@ -28,15 +32,29 @@ pub(super) fn table_bytes(count: usize) -> usize {
         }
 }
 
-/// The bytes of a collection without the content of its elements. O(1).
+/// The bytes of a collection without the content of its elements. O(1). The encoding matters, because a tree of
+/// short members needs ten times the memory of a listpack. Snapshots keep it, so it is equal on all peers.
 fn structure_bytes(value: &Value) -> usize {
     match value {
-        Value::Hash(hash) => table_bytes(hash.len()),
+        Value::Hash(hash) if hash.is_packed() => hash.len() * PACKED_BYTES,
+        Value::Hash(hash) => TABLE_BYTES + hash.len() * SLOT_BYTES,
         Value::List(list) => list.len() * PACKED_BYTES,
-        Value::Set(set) => table_bytes(set.len()),
-        Value::ZSet(zset) => table_bytes(zset.len()),
-        Value::Stream(stream) => stream.length() * 4 * PACKED_BYTES,
+        Value::Set(set) if set.encoding() == "hashtable" => TABLE_BYTES + set.len() * SLOT_BYTES,
+        Value::Set(set) => set.len() * PACKED_BYTES,
+        Value::ZSet(zset) if zset.as_pack().is_some() => zset.len() * PACKED_BYTES,
+        Value::ZSet(zset) => TREE_BYTES + zset.len() * SLOT_BYTES,
+        Value::Stream(stream) => STREAM_BYTES + stream.length() * 4 * PACKED_BYTES,
     }
+}
+
+/// The bytes of a finished result beyond those that [`table_bytes`] has counted while it was built.
+pub(super) fn unreserved_bytes(result: &Value) -> usize {
+    let count = match result {
+        Value::Set(set) => set.len(),
+        Value::ZSet(zset) => zset.len(),
+        _ => return 0,
+    };
+    structure_bytes(result).saturating_sub(table_bytes(count))
 }
 
 /// Returns the size of a value, but at most `max`. The time is proportional to the result.

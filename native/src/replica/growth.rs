@@ -5,12 +5,11 @@
 //! four times the limit. So each peer subtracts what the entries after the measurement have added.
 
 use super::entry_payload::{Cursor, MalformedPayload};
+use crate::keyspace::ROOM_BYTES_MIN;
 use std::collections::VecDeque;
 
 /// More entries with requests than a leader has under way.
 const ENTRIES_MAX: usize = 8;
-/// The room that an entry keeps whatever earlier ones have added, so that its ordinary scripts do not fail.
-const ROOM_BYTES_MIN: u64 = 4 << 20;
 
 /// What the decoder expects if a number is missing.
 const FIELD: &str = "the growth of an entry";
@@ -24,7 +23,7 @@ impl RecentGrowth {
     pub fn room(&self, bytes: u64, measured_at: u64) -> usize {
         let later = self.0.iter().filter(|&&(index, _)| index > measured_at);
         let left = later.fold(bytes, |left, &(_, grown)| left.saturating_sub(grown));
-        left.max(ROOM_BYTES_MIN.min(bytes)) as usize
+        left.max(bytes.min(ROOM_BYTES_MIN as u64)) as usize
     }
 
     /// Records that the entry `index` has added `bytes`.
