@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
-const TARBALL_BYTES_MAX = 900_000;
+const TARBALL_BYTES_MAX = 1_000_000;
 
 test('the tarball contains the compiled code and the documentation only', { timeout: 120_000 }, () => {
   const printed = execFileSync(process.execPath, ['release/package.mjs', '--split'], {

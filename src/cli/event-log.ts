@@ -32,7 +32,8 @@ export function loggerOf(log: Log): Logger {
 
 /** Returns an event as a single line of `name=value` words. */
 export function eventText(event: string, fields: Fields): string {
-  const all = { ...fields, errors: errorsOf(fields.missing) };
+  // The reason of the event `waiting` contains the errors already.
+  const all = { ...fields, errors: 'reason' in fields ? undefined : errorsOf(fields.missing) };
   const given = Object.entries(all).filter(([, value]) => value !== undefined);
   return [event, ...given.map(([name, value]) => `${name}=${quoted(textOf(value))}`)].join(' ');
 }

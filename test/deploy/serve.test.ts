@@ -20,7 +20,7 @@ test('the log of a waiting peer shows why the others are missing', async () => {
   const peer = start(['serve', '--name', 'a', '--peers', `a=${await freeAddress()},b=127.0.0.1:1`]);
   onTestFinished(() => void peer.child.kill('SIGKILL'));
   await expect.poll(peer.stdout, WAIT).toMatch(/ waiting .*\n/);
-  expect(peer.stdout()).toMatch(/ waiting missing=b errors=".*ECONNREFUSED 127.0.0.1:1/);
+  expect(peer.stdout()).toMatch(/ waiting missing=b reason=".*ECONNREFUSED 127.0.0.1:1/);
 });
 
 test('a Ctrl-C that npx forwards counts once, and a later one counts again', () => {
