@@ -15,6 +15,8 @@ export interface ShardView {
 /** The status that a peer has returned. */
 export interface PeerStatus {
   name: string;
+  /** The address that the process announces. Its name does not identify it, because a member can have two processes. */
+  address?: string | undefined;
   shards: ShardView[];
   peers: { name: string; address: string }[];
   /** Only from the leader of shard 0, which decides about it. */
@@ -86,6 +88,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
   };
   return {
     name: text(value, 'name'),
+    address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
     version: parseVersion(list(value, 'shards')[0]),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
@@ -114,7 +117,8 @@ function parseVersion({ shard, role, version }: Json = {}): VersionStatus | unde
 /** Combines the replies. If they differ, the highest term counts. */
 export function pictureOf(answers: readonly Answer[]): ClusterPicture {
   const shards = shardsOf(answers);
-  const version = answers.find(({ status }) => status?.name === shards[0]?.leader)?.status?.version;
+  const version = answers.find(({ status }) => status?.version && status.name === shards[0]?.leader)?.status
+    ?.version;
   return { shards, peers: peersOf(answers), version };
 }
 

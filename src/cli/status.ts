@@ -45,7 +45,10 @@ async function askAll(
   const replies = answers.some(({ status }) => status !== undefined) ? answers : earlier;
   const named = replies.flatMap((answer) => answer.status?.peers ?? []);
   const asked = new Set(
-    answers.flatMap(({ address, status }) => [address, status?.peers.find(isSelf(status))?.address]),
+    answers.flatMap(({ address, status }) => [
+      address,
+      status?.address ?? status?.peers.find(isSelf(status))?.address,
+    ]),
   );
   const others = new Set(named.map(({ address }) => address).filter((address) => !asked.has(address)));
   return [

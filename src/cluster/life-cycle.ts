@@ -35,8 +35,11 @@ export interface LeaveLimits {
  */
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
-    const standings = new Set((await deps.status()).map(({ standing }) => standing));
-    if (standings.size === 1 && !standings.has('joining')) return;
+    const shards = await deps.status();
+    const standings = new Set(shards.map(({ standing }) => standing));
+    // The list of the members follows the commit a moment later, and the application may read it at once.
+    const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
+    if (standings.size === 1 && (standings.has('spare') || (standings.has('voter') && isListed))) return;
     await pause(deps);
   }
 }

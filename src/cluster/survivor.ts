@@ -61,7 +61,7 @@ export function recoverSurvivor({
     voters.filter((id) => id === self.id || network.isUp(id)).length >= majority(voters.length);
   if (shards.every((shard) => shard.hasMajority || isConnected(shard))) {
     const text = `${self.name} is connected to a majority of the voters, so the cluster needs no recovery`;
-    throw new HoldfastError('ERR', `${text}. Start the missing peers instead`);
+    throw new HoldfastError('ERR', `${text}. If a peer is missing, start it`);
   }
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store, type StoreEvents } from 'holdfast';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
 import { freeAddress, freePeers, temporaryDirectory } from '../support/cluster.js';
 
 vi.setConfig({ testTimeout: 90_000 });
@@ -117,6 +118,17 @@ describe('opening the new process before the old one closes', () => {
       await expect.poll(member, SOON).toMatchObject([{ hasVote: true, up: true, address: peers[old.name] }]);
     }
     await expectWorking(stores.at(-1) as Store);
+  });
+
+  test('shows both processes of a name in holdfast status', async () => {
+    const { peers, again } = await found(['a']);
+    const address = await freeAddress();
+    // A process finds its namesake through another member.
+    await again('b', { peers: { ...peers, b: await freeAddress() } });
+    const b = (await stores[0]?.members.list())?.find(({ name }) => name === 'b')?.address ?? '';
+    await again('a', { peers: { a: address, b } });
+    const { stdout } = await run(['status', '--json', '--peer', address]);
+    expect(JSON.parse(stdout).peers).toHaveLength(3);
   });
 
   test('moves all members at once, although the new processes know only the old ones', async () => {

@@ -86,7 +86,7 @@ impl Db<'_> {
         }
     }
 
-    /// Gives the next command of a transaction random numbers of its own. How many of them a read draws can differ
+    /// Starts new random numbers for the next command of a transaction. How many of them a read draws can differ
     /// between peers: `RANDOMKEY` draws again for each expired key that is not freed yet. With one generator, a
     /// later `SPOP` would remove different members.
     pub fn renew_rng(&mut self) {
