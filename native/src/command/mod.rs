@@ -249,7 +249,10 @@ pub const fn grow(name: &'static str, arity: i32, keys: Keys, cost: Cost, handle
 }
 
 /// The command groups. Each has the ACL category of all its rows, and the constant `COMMANDS` of its module.
-const FAMILIES: &[(&str, &[Spec])] = &[
+///
+/// This must be a `static`, because pipelines identify a command by its address. The compiler may copy a `const` into
+/// each codegen unit. No address would match then, and all requests would silently take the slow path.
+static FAMILIES: &[(&str, &[Spec])] = &[
     ("@string", string::COMMANDS),
     ("@bitmap", bitmap::COMMANDS),
     ("@hyperloglog", hyperloglog::COMMANDS),
