@@ -366,7 +366,7 @@ describe('a store that closes', () => {
     const store = await open({ resp });
     const client = await RawClient.connect(store.respAddress);
     client.command('BLPOP', 'q', '0');
-    await sleep(20);
+    await expect.poll(async () => (await store.metrics()).clients?.blocked, { timeout: 10_000 }).toBe(1);
     const startMs = performance.now();
     await store.close();
     expect(await client.rest()).toMatch(/^-CLUSTERDOWN .*closed\r\n$/);
