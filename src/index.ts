@@ -8,12 +8,8 @@ export {
   latestBackup,
 } from './backups/files.js';
 export type { BackupOptions } from './backups/schedule.js';
-export { type ShardStatus, StoreReads, type StoreStatus } from './cluster/engine.js';
-export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './cluster/load.js';
-export type { Members, Recovery } from './cluster/members.js';
 export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
 export type { SnapshotCounts } from './cluster/snapshot-statistics.js';
-export type { UpstreamStatus } from './cluster/upstream-status.js';
 export type { VersionStatus } from './cluster/version-changes.js';
 export { AsyncCommands } from './commands/async.js';
 export type {
@@ -132,6 +128,10 @@ export type {
   Sync,
   Variant,
 } from './commands/variants.js';
+export { type ShardStatus, StoreReads, type StoreStatus } from './engine/engine.js';
+export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/load.js';
+export type { Members, Recovery } from './engine/members.js';
+export type { UpstreamStatus } from './engine/upstream-status.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
 export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';

@@ -1,7 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
-import { recoverOn, untilDone } from '../cluster/members.js';
 import type { PeerInfo } from '../cluster/protocol.js';
+import { recoverOn, untilDone } from '../engine/members.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';

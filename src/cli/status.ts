@@ -1,6 +1,6 @@
 import type { MemberReply } from '../cluster/member-changes.js';
-import { untilDone } from '../cluster/members.js';
 import type { VersionStatus } from '../cluster/version-changes.js';
+import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';

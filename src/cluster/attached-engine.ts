@@ -2,15 +2,15 @@
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../commands/blocked-clients.js';
 import type { EncodedExecutor } from '../commands/executor.js';
+import type { Attachment, StoreStatus } from '../engine/engine.js';
+import { memoryEncodedExecutor } from '../engine/memory-engine.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import type { MemberId } from '../raft/types.js';
 import { setImmediate } from '../timers.js';
 import { isShardReply } from './callers.js';
 import { ShardClient } from './client.js';
-import type { Attachment, StoreStatus } from './engine.js';
 import { ReplicatedEncodedExecutor } from './executor.js';
-import { memoryEncodedExecutor } from './memory-engine.js';
 import type { FromWorker, HostStatus, PeerInfo, ToWorker } from './protocol.js';
 import { storeStatusOf } from './store-status.js';
 

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { shardOfSlot } from '../engine/router.js';
 import { HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
@@ -28,7 +29,6 @@ import { performance } from '../timers.js';
 import { decodeText, type ShardClient } from './client.js';
 import { asBuffer } from './entry-payload.js';
 import type { Failure, FromData, ToData } from './protocol.js';
-import { shardOfSlot } from './router.js';
 
 /** Writes all shards as one RDB file, with the state at a single point in time. */
 export type Snapshot = (

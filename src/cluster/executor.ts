@@ -14,6 +14,7 @@ import {
 } from '../commands/executor.js';
 import { runsScript, withCaller } from '../commands/script-caller.js';
 import type { Bulk } from '../commands/variants.js';
+import { type Route, routeOf, routeOfAll } from '../engine/router.js';
 import { copyError, HoldfastError } from '../errors.js';
 import {
   type Argument,
@@ -25,7 +26,6 @@ import {
 } from '../native/addon.js';
 import { withSameTouch } from '../native/no-touch.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
-import { type Route, routeOf, routeOfAll } from './router.js';
 import { spreadScripts } from './script-spreader.js';
 
 /** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */

@@ -2,13 +2,14 @@
  * Shows the requests in the log of a stopped peer. An entry that ends the process leaves no event, so this is how an
  * operator finds the index for `holdfast recover --before`.
  */
+
+import { argvOfRequest } from '../engine/load.js';
 import { HoldfastError } from '../errors.js';
 import { readFounding, shardDirectory } from '../log/identity.js';
 import { recoverLog } from '../log/log-recovery.js';
 import { readWatermark } from '../log/log-watermark.js';
 import type { Entry } from '../raft/types.js';
 import { requestsOf, timeOf } from './entry-payload.js';
-import { argvOfRequest } from './load.js';
 
 /** Number of different commands that are shown for an entry, and characters for each of them. */
 const EXAMPLES_MAX = 3;

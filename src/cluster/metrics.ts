@@ -1,8 +1,9 @@
 /** The metrics of a store with a log. */
+
+import type { ShardStatus, StoreStatus } from '../engine/engine.js';
 import type { PeerStatus } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { clearTimeout, setTimeout } from '../timers.js';
-import type { ShardStatus, StoreStatus } from './engine.js';
 import type { Peer } from './peer.js';
 import type { HostEvent, ShardId } from './protocol.js';
 import { peerStatusOf } from './store-status.js';

@@ -5,6 +5,7 @@
 
 import { availableParallelism, tmpdir } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
+import { shardOfSlot } from '../engine/router.js';
 import { copyError, HoldfastError } from '../errors.js';
 import type { RespPort } from '../events.js';
 import { newDurations } from '../histogram.js';
@@ -36,7 +37,6 @@ import type {
   ToWorker,
   WorkerSetup,
 } from './protocol.js';
-import { shardOfSlot } from './router.js';
 import { newTimings, type ShardTimings } from './timings.js';
 
 /** How long `close()` waits for new leaders and pending requests. */

@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto';
 import type { Request } from '../commands/executor.js';
 import { runsScript, withoutCaller } from '../commands/script-caller.js';
+import type { Route } from '../engine/router.js';
 import type { ShardClient } from './client.js';
-import type { Route } from './router.js';
 
 const REMEMBERED_MAX = 10_000;
 

@@ -1,8 +1,9 @@
 /** Converts the reports of the shard workers to the public status. */
+
+import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import type { MemberId } from '../raft/types.js';
-import type { StoreStatus } from './engine.js';
 import type { HostStatus, PeerInfo } from './protocol.js';
 
 /** The processes that a thread knows. */

@@ -1,12 +1,12 @@
 /** A store without a copy of the data. It uses the port for Redis clients of a peer. */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { type Engine, StoreReads, type StoreStatus } from '../cluster/engine.js';
 import { checkArgumentBytes } from '../cluster/executor.js';
-import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../cluster/load.js';
 import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
 import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
+import { type Engine, StoreReads, type StoreStatus } from '../engine/engine.js';
+import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../engine/load.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';

@@ -1,7 +1,7 @@
 /** `CONFIG GET`, `SET` and `REWRITE`, with the names of Redis. */
 
-import { storedStatus } from '../cluster/upstream-status.js';
 import { requestOf } from '../commands/client-api.js';
+import { storedStatus } from '../engine/upstream-status.js';
 import { REDACTED } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';

@@ -4,7 +4,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { Worker } from 'node:worker_threads';
-import type { Attachment, Engine } from '../cluster/engine.js';
+import type { Attachment, Engine } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import { formatAddress } from '../net/address.js';
 import type { TlsMaterial } from '../net/tls.js';

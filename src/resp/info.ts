@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname, machine, release, type } from 'node:os';
-import type { StoreStatus } from '../cluster/engine.js';
 import { parseBlocking } from '../commands/blocking-request.js';
 import { keyId } from '../commands/watch.js';
+import type { StoreStatus } from '../engine/engine.js';
 import { native } from '../native/addon.js';
 import type { Client, ServerContext } from './client.js';
 import { maxClientsOf } from './client-settings.js';

@@ -1,6 +1,6 @@
 /** `SAVE`, `SHUTDOWN` and related commands, and the section `Persistence` of `INFO`. */
 import { join } from 'node:path';
-import type { StoreStatus } from '../cluster/engine.js';
+import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import type { Client, ServerContext } from './client.js';

@@ -1,5 +1,5 @@
 /** `REPLICAOF`, its settings, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
-import { storedStatus, type UpstreamStatus } from '../cluster/upstream-status.js';
+import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { native } from '../native/addon.js';
 import { redisLabel } from '../rdb-tools/remote/redis-address.js';
 import type { Client, ServerContext, Settings } from './client.js';

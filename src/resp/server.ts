@@ -1,8 +1,8 @@
 /** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
 
 import type { Duplex } from 'node:stream';
-import type { StoreStatus } from '../cluster/engine.js';
 import type { EncodedExecutor } from '../commands/executor.js';
+import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';

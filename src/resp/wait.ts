@@ -1,5 +1,5 @@
 /** `WAIT`. A majority already has each acknowledged write, so it only adds safety for larger numbers. */
-import type { StoreStatus } from '../cluster/engine.js';
+import type { StoreStatus } from '../engine/engine.js';
 import { sleep } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { integerOf, NOT_INTEGER, timeoutOf } from './command.js';

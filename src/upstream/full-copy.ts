@@ -1,7 +1,7 @@
 /** Replaces the data of a store by the RDB file of a full synchronization. */
-import { records } from '../cluster/load.js';
-import { shardOfSlot } from '../cluster/router.js';
-import type { StreamPosition } from '../cluster/upstream-status.js';
+import { records } from '../engine/load.js';
+import { shardOfSlot } from '../engine/router.js';
+import type { StreamPosition } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import { LIBRARY_SLOT, type RequestsOptions, requests } from '../rdb/index.js';
 import { readRdb } from '../rdb-tools/read.js';

@@ -2,9 +2,9 @@
 
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
-import type { Engine } from '../cluster/engine.js';
-import { storedStatus, type UpstreamStatus } from '../cluster/upstream-status.js';
 import { checkNames, checkSignal } from '../commands/options.js';
+import type { Engine } from '../engine/engine.js';
+import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';

@@ -1,7 +1,7 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
 import { rm } from 'node:fs/promises';
 import { temporaryBackupPath } from '../cluster/data-service.js';
-import type { StreamPosition, UpstreamStatus } from '../cluster/upstream-status.js';
+import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import type { ByteSource } from '../rdb-tools/remote/byte-source.js';

@@ -4,13 +4,13 @@
  */
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
-import type { Engine } from '../cluster/engine.js';
+import type { Engine } from '../engine/engine.js';
 import {
   decodePosition,
   earliestOf,
   type ShardPosition,
   type StreamPosition,
-} from '../cluster/upstream-status.js';
+} from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { type Argument, native } from '../native/addon.js';

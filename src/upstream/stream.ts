@@ -1,7 +1,8 @@
 /** Converts the replication stream of a server to requests for shards. */
-import { routeOf } from '../cluster/router.js';
-import type { StreamPosition } from '../cluster/upstream-status.js';
+
 import { factOf } from '../commands/table.js';
+import { routeOf } from '../engine/router.js';
+import type { StreamPosition } from '../engine/upstream-status.js';
 import { protocolError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { shardOfSlot } from '../../src/cluster/router.js';
+import { shardOfSlot } from '../../src/engine/router.js';
 
 describe('slots', () => {
   it('belong to contiguous shards of nearly the same size', () => {

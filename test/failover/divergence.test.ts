@@ -13,7 +13,7 @@ import {
   decodeDigestReport,
   encodeDigestReport,
 } from '../../src/cluster/comparison.js';
-import { shardOfSlot } from '../../src/cluster/router.js';
+import { shardOfSlot } from '../../src/engine/router.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 describe('comparisons', () => {

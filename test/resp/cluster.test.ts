@@ -5,7 +5,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { backupRdb, restoreRdb } from 'holdfast/rdb';
 import { Cluster, type ClusterOptions, Redis } from 'ioredis';
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { firstSlotOf, shardOfSlot } from '../../dist/cluster/router.js';
+import { firstSlotOf, shardOfSlot } from '../../dist/engine/router.js';
 import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { nodesOf, outputOf, PATIENT, shapeOf } from '../support/discovery.js';
 import { ProcessCluster } from '../support/processes.js';

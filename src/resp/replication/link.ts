@@ -1,7 +1,7 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
-import { storedStatus } from '../../cluster/upstream-status.js';
 import { requestOf } from '../../commands/client-api.js';
+import { storedStatus } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';

@@ -1,5 +1,5 @@
 /** `CLUSTER`, `READONLY`, `READWRITE` and `ASKING`. */
-import { firstSlotOf, SLOTS } from '../../cluster/router.js';
+import { firstSlotOf, SLOTS } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';

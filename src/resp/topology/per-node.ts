@@ -3,9 +3,10 @@
  * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail. The same holds for
  * keyspace events, to which cluster clients subscribe on each master.
  */
-import { shardOfSlot } from '../../cluster/router.js';
+
 import { requestOf } from '../../commands/client-api.js';
 import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
+import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';

@@ -2,7 +2,7 @@
  * `MOVED` for the option `resp.cluster`. A request that passes is forwarded if necessary, so an outdated topology does no
  * harm. During an election, requests wait for the new leader.
  */
-import { shardOfSlot } from '../../cluster/router.js';
+import { shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
 import type { Client, ServerContext } from '../client.js';

@@ -1,10 +1,10 @@
 /** The peers as masters and replicas, for `SENTINEL`, `CLUSTER`, `ROLE` and `INFO`. */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import type { StoreStatus } from '../../cluster/engine.js';
 import { onePerName } from '../../cluster/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { ReadStrategy } from '../../commands/executor.js';
+import type { StoreStatus } from '../../engine/engine.js';
 import type { PeerStatus } from '../../events.js';
 import { type Address, parseAddress, splitAddress } from '../../net/address.js';
 import { majority } from '../../raft/quorum.js';

@@ -2,10 +2,11 @@
  * Selects the shard of a request by its keys. As in Redis Cluster, all keys of a request must belong to the
  * same one.
  */
+
+import type { ShardId } from '../cluster/protocol.js';
 import type { Request } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { type Argument, type CommandFact, native } from '../native/addon.js';
-import type { ShardId } from './protocol.js';
 
 /** Number of hash slots, as in Redis Cluster. */
 export const SLOTS = 16_384;

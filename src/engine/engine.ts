@@ -2,6 +2,10 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
+import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
+import type { ClusterMetrics } from '../cluster/metrics.js';
+import type { SnapshotCounts } from '../cluster/snapshot-statistics.js';
+import type { VersionStatus } from '../cluster/version-changes.js';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import { METER, Meter } from '../commands/meter.js';
 import { installMetered } from '../commands/metered-reads.js';
@@ -14,10 +18,6 @@ import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { Role } from '../raft/types.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
-import type { MemberReply, MemberRequest } from './member-changes.js';
-import type { ClusterMetrics } from './metrics.js';
-import type { SnapshotCounts } from './snapshot-statistics.js';
-import type { VersionStatus } from './version-changes.js';
 
 /** The state of a shard on one peer. */
 export interface ShardStatus {

@@ -1,10 +1,11 @@
 /** `store.members`: lists and changes the members of a cluster. */
+
+import type { MemberChange, MemberReply, MemberRequest } from '../cluster/member-changes.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
 import { sleep, timeoutSignal } from '../timers.js';
-import type { MemberChange, MemberReply, MemberRequest } from './member-changes.js';
 
 const ASK_EVERY_MS = 100;
 
