@@ -8,9 +8,9 @@ export {
   latestBackup,
 } from './backups/files.js';
 export type { BackupOptions } from './backups/schedule.js';
-export type { ClusterMetrics, ShardMetrics } from './cluster/metrics.js';
-export type { SnapshotCounts } from './cluster/snapshot-statistics.js';
-export type { VersionStatus } from './cluster/version-changes.js';
+export type { ClusterMetrics, ShardMetrics } from './cluster/app/metrics.js';
+export type { VersionStatus } from './cluster/members/version-changes.js';
+export type { SnapshotCounts } from './cluster/snapshot/snapshot-statistics.js';
 export { AsyncCommands } from './commands/async.js';
 export type {
   Bit,

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { GoodBackup } from './backups/files.js';
 import type { BackupOptions, BackupSchedule } from './backups/schedule.js';
-import { type Attempt, nextAttempt } from './cluster/repair.js';
+import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { AsyncCommands } from './commands/async.js';
 import { METER, Meter } from './commands/meter.js';
@@ -453,7 +453,7 @@ async function peerEngine(
   events: EventEmitter<StoreEvents>,
   attempt: Attempt,
 ): Promise<Engine> {
-  const { PeerEngine } = await import('./cluster/peer-engine.js');
+  const { PeerEngine } = await import('./cluster/app/peer-engine.js');
   return new PeerEngine(options, events, attempt);
 }
 

@@ -1,8 +1,8 @@
 /** `holdfast recover`: makes a new cluster of one surviving peer, or of a backup. */
 import { existsSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ListedEntry, lastEntries } from '../cluster/log-listing.js';
-import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/recover.js';
+import { type ListedEntry, lastEntries } from '../cluster/members/log-listing.js';
+import { type RecoverOptions, recoverCluster, refuseMajority } from '../cluster/members/recover.js';
 import { HoldfastError } from '../errors.js';
 import { DirectoryLock } from '../log/directory-lock.js';
 import { syncDirectory } from '../log/durable-file.js';

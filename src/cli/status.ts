@@ -1,5 +1,5 @@
-import type { MemberReply } from '../cluster/member-changes.js';
-import type { VersionStatus } from '../cluster/version-changes.js';
+import type { MemberReply } from '../cluster/members/member-changes.js';
+import type { VersionStatus } from '../cluster/members/version-changes.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';

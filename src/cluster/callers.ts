@@ -4,7 +4,7 @@
  */
 import { decodeOutcomes } from './entry-payload.js';
 import type { FromWorker, ShardId, ToShard } from './protocol.js';
-import type { Abandoned } from './session.js';
+import type { Abandoned } from './shard/session.js';
 
 /** Sends a message to the thread of a caller. */
 export type Caller = (message: FromWorker) => void;

@@ -7,7 +7,7 @@
 import type { Argument, Encoded } from '../native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../net/frame.js';
 import type { Entry } from '../raft/types.js';
-import type { GroupTime } from './group-clock.js';
+import type { GroupTime } from './shard/group-clock.js';
 
 const REQUESTS = 1;
 const COMPARISON = 2;

@@ -11,11 +11,11 @@ import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
-import type { MemberReply, MemberRequest } from './member-changes.js';
-import type { Abandoned } from './session.js';
-import type { SnapshotCounts } from './snapshot-statistics.js';
+import type { MemberReply, MemberRequest } from './members/member-changes.js';
+import type { VersionStatus } from './members/version-changes.js';
+import type { Abandoned } from './shard/session.js';
+import type { SnapshotCounts } from './snapshot/snapshot-statistics.js';
 import type { ShardTimings } from './timings.js';
-import type { VersionStatus } from './version-changes.js';
 
 /** The number of a shard, starting at 0. */
 export type ShardId = number;

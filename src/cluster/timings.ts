@@ -3,7 +3,7 @@ import { addDuration, type Durations, newDurations } from '../histogram.js';
 import { Raft } from '../raft/raft.js';
 import type { Rules } from '../raft/rules.js';
 import type { LogIndex, Milliseconds, RaftOptions, Ready } from '../raft/types.js';
-import type { Platform, SnapshotIo } from './platform.js';
+import type { Platform, SnapshotIo } from './worker/platform.js';
 
 /** The durations of one shard. */
 export type ShardTimings = Readonly<Record<'commit' | 'save' | 'load', Durations>>;

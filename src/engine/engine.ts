@@ -2,10 +2,10 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
-import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
-import type { ClusterMetrics } from '../cluster/metrics.js';
-import type { SnapshotCounts } from '../cluster/snapshot-statistics.js';
-import type { VersionStatus } from '../cluster/version-changes.js';
+import type { ClusterMetrics } from '../cluster/app/metrics.js';
+import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
+import type { VersionStatus } from '../cluster/members/version-changes.js';
+import type { SnapshotCounts } from '../cluster/snapshot/snapshot-statistics.js';
 import type { EncodedExecutor, Executor } from '../commands/executor.js';
 import { METER, Meter } from '../commands/meter.js';
 import { installMetered } from '../commands/metered-reads.js';

@@ -1,6 +1,6 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
-import type { MemberChange, MemberReply, MemberRequest } from '../cluster/member-changes.js';
+import type { MemberChange, MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';

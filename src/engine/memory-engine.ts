@@ -1,6 +1,6 @@
 /** A store without a log. */
 
-import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
+import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import { BlockedClients } from '../commands/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';

@@ -1,8 +1,8 @@
 /** A store without a copy of the data. It uses the port for Redis clients of a peer. */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { checkArgumentBytes } from '../cluster/executor.js';
-import type { MemberReply, MemberRequest } from '../cluster/member-changes.js';
+import { checkArgumentBytes } from '../cluster/app/executor.js';
+import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { type Engine, StoreReads, type StoreStatus } from '../engine/engine.js';

@@ -1,5 +1,5 @@
 /** Converts requests to commands that Redis 7.0 has. */
-import { checkArgumentBytes } from '../cluster/executor.js';
+import { checkArgumentBytes } from '../cluster/app/executor.js';
 import { copyArgv, type Request } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';

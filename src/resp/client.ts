@@ -1,6 +1,6 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
-import type { MemberReply } from '../cluster/member-changes.js';
+import type { MemberReply } from '../cluster/members/member-changes.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { StoreStatus } from '../engine/engine.js';
 import type { StoreEvents } from '../events.js';

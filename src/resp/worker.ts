@@ -2,7 +2,7 @@
 
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import { attachEngine } from '../cluster/attached-engine.js';
+import { attachEngine } from '../cluster/app/attached-engine.js';
 import { limits } from '../limits.js';
 import { Acceptor, startsTls } from '../net/acceptor.js';
 import { formatAddress, isLoopback } from '../net/address.js';

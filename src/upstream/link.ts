@@ -1,6 +1,6 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
 import { rm } from 'node:fs/promises';
-import { temporaryBackupPath } from '../cluster/data-service.js';
+import { temporaryBackupPath } from '../cluster/app/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ApplyPause } from '../../src/cluster/apply-pause.js';
 import { processClock } from '../../src/cluster/clock.js';
+import { ApplyPause } from '../../src/cluster/snapshot/apply-pause.js';
 
 it('a snapshot waits for the parts of a long request, while they arrive', () => {
   let nowMs = 1_000;

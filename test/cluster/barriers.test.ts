@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Barriers } from '../../src/cluster/barriers.js';
+import { Barriers } from '../../src/cluster/shard/barriers.js';
 
 describe('barriers', () => {
   it('request an index once, and end when it is applied', () => {

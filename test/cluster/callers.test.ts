@@ -1,7 +1,7 @@
 /** Two threads share a session: random requests, withdrawals, timeouts and repeated outcomes. */
 import { expect, test } from 'vitest';
+import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Caller, Callers, isShardReply } from '../../src/cluster/callers.js';
-import { decodeText, ShardClient } from '../../src/cluster/client.js';
 import type { ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { SeededRandom } from '../support/random.js';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { decodeText, PENDING_BYTES_MAX, ShardClient } from '../../src/cluster/client.js';
+import { decodeText, PENDING_BYTES_MAX, ShardClient } from '../../src/cluster/app/client.js';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
 import type { ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lowestWriteRate, writeRate } from '../../src/cluster/compaction.js';
+import { lowestWriteRate, writeRate } from '../../src/cluster/shard/compaction.js';
 import type { FollowerStatus } from '../../src/raft/types.js';
 
 const follower = (id: number, match: number, state: FollowerStatus['state']): FollowerStatus => {

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { dirname, join } from 'node:path';
 import { Keyspace } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { systemIo } from '../../dist/cluster/platform.js';
-import { SnapshotStore } from '../../dist/cluster/snapshot-store.js';
+import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
+import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { Identity, shardDirectory } from '../../dist/log/identity.js';
 import { LogFile } from '../../dist/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GroupClock } from '../../src/cluster/group-clock.js';
+import { GroupClock } from '../../src/cluster/shard/group-clock.js';
 import { TestClock } from './test-clock.js';
 
 const START = 1_700_000_000_000;

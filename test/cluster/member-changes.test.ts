@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/cluster/clock.js';
-import { MemberChanges } from '../../src/cluster/member-changes.js';
+import { MemberChanges } from '../../src/cluster/members/member-changes.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { votersOf } from '../../src/raft/configuration.js';
 import type { MemberId } from '../../src/raft/types.js';

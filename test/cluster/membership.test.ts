@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { foundingOf, recoveredFounding } from '../../src/cluster/founding.js';
-import { Membership } from '../../src/cluster/membership.js';
+import { foundingOf, recoveredFounding } from '../../src/cluster/members/founding.js';
+import { Membership } from '../../src/cluster/members/membership.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import type { Hello, PeerRole } from '../../src/net/handshake.js';
 import { memberIdOf } from '../../src/raft/configuration.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Observer } from '../../src/cluster/observer.js';
 import type { HostEvent } from '../../src/cluster/protocol.js';
+import { Observer } from '../../src/cluster/shard/observer.js';
 
 describe('an observer', () => {
   const observe = () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Proposals } from '../../src/cluster/proposals.js';
+import { Proposals } from '../../src/cluster/shard/proposals.js';
 
 describe('proposals', () => {
   const run = (bytes: number): Uint8Array => new Uint8Array(bytes);

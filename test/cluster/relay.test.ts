@@ -2,10 +2,10 @@
 import { MessageChannel } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { Membership, type MembershipDeps } from '../../src/cluster/membership.js';
+import { Membership, type MembershipDeps } from '../../src/cluster/members/membership.js';
 import type { SocketsSetup, WorkerSetup } from '../../src/cluster/protocol.js';
-import { RelayNetwork, type ToRelay } from '../../src/cluster/relay.js';
-import { Sockets, type SocketsOwner } from '../../src/cluster/sockets.js';
+import { RelayNetwork, type ToRelay } from '../../src/cluster/worker/relay.js';
+import { Sockets, type SocketsOwner } from '../../src/cluster/worker/sockets.js';
 import { limits } from '../../src/limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { encodeFrame, FrameKind } from '../../src/net/frame.js';

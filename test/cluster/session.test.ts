@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
-import { Session } from '../../src/cluster/session.js';
+import { Session } from '../../src/cluster/shard/session.js';
 
 const requests = (...names: string[]): Uint8Array => {
   const writer = new RequestWriter();

@@ -1,6 +1,5 @@
 /** A shard's host on the real core and the real keyspace; time, peers and disk are the test's. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { Alarm } from '../../src/cluster/alarm.js';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import {
   decodeProposal,
@@ -9,13 +8,14 @@ import {
   encodeTime,
   RequestWriter,
 } from '../../src/cluster/entry-payload.js';
-import { GroupClock, type GroupTime } from '../../src/cluster/group-clock.js';
 import type { FromWorker } from '../../src/cluster/protocol.js';
-import { Session } from '../../src/cluster/session.js';
-import { ShardHost } from '../../src/cluster/shard-host.js';
-import { MemoryLog, type ShardLog } from '../../src/cluster/shard-log.js';
-import { Replica } from '../../src/cluster/state-machine.js';
+import { GroupClock, type GroupTime } from '../../src/cluster/shard/group-clock.js';
+import { Session } from '../../src/cluster/shard/session.js';
+import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { MemoryLog, type ShardLog } from '../../src/cluster/shard/shard-log.js';
+import { Replica } from '../../src/cluster/shard/state-machine.js';
 import { type Network, ShardTransport } from '../../src/cluster/transport.js';
+import { Alarm } from '../../src/cluster/worker/alarm.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind } from '../../src/net/frame.js';
 import { decodeMessage } from '../../src/net/message-codec.js';

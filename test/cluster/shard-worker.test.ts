@@ -1,13 +1,13 @@
 /** A worker's shards on the way to being there: one peer alone, in memory, on the real clock. */
 import { MessageChannel } from 'node:worker_threads';
 import { expect, onTestFinished, test } from 'vitest';
-import { decodeText, ShardClient } from '../../src/cluster/client.js';
+import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
-import { foundingOf } from '../../src/cluster/founding.js';
-import { type Platform, processPlatform } from '../../src/cluster/platform.js';
+import { foundingOf } from '../../src/cluster/members/founding.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
-import { RelayNetwork } from '../../src/cluster/relay.js';
-import { ShardWorker } from '../../src/cluster/shard-worker.js';
+import { type Platform, processPlatform } from '../../src/cluster/worker/platform.js';
+import { RelayNetwork } from '../../src/cluster/worker/relay.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { native } from '../../src/native/addon.js';
 import { checkLimits } from '../../src/native/collection-limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemIo } from '../../dist/cluster/platform.js';
-import { SnapshotStore } from '../../dist/cluster/snapshot-store.js';
+import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
+import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 
 const mark = { index: 7, term: 2 };
@@ -65,7 +65,7 @@ test.each([
 test('files in memory are closed without a warning of Node', async () => {
   const code = `
     process.on('warning', ({ message }) => require('node:worker_threads').parentPort.postMessage(message));
-    import(${JSON.stringify(new URL('../../dist/cluster/memory-files.js', import.meta.url).href)}).then(({ MemoryFiles }) => {
+    import(${JSON.stringify(new URL('../../dist/cluster/snapshot/memory-files.js', import.meta.url).href)}).then(({ MemoryFiles }) => {
       const files = new MemoryFiles();
       files.create();
       files.clear();

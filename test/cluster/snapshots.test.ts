@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processClock } from '../../src/cluster/clock.js';
-import { systemIo } from '../../src/cluster/platform.js';
-import { SnapshotStore } from '../../src/cluster/snapshot-store.js';
-import { Snapshots, type SnapshotsDeps } from '../../src/cluster/snapshots.js';
+import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
+import { Snapshots, type SnapshotsDeps } from '../../src/cluster/snapshot/snapshots.js';
+import { systemIo } from '../../src/cluster/worker/platform.js';
 import { FrameKind } from '../../src/net/frame.js';
 import {
   decodeSnapshotAck,

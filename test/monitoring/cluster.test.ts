@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { formatPrometheus, open, type Store, type StoreEvents } from 'holdfast';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { QuorumWatch } from '../../src/cluster/quorum-watch.js';
+import { QuorumWatch } from '../../src/cluster/app/quorum-watch.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { Authority } from '../support/certificates.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { decodeCounts } from '../../dist/cluster/subscriber-counts.js';
+import { decodeCounts } from '../../dist/cluster/worker/subscriber-counts.js';
 import { RawClient } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
 import { lightClient, PATIENT, take } from './support.js';

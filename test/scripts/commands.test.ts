@@ -2,7 +2,7 @@
 import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ShardClient } from '../../dist/cluster/client.js';
+import { ShardClient } from '../../dist/cluster/app/client.js';
 import { native } from '../../dist/native/addon.js';
 import { COMMAND_LIST } from '../../dist/resp/reference/catalog.js';
 import { ask, infoOf } from '../resp/ask.js';

@@ -1,10 +1,10 @@
-import { Alarm } from '../../src/cluster/alarm.js';
 import { encodeControl } from '../../src/cluster/entry-payload.js';
-import { MemberChanges } from '../../src/cluster/member-changes.js';
-import { ShardHost } from '../../src/cluster/shard-host.js';
-import { ShardWorker } from '../../src/cluster/shard-worker.js';
-import { Replica } from '../../src/cluster/state-machine.js';
-import { VersionChanges } from '../../src/cluster/version-changes.js';
+import { MemberChanges } from '../../src/cluster/members/member-changes.js';
+import { VersionChanges } from '../../src/cluster/members/version-changes.js';
+import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { Alarm } from '../../src/cluster/worker/alarm.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { LogFile } from '../../src/log/log-file.js';
 import { LogState } from '../../src/log/log-state.js';
 import { native } from '../../src/native/addon.js';

@@ -1,4 +1,4 @@
-import { decodeText } from '../../src/cluster/client.js';
+import { decodeText } from '../../src/cluster/app/client.js';
 import { HoldfastError } from '../../src/errors.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';

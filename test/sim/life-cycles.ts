@@ -3,9 +3,10 @@
  * The only rule of the operator is that one open copy with a vote stays. Each operation must then end, no call may fail,
  * and the other checkers see to it that nothing is lost.
  */
-import { KnownMembers } from '../../src/cluster/known-members.js';
-import { joined, type LifeCycleDeps, leave } from '../../src/cluster/life-cycle.js';
-import type { MemberChange, MemberReply, MemberRequest } from '../../src/cluster/member-changes.js';
+
+import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
+import { KnownMembers } from '../../src/cluster/members/known-members.js';
+import type { MemberChange, MemberReply, MemberRequest } from '../../src/cluster/members/member-changes.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
@@ -146,7 +147,7 @@ export class LifeCycles {
     if (!process.isClosing) this.#states.set(peer, 'open');
   }
 
-  /** The steps of `Peer.close` in `src/cluster/peer.ts`. */
+  /** The steps of `Peer.close` in `src/cluster/app/peer.ts`. */
   async #close(peer: Peer): Promise<void> {
     const process = peer.process as Process;
     const isDurable = this.#storage !== 'memory';

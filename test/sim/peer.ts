@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ShardHost } from '../../src/cluster/shard-host.js';
+import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { HoldfastError } from '../../src/errors.js';
 import { Identity, shardDirectory } from '../../src/log/identity.js';
 import type { PeerRole } from '../../src/net/handshake.js';

@@ -1,8 +1,8 @@
-import { ShardClient } from '../../src/cluster/client.js';
+import { ShardClient } from '../../src/cluster/app/client.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
-import { ShardWorker } from '../../src/cluster/shard-worker.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { HoldfastError } from '../../src/errors.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
 import { checkLimits } from '../../src/native/collection-limits.js';
@@ -252,7 +252,7 @@ export class Process {
     };
   }
 
-  /** What `src/cluster/peer.ts` does with the messages of a worker. */
+  /** What `src/cluster/app/peer.ts` does with the messages of a worker. */
   #receive(message: FromWorker): void {
     const world = this.#world;
     if (message.type === 'outcomes') this.clients[message.shard]?.outcomes(message.outcomes, message.base);

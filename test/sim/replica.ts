@@ -1,6 +1,6 @@
 import type { SessionId } from '../../src/cluster/entry-payload.js';
-import { type MachineState, type Outcomes, Replica } from '../../src/cluster/state-machine.js';
-import { WitnessReplica } from '../../src/cluster/witness.js';
+import { type MachineState, type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
+import { WitnessReplica } from '../../src/cluster/worker/witness.js';
 import { entryVersion } from '../../src/log/entry-version.js';
 import { native } from '../../src/native/addon.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';

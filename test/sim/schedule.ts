@@ -1,4 +1,4 @@
-import { decodeText } from '../../src/cluster/client.js';
+import { decodeText } from '../../src/cluster/app/client.js';
 import type { MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Faults } from './faults.js';

@@ -2,8 +2,8 @@
  * Schedules in which every round trip is longer than one of the default timers, and nothing else goes wrong.
  * They run each operation of a cluster once, and require that it ends (rule E13).
  */
-import { decodeText } from '../../src/cluster/client.js';
-import type { MemberChange } from '../../src/cluster/member-changes.js';
+import { decodeText } from '../../src/cluster/app/client.js';
+import type { MemberChange } from '../../src/cluster/members/member-changes.js';
 import { DELAY, TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';

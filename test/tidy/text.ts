@@ -12,7 +12,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/net/connection.ts': 'closes silent connections',
   'src/net/path-probe.ts': 'times connection attempts',
   'src/cluster/clock.ts': 'defines the clocks of the shards',
-  'src/cluster/sockets.ts': 'gives the link its dice',
+  'src/cluster/worker/sockets.ts': 'gives the link its dice',
   'src/engine/load.ts': 'tells how long a load took',
   'src/commands/long-timer.ts': 'never ends a wait early',
   'src/commands/backoff.ts': 'spreads the attempts of competing callers',

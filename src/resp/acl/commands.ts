@@ -2,7 +2,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { removeLeftFiles } from '../../cluster/data-service.js';
+import { removeLeftFiles } from '../../cluster/app/data-service.js';
 import { REDACTED } from '../../errors.js';
 import { openPrivate } from '../../private-files.js';
 import type { Client, ServerContext } from '../client.js';

@@ -1,7 +1,7 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
 import { closeSync, createReadStream, type ReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { temporaryBackupPath } from '../../cluster/data-service.js';
+import { temporaryBackupPath } from '../../cluster/app/data-service.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
 import { openPrivateSync } from '../../private-files.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';

@@ -1,7 +1,7 @@
 /** The peers as masters and replicas, for `SENTINEL`, `CLUSTER`, `ROLE` and `INFO`. */
 import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
-import { onePerName } from '../../cluster/store-status.js';
+import { onePerName } from '../../cluster/app/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
 import type { ReadStrategy } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';

@@ -1,0 +1,112 @@
+/** A store as seen by the worker for Redis clients. No call passes through the application's thread. */
+import type { MessagePort } from 'node:worker_threads';
+import { BlockedClients } from '../../commands/blocked-clients.js';
+import type { EncodedExecutor } from '../../commands/executor.js';
+import type { Attachment, StoreStatus } from '../../engine/engine.js';
+import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
+import { HoldfastError } from '../../errors.js';
+import { native } from '../../native/addon.js';
+import type { MemberId } from '../../raft/types.js';
+import { setImmediate } from '../../timers.js';
+import { isShardReply } from '../callers.js';
+import type { FromWorker, HostStatus, PeerInfo, ToWorker } from '../protocol.js';
+import { ShardClient } from './client.js';
+import { ReplicatedEncodedExecutor } from './executor.js';
+import { storeStatusOf } from './store-status.js';
+
+/** The handles of an attached engine are released when its thread ends. */
+export interface AttachedEngine {
+  readonly executor: EncodedExecutor;
+  status(): Promise<StoreStatus>;
+  /** Called when a leader or a peer has changed. */
+  onChange?: () => void;
+}
+
+/** Attaches this thread to a store. */
+export function attachEngine(attachment: Attachment): AttachedEngine {
+  if (attachment.shardPorts.length > 0) return new AttachedPeer(attachment);
+  const handle = native.attach(attachment.keyspaces, 'plain', false);
+  return {
+    executor: memoryEncodedExecutor(handle, new BlockedClients()),
+    status: async () => attachment.status,
+  };
+}
+
+/** A status query to a shard worker. */
+interface StatusQuery {
+  resolve(shards: readonly HostStatus[]): void;
+  reject(error: HoldfastError): void;
+}
+
+class AttachedPeer implements AttachedEngine {
+  readonly executor: EncodedExecutor;
+  onChange = (): void => {};
+  readonly #name: string;
+  readonly #ports: readonly MessagePort[];
+  readonly #clients: readonly ShardClient[];
+  readonly #queries = new Map<number, StatusQuery>();
+  #lastQueryId = 0;
+  #peers: readonly PeerInfo[] = [];
+  #failure: HoldfastError | undefined;
+
+  constructor({ keyspaces, shardPorts: ports, status }: Attachment) {
+    this.#name = status.name;
+    this.#ports = ports;
+    this.#clients = keyspaces.map((_, shard) => {
+      const port = ports[shard % ports.length];
+      // After the I/O of the turn, so that all connections share a request chunk.
+      return new ShardClient(
+        shard,
+        (message, transfer) => port?.postMessage(message, transfer),
+        setImmediate,
+      );
+    });
+    this.executor = new ReplicatedEncodedExecutor({
+      clients: this.#clients,
+      local: native.attach(keyspaces, 'local', false),
+      leased: native.attach(keyspaces, 'leased', false),
+      blockedClients: new BlockedClients(),
+    });
+    for (const port of ports) {
+      port.on('message', (message: FromWorker) => this.#receive(message));
+      port.on('close', () => this.#fault(new HoldfastError('FAULTED', 'a worker ended')));
+    }
+  }
+
+  async status(): Promise<StoreStatus> {
+    if (this.#failure !== undefined) throw this.#failure;
+    const replies = await Promise.all(this.#ports.map((port) => this.#query(port)));
+    const shards = replies.flat().sort((a, b) => a.shard - b.shard);
+    const peers = this.#peers;
+    const nameOf = (member: MemberId) => peers.find(({ id }) => id !== 0 && id === member)?.name;
+    return storeStatusOf(this.#name, shards, { peers, nameOf });
+  }
+
+  #query(port: MessagePort): Promise<readonly HostStatus[]> {
+    const id = ++this.#lastQueryId;
+    port.postMessage({ type: 'status', id } satisfies ToWorker);
+    return new Promise((resolve, reject) => this.#queries.set(id, { resolve, reject }));
+  }
+
+  #receive(message: FromWorker): void {
+    if (isShardReply(message)) this.#clients[message.shard]?.receive(message);
+    else if (message.type === 'event') this.onChange();
+    else if (message.type === 'peers') {
+      this.#peers = message.peers;
+      this.onChange();
+    } else if (message.type === 'status') {
+      this.#queries.get(message.id)?.resolve(message.shards);
+      this.#queries.delete(message.id);
+    } else if (message.type === 'fault') {
+      this.#fault(new HoldfastError(message.failure.code, message.failure.message));
+    }
+  }
+
+  #fault(error: HoldfastError): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    for (const client of this.#clients) client.refuse(error);
+    for (const query of this.#queries.values()) query.reject(error);
+    this.executor.blockedClients.refuse(error);
+  }
+}

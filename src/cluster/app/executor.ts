@@ -1,0 +1,247 @@
+/**
+ * Runs the commands of a replicated store, for the client API and for Redis clients. Writes go through the log of their
+ * shard. Reads are linearizable: they use the memory of this process if it holds the lease, or after a read barrier.
+ */
+import type { BlockedClients } from '../../commands/blocked-clients.js';
+import {
+  addressedArgv,
+  copyArgv,
+  type EncodedExecutor,
+  type Executor,
+  type ReadStrategy,
+  type Request,
+  type RequestBatch,
+} from '../../commands/executor.js';
+import { runsScript, withCaller } from '../../commands/script-caller.js';
+import type { Bulk } from '../../commands/variants.js';
+import { type Route, routeOf, routeOfAll } from '../../engine/router.js';
+import { copyError, HoldfastError } from '../../errors.js';
+import {
+  type Argument,
+  type Encoded,
+  type NativeHandle,
+  native,
+  type ReplyEncoding,
+  type ReplyValue,
+} from '../../native/addon.js';
+import { withSameTouch } from '../../native/no-touch.js';
+import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
+import { spreadScripts } from './script-spreader.js';
+
+/** Maximum size of all arguments together, as `proto-max-bulk-len` of Redis for each of them. */
+const ARGUMENTS_BYTES_MAX = 512 * 1024 * 1024;
+/** A string of this length is always below the limit when it is encoded as UTF-8. */
+const ALWAYS_SHORT_LENGTH = ARGUMENTS_BYTES_MAX / 3 / 1024;
+/** Longer encoded replies are returned as Buffers, shorter ones as strings. */
+const TEXT_BYTES_MAX = 4096;
+/** Most writes return `OK` or a small integer. Their conversion needs no native call. */
+const SHORT_REPLY_BYTES = 5;
+
+/** What an executor needs of its store. */
+export interface ExecutorDeps {
+  readonly clients: readonly ShardClient[];
+  readonly leased: NativeHandle<Bulk>;
+  readonly local: NativeHandle<Bulk>;
+  readonly blockedClients: BlockedClients;
+}
+
+/** A request or a transaction. `R` is the type of its reply. */
+interface Operation<R> {
+  readonly requests: readonly Request[];
+  readonly route: Route;
+  /** Sends the requests through the log of a shard. */
+  send(client: ShardClient): Promise<R>;
+  /** Runs `requests` on the memory of this process. Returns `undefined` if it may not be read now. */
+  read(handle: NativeHandle<Bulk>, requests: readonly Request[]): R | undefined;
+}
+
+/** Runs an operation in the log or in memory. Not async, so that a write creates only one promise. */
+function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
+  const { requests, route } = operation;
+  const writes = requests.some(({ command }) => command.write);
+  if (writes || strategy === 'log') {
+    if (deps.clients.length > 1) spreadScripts(deps.clients, requests, route);
+    const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
+    if (writes) deps.blockedClients.follow(requests);
+    const [first] = replies;
+    if (first === undefined) throw new RangeError(`there is no shard ${route}`);
+    return replies.length === 1 ? first : Promise.all(replies).then(() => first);
+  }
+  const reply = strategy === 'quickest' ? operation.read(deps.leased, requests) : undefined;
+  return reply ?? readAfterBarrier(deps, operation);
+}
+
+async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
+  const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
+  const readMemory = withSameTouch(() => read(deps.local, copies));
+  await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
+  const reply = readMemory();
+  if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+  return reply;
+}
+
+/**
+ * Returns the arguments of a request for the log. A script that may write can ask for facts of this process, such as
+ * the numbers of subscribers. They become part of the request, so that the script has the same replies on all peers.
+ */
+function logArgv({ local }: ExecutorDeps, request: Request): readonly Argument[] {
+  const argv = addressedArgv(request);
+  const observed = request.command.write && runsScript(request) ? local.observeForScript(argv) : undefined;
+  return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
+}
+
+function clientsOf(
+  { clients }: ExecutorDeps,
+  route: Route,
+  only?: readonly number[],
+): readonly ShardClient[] {
+  if (route === 'all') return clients.filter((_, shard) => only?.includes(shard) ?? true);
+  const shard = route === 'any' ? 0 : route;
+  return clients.slice(shard, shard + 1);
+}
+
+/** Runs the commands of a client API with promises. */
+export class ReplicatedExecutor implements Executor {
+  readonly #deps: ExecutorDeps;
+  readonly #decode: Decode<ReplyValue>;
+  #refusal: HoldfastError | undefined;
+
+  /** `bytes`: whether string replies are returned as Buffers. */
+  constructor(deps: ExecutorDeps, bytes: boolean) {
+    this.#deps = deps;
+    this.#decode = bytes ? decodeBytes : decodeText;
+  }
+
+  get blockedClients(): BlockedClients {
+    return this.#deps.blockedClients;
+  }
+
+  get reads(): NativeHandle<Bulk> {
+    return this.#deps.leased;
+  }
+
+  /** Rejects all further requests with this error. Pending ones continue. */
+  refuse(error: HoldfastError): void {
+    this.#refusal = error;
+  }
+
+  execute(request: Request): Promise<ReplyValue> {
+    const { argv, command, attempt } = request;
+    try {
+      this.#check(argv);
+      const operation: Operation<ReplyValue> = {
+        requests: [request],
+        route: routeOf(argv, command, this.#deps.clients.length),
+        send: (client) => client.request(logArgv(this.#deps, request), this.#decode, attempt),
+        read: (handle, [own = request]) => handle.call(own.argv),
+      };
+      const reply = run(this.#deps, operation, 'quickest');
+      return reply instanceof Promise ? reply : Promise.resolve(reply);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
+    this.#check(requests.flatMap(addressedArgv));
+    const operation: Operation<ReplyValue> = {
+      requests,
+      route: routeOfAll(requests, this.#deps.clients.length),
+      send: (client) =>
+        client.transaction(
+          requests.map((request) => logArgv(this.#deps, request)),
+          this.#decode,
+        ),
+      read: (handle, own) => handle.transaction(own.map(addressedArgv)),
+    };
+    const replies = await run(this.#deps, operation, 'quickest');
+    if (!Array.isArray(replies)) throw new TypeError('the reply to a transaction is not an array');
+    return replies;
+  }
+
+  /** Throws if the store is closing, or if a request is too large. Called before anything is copied. */
+  #check(argv: readonly Argument[]): void {
+    if (this.#refusal !== undefined) throw copyError(this.#refusal);
+    checkArgumentBytes(argv);
+  }
+}
+
+/** Throws if the arguments of a request or a transaction are too large. */
+export function checkArgumentBytes(argv: readonly Argument[]): void {
+  let bytes = 0;
+  for (const argument of argv) {
+    if (typeof argument === 'object') bytes += argument.byteLength;
+    else if (typeof argument === 'string')
+      bytes += argument.length < ALWAYS_SHORT_LENGTH ? argument.length : Buffer.byteLength(argument);
+  }
+  if (bytes <= ARGUMENTS_BYTES_MAX) return;
+  throw new HoldfastError('ERR', 'ERR string exceeds maximum allowed size (proto-max-bulk-len)');
+}
+
+/** Runs the commands of Redis clients. Replies stay encoded. */
+export class ReplicatedEncodedExecutor implements EncodedExecutor {
+  readonly #deps: ExecutorDeps;
+
+  constructor(deps: ExecutorDeps) {
+    this.#deps = deps;
+  }
+
+  get blockedClients(): BlockedClients {
+    return this.#deps.blockedClients;
+  }
+
+  get handle(): NativeHandle {
+    return this.#deps.leased;
+  }
+
+  batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {
+    return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
+  }
+
+  execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {
+    const { argv, command, attempt } = request;
+    const operation: Operation<Encoded> = {
+      requests: [request],
+      route: routeOf(argv, command, this.#deps.clients.length),
+      send: (client) => client.request(logArgv(this.#deps, request), encodeReplyAs(encoding), attempt),
+      read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
+    };
+    return run(this.#deps, operation, strategy);
+  }
+
+  transaction(
+    requests: readonly Request[],
+    encoding: ReplyEncoding,
+    strategy: ReadStrategy,
+  ): Encoded | Promise<Encoded> {
+    const operation: Operation<Encoded> = {
+      requests,
+      route: routeOfAll(requests, this.#deps.clients.length),
+      send: (client) =>
+        client.transaction(
+          requests.map((request) => logArgv(this.#deps, request)),
+          encodeReplyAs(encoding),
+        ),
+      read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),
+    };
+    return run(this.#deps, operation, strategy);
+  }
+}
+
+function textOf(bytes: Buffer, start: number, end: number): string {
+  if (end - start > SHORT_REPLY_BYTES) return bytes.toString('latin1', start, end);
+  const at = (offset: number): number => bytes[Math.min(start + offset, end - 1)] ?? 0;
+  return String.fromCharCode(at(0), at(1), at(2), at(3), at(4)).slice(0, end - start);
+}
+
+/** Returns a decoder that converts replies of the log to RESP. */
+function encodeReplyAs(encoding: ReplyEncoding): Decode<Encoded> {
+  return (replies, start, end) => {
+    const kind = replies[start];
+    // The log has the encoding 0. Status replies, errors, integers and strings are the same for all clients.
+    const isEqual = encoding === 0 || kind === 0x2b || kind === 0x2d || kind === 0x3a || kind === 0x24;
+    if (!isEqual) return native.transcodeReply(replies.subarray(start, end), encoding);
+    if (end - start > TEXT_BYTES_MAX) return Buffer.from(replies.subarray(start, end));
+    return textOf(replies, start, end);
+  };
+}

@@ -1,0 +1,107 @@
+/**
+ * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). Both only ask the
+ * shard workers and wait, so the simulator runs the same code.
+ */
+import type { Departure } from '../../raft/configuration.js';
+import type { Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { LeaveRequest, MemberReply } from '../members/member-changes.js';
+import type { HostStatus, PeerInfo } from '../protocol.js';
+
+const ASK_EVERY_MS = 10;
+const NO_REPLY: MemberReply = { done: false, reason: 'the leader has not replied' };
+
+/** The access to the shards of this process. Its promises reject if the store is faulted or has ended. */
+export interface LifeCycleDeps {
+  readonly clock: Pick<Clock, 'now' | 'after'>;
+  /** Returns the state of all shards. */
+  status(): Promise<readonly HostStatus[]>;
+  /** Returns the members and the running processes, including this one. */
+  peers(): readonly PeerInfo[];
+  /** Sends a request to the leader of shard 0. */
+  ask(request: LeaveRequest): Promise<MemberReply>;
+}
+
+/** The time limits of {@link leave}. */
+export interface LeaveLimits {
+  readonly timeoutMs: Milliseconds;
+  /** How long the process may be cut off from the majority before it stops waiting. */
+  readonly isolatedMs: Milliseconds;
+}
+
+/**
+ * C13: resolves when this process has a committed vote in all shards, or when none is due to it. The data alone is not
+ * sufficient: a deployment stops the next peer as soon as this one is open, and the rest must then be a majority.
+ */
+export async function joined(deps: LifeCycleDeps): Promise<void> {
+  for (;;) {
+    const shards = await deps.status();
+    const standings = new Set(shards.map(({ standing }) => standing));
+    // The list of the members follows the commit a moment later, and the application may read it at once.
+    const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
+    if (standings.size === 1 && (standings.has('spare') || (standings.has('voter') && isListed))) return;
+    await pause(deps);
+  }
+}
+
+/**
+ * C12: waits until the cluster can do without this process. Returns undefined then. Otherwise returns why the process
+ * ends with a vote that it should have passed on.
+ */
+export async function leave(
+  deps: LifeCycleDeps,
+  self: Departure,
+  { timeoutMs, isolatedMs }: LeaveLimits,
+): Promise<string | undefined> {
+  const { clock } = deps;
+  const deadlineMs = clock.now() + timeoutMs;
+  let reachedAtMs = clock.now();
+  let reply: MemberReply = NO_REPLY;
+  for (; ; await pause(deps)) {
+    const shards = await deps.status();
+    const peers = deps.peers();
+    if (shards.length === 0 || peers.length === 1 || keepsVote(self, shards, peers)) return undefined;
+    const revision = reply.done ? (reply.revision ?? 0) : Number.POSITIVE_INFINITY;
+    const late = shards.find((shard) => shard.revision < revision);
+    if (late === undefined) return undefined;
+    const hasVote = shards.some(({ voters }) => voters.includes(self.id));
+    // A process that has just started is isolated until it hears a leader, and could receive a vote right then.
+    if (late.hasMajority) reachedAtMs = clock.now();
+    else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
+      return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
+    if (clock.now() >= deadlineMs) {
+      const reason = reply.done ? `shard ${late.shard} still changes its members` : reply.reason;
+      return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
+    }
+    if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
+  }
+}
+
+function askUntil(
+  { clock, ask }: LifeCycleDeps,
+  self: Departure,
+  deadlineMs: Milliseconds,
+): Promise<MemberReply> {
+  return new Promise((resolve, reject) => {
+    const cancel = clock.after(deadlineMs - clock.now(), () => resolve(NO_REPLY));
+    ask({ action: 'leave', ...self })
+      .then(resolve, reject)
+      .finally(cancel);
+  });
+}
+
+/**
+ * Whether the process has its vote on disk, and no new process waits for a vote. It then has nothing to pass on, and does not
+ * need a leader to know this. So all peers with directories can stop at once, without waiting for elections.
+ */
+function keepsVote(self: Departure, shards: readonly HostStatus[], peers: readonly PeerInfo[]): boolean {
+  const isSettled = shards.every(({ standing, revision }) => {
+    return standing === 'voter' && revision === shards[0]?.revision;
+  });
+  const names = peers.map(({ name }) => name);
+  return self.isDurable && isSettled && new Set(names).size === names.length;
+}
+
+function pause({ clock }: LifeCycleDeps): Promise<void> {
+  return new Promise((resolve) => clock.after(ASK_EVERY_MS, resolve));
+}

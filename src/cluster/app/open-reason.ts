@@ -1,0 +1,127 @@
+/** Explains what `open()` waits for: the real reason first, then the state of each member, then the next step. */
+import type { HoldfastError } from '../../errors.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import type { PeerInfo } from '../protocol.js';
+
+/** What a process knows while it opens. */
+export interface Opening {
+  readonly name: string;
+  /** 0 while it belongs to no cluster. */
+  readonly id: MemberId;
+  /** The members and the running processes, including this one. */
+  readonly peers: readonly PeerInfo[];
+  /** Whether all shards have a leader. */
+  readonly hasLeaders: boolean;
+  /** Whether it has caught up in all shards. */
+  readonly hasData: boolean;
+  readonly hasDirectory: boolean;
+  /** The last refusal of a connection, in either direction. */
+  readonly refusal: { readonly name: string | undefined; readonly message: string } | undefined;
+  /** Why the data in its directory cannot be used. */
+  readonly lost: HoldfastError | undefined;
+}
+
+const GUIDE = 'see "Start a new cluster" in docs/failures.md';
+
+/** Returns the members without any connected process of that name. */
+export function missingMembers(peers: readonly PeerInfo[]): PeerInfo[] {
+  return peers.filter(
+    ({ name, isMember }) => isMember && !peers.some((peer) => peer.name === name && peer.up),
+  );
+}
+
+/** Returns a few sentences for the event `waiting`, and for the error of `open()`. */
+export function reasonOfWaiting(opening: Opening): string {
+  const { peers, refusal, lost } = opening;
+  const [reason, step] = diagnose(opening);
+  // A refusal by a stranger does not concern this process, so only that of a missing member comes first.
+  const isRefused = missingMembers(peers).some(({ name }) => name === refusal?.name);
+  const states = peers.filter(({ isMember }) => isMember).map((member) => stateOf(member, opening));
+  const sentences = [
+    lost && `the data of this peer cannot be used (${lost.code}: ${lost.message})`,
+    isRefused ? `a connection was refused (${refusal?.message})` : undefined,
+    reason,
+    `members: ${states.join('; ')}`,
+    isRefused || refusal === undefined ? undefined : `last refused connection: ${refusal.message}`,
+    step,
+  ].filter((sentence) => sentence !== undefined);
+  return sentences
+    .map((text, at) => (at === 0 ? text : text.charAt(0).toUpperCase() + text.slice(1)))
+    .join('. ');
+}
+
+function diagnose(opening: Opening): [reason: string, step: string] {
+  const { peers, hasLeaders, hasData } = opening;
+  const voters = peers.filter(({ hasVote }) => hasVote);
+  if (voters.length === 0) return diagnoseFounding(opening);
+  const needed = majority(voters.length);
+  // A leader has its majority, even if this process cannot reach all of it.
+  if (!hasLeaders && voters.filter(({ up }) => up).length < needed) return diagnoseMinority(opening, voters);
+  const step = 'if the peers are only slow, raise openTimeoutMs. `holdfast status` shows their progress';
+  if (!hasLeaders)
+    return ['a majority of the voters is connected, but not all shards have a leader yet', step];
+  return [
+    hasData ? 'this peer has the data, but its vote is not committed yet' : 'this peer still copies the data',
+    step,
+  ];
+}
+
+/** No connected process knows the voters of a cluster. */
+function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: string] {
+  const missing = namesOf(missingMembers(peers));
+  if (lost !== undefined) {
+    const reason = 'it copies the data as soon as a majority of the members works without it, and none does';
+    return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
+  }
+  const previous = namesOf(peers.filter(({ isMember, up, isEmpty }) => isMember && up && !isEmpty));
+  if (previous !== '')
+    return [
+      `no cluster can be founded while ${previous} still belongs to an earlier one`,
+      `restart ${previous} without data`,
+    ];
+  if (missing === '')
+    return [
+      'all peers are connected, but they have not founded a cluster',
+      'check that they have the same peers and roles',
+    ];
+  const reason =
+    'no peer with data is connected, and a new cluster needs all peers, so that it never replaces existing data';
+  return [reason, `start ${missing}, or correct the addresses in peers`];
+}
+
+/** A cluster exists, and too few of its voters are connected. */
+function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reason: string, step: string] {
+  const { peers, hasDirectory } = opening;
+  const needed = majority(voters.length);
+  const absent = voters.filter(({ up }) => !up);
+  const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
+  const survivor = voters.find(({ up, isWitness }) => up && !isWitness);
+  // This process has never caught up, so it can only be recovered from its directory.
+  const isRunning = survivor !== undefined && survivor.id !== opening.id;
+  const command = isRunning
+    ? `\`holdfast recover --peer ${survivor.address}\``
+    : '`holdfast recover` on the directory';
+  const recover = `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
+  if (voters.length - restarted.length < needed) {
+    const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} started again without the previous data`;
+    return [reason, hasDirectory ? `bring back the previous directories, or ${recover}` : recover];
+  }
+  const reason = `the cluster needs ${needed} of its ${voters.length} voters, and ${voters.length - absent.length} can be reached`;
+  const missing = namesOf(absent.filter((voter) => !restarted.includes(voter)));
+  return [reason, `start ${missing} with the previous data. If that is lost, ${recover}`];
+}
+
+function stateOf(member: PeerInfo, { name: own, id: ownId, peers, refusal }: Opening): string {
+  const { name, address, up, hasVote, error = 'no answer' } = member;
+  const isRunning = peers.some((peer) => peer.name === name && peer.up);
+  const isSelf = name === own && (!up || member.id === ownId || member.isEmpty === true);
+  const label = isSelf ? `${name} (this process)` : `${name} (${address})`;
+  if (up) return `${label} ${hasVote ? 'runs and has its vote' : 'runs'}`;
+  if (isRunning) return `${label} runs without ${hasVote ? 'its former vote' : 'a vote'}`;
+  return `${label} cannot be reached: ${error === refusal?.message ? 'refused' : error}`;
+}
+
+function namesOf(peers: readonly PeerInfo[]): string {
+  return peers.map(({ name }) => name).join(', ');
+}

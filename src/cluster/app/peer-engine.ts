@@ -1,0 +1,351 @@
+/** A store with a log. */
+
+import type { EventEmitter } from 'node:events';
+import type { MessagePort } from 'node:worker_threads';
+import { BlockedClients } from '../../commands/blocked-clients.js';
+import type { EncodedExecutor, Executor } from '../../commands/executor.js';
+import type { Bulk } from '../../commands/variants.js';
+import { type Engine, StoreReads, type StoreStatus, type Why } from '../../engine/engine.js';
+import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../../engine/load.js';
+import { HoldfastError } from '../../errors.js';
+import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
+import { localSources } from '../../feeds/local-sources.js';
+import type { Sources } from '../../feeds/sources.js';
+import {
+  type Argument,
+  type HandleMode,
+  type NativeHandle,
+  native,
+  type ReplyValue,
+} from '../../native/addon.js';
+import type { CheckedOptions } from '../../options.js';
+import { saveFile } from '../../rdb/index.js';
+import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
+import type { MemberReply, MemberRequest } from '../members/member-changes.js';
+import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
+import type { HostEvent, PeerInfo } from '../protocol.js';
+import { decodeText } from './client.js';
+import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
+import { type ClusterMetrics, PeerMetrics } from './metrics.js';
+import { missingMembers, reasonOfWaiting } from './open-reason.js';
+import { Peer } from './peer.js';
+import { QuorumWatch } from './quorum-watch.js';
+import { peerStatusOf, storeStatusOf } from './store-status.js';
+
+/** How often to report the peers for which `open()` waits. */
+const WAITING_EVERY_MS = 5_000;
+/** How long a process that is opening must be without the voters of its cluster before it starts again. */
+const ORPHANED_MS = 2_000;
+
+/** A store with a log. This process is a peer of the cluster. */
+export class PeerEngine implements Engine {
+  readonly kind: Engine['kind'];
+  readonly dir: string | undefined;
+  readonly local: StoreReads;
+  readonly leased: StoreReads;
+  readonly #options: CheckedOptions;
+  readonly #events: EventEmitter<StoreEvents>;
+  readonly #peer: Peer;
+  readonly #metrics: PeerMetrics;
+  readonly #quorum: QuorumWatch;
+  readonly #blockedClients = new BlockedClients();
+  readonly #executors: ReplicatedExecutor[] = [];
+  /**
+   * `application`: released when the store starts to close. `lasting`: released last, because pending calls
+   * need them.
+   */
+  readonly #handles: { readonly application: NativeHandle<Bulk>[]; readonly lasting: NativeHandle<Bulk>[] } =
+    {
+      application: [],
+      lasting: [],
+    };
+  readonly #attempt: Attempt;
+  #refusal: StoreEvents['refused'][0] | undefined;
+  #isOpen = false;
+
+  constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
+    this.#options = options;
+    this.dir = options.dir;
+    this.#events = events;
+    this.#attempt = attempt;
+    this.kind = options.role;
+    this.#quorum = new QuorumWatch(options.shards, options.timers, (isLost) =>
+      this.#deliver('quorum', { lost: isLost, missing: this.#missing }),
+    );
+    this.#peer = new Peer({
+      ...options,
+      shardCount: options.shards,
+      hasRespWorker: options.resp !== undefined,
+      lostData: attempt.lost !== undefined,
+      snapshot: (path, form) => saveFile(this.keyspaces, path, form),
+      onEvent: (event) => this.#emit(event),
+      onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
+      onFault: (error) => {
+        this.#quorum.stop();
+        this.#blockedClients.refuse(error);
+        if (this.#isOpen || nextAttempt(options, attempt, error) === undefined) this.#deliver('fault', error);
+      },
+    });
+    this.#metrics = new PeerMetrics(this.#peer, () => this.status());
+    const refusal = options.role === 'witness' ? () => noData(options.self.name) : undefined;
+    if (refusal !== undefined) for (const client of this.#peer.clients) client.close(refusal());
+    for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
+    this.local = this.#reads('local', refusal ?? (() => this.#peer.notReady()), () =>
+      refusal === undefined ? this.#peer.staleness() : Number.POSITIVE_INFINITY,
+    );
+    this.leased = this.#reads('leased', refusal ?? ((key) => this.#peer.notLeased(key)), () => 0);
+  }
+
+  get keyspaces(): readonly number[] {
+    if (this.#options.role === 'witness') throw noData(this.#options.self.name);
+    return this.#peer.replicas;
+  }
+
+  get shardPorts(): readonly MessagePort[] {
+    return this.#peer.shardPorts;
+  }
+
+  sources(): Sources {
+    return localSources(this.keyspaces);
+  }
+
+  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
+    const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
+    return loadKeys(path, this.#peer.clients.length, send, options);
+  }
+
+  writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue> {
+    return this.#peer.client(shard).request(argv, decodeText);
+  }
+
+  executor(bytes: boolean): Executor {
+    const executor = new ReplicatedExecutor(this.#executorDeps('application', bytes), bytes);
+    this.#executors.push(executor);
+    return executor;
+  }
+
+  encodedExecutor(): EncodedExecutor {
+    return new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false));
+  }
+
+  /** `leased`: how long its handle is needed. */
+  #executorDeps(leased: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
+    const attach = (mode: HandleMode): NativeHandle<Bulk> =>
+      bytes
+        ? native.attach(this.#peer.replicas, mode, true)
+        : native.attach(this.#peer.replicas, mode, false);
+    return {
+      clients: this.#peer.clients,
+      local: this.#held('lasting', attach('local')),
+      leased: this.#held(leased, attach('leased')),
+      blockedClients: this.#blockedClients,
+    };
+  }
+
+  /** Resolves when this peer has the data, and its vote if one is due to it. */
+  async start(): Promise<void> {
+    const { signal } = this.#options;
+    // It may have been aborted while this module was loaded.
+    signal?.throwIfAborted();
+    let fail: (error: unknown) => void = () => {};
+    const failed = new Promise<never>((_, reject) => {
+      fail = reject;
+    });
+    const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.timeoutMs);
+    const reporter = setInterval(() => {
+      this.#deliver('waiting', { missing: this.#missing, reason: this.#reasonOfWaiting() });
+    }, WAITING_EVERY_MS);
+    let wasOrphaned = false;
+    const watcher = setInterval(() => {
+      if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError());
+      wasOrphaned = this.#isOrphaned;
+    }, ORPHANED_MS);
+    const aborted = () => fail(signal?.reason);
+    signal?.addEventListener('abort', aborted);
+    try {
+      await Promise.race([this.#peer.start(), failed]);
+    } finally {
+      clearTimeout(timer);
+      for (const interval of [reporter, watcher]) clearInterval(interval);
+      // The signal may live much longer than this call.
+      signal?.removeEventListener('abort', aborted);
+    }
+    this.#isOpen = true;
+  }
+
+  async status(): Promise<StoreStatus> {
+    return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
+  }
+
+  get hasQuorum(): boolean {
+    return this.#quorum.hasQuorum;
+  }
+
+  async metrics(): Promise<ClusterMetrics> {
+    const metrics = await this.#metrics.read();
+    const ageMs = this.local.staleness();
+    return { hasQuorum: this.hasQuorum, stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined, ...metrics };
+  }
+
+  announceResp(resp: RespPort | undefined): void {
+    this.#peer.announceResp(resp);
+  }
+
+  compactLogs(): void {
+    this.#peer.compactLogs();
+  }
+
+  transfer(shard: number, to: string | undefined): Promise<boolean> {
+    const peer = this.#peer.peers.find(({ name }) => name === to);
+    if (to !== undefined && peer === undefined) throw new TypeError(`there is no peer ${JSON.stringify(to)}`);
+    return this.#peer.transfer(shard, peer?.id);
+  }
+
+  changeMembers(request: MemberRequest): Promise<MemberReply> {
+    return this.#peer.changeMembers(request);
+  }
+
+  async close(others: Promise<unknown>): Promise<void> {
+    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    this.#quorum.stop();
+    for (const executor of this.#executors) executor.refuse(closed);
+    for (const handle of this.#handles.application) handle.release();
+    // Blocked clients with a pending attempt still receive its reply.
+    this.#blockedClients.refuse(closed);
+    await others;
+    await this.#peer.close(closed);
+    for (const handle of this.#handles.lasting) handle.release();
+  }
+
+  #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
+    const strings = this.#held('application', native.attach(this.#peer.replicas, mode, false));
+    const buffers = this.#held('application', native.attach(this.#peer.replicas, mode, true));
+    return new StoreReads(strings, buffers, why, staleness);
+  }
+
+  /** Registers a handle for its release. */
+  #held<H extends NativeHandle<Bulk>>(kind: 'application' | 'lasting', handle: H): H {
+    this.#handles[kind].push(handle);
+    return handle;
+  }
+
+  /** The members that this process cannot reach. */
+  get #missing(): PeerStatus[] {
+    return missingMembers(this.#known).map(peerStatusOf);
+  }
+
+  /** The members and the running processes. Before a worker has reported them, those of the options. */
+  get #known(): readonly PeerInfo[] {
+    const { self, peers } = this.#options;
+    if (this.#peer.peers.length > 0) return this.#peer.peers;
+    const unknown = { id: 0, isMember: true, hasVote: false, isEmpty: true, error: undefined } as const;
+    return peers.map((peer) => ({ ...peer, ...unknown, up: peer === self }));
+  }
+
+  /**
+   * C15: whether this process has joined a cluster, has no data of it yet, and reaches none of its other voters. If they have
+   * ended, its founding record would prevent their successors from founding a new cluster. Without a directory, it loses
+   * nothing by starting again.
+   */
+  get #isOrphaned(): boolean {
+    const { id, hasData, peers } = this.#peer;
+    const others = peers.filter((peer) => peer.hasVote && peer.id !== id);
+    return (
+      this.dir === undefined && id !== 0 && !hasData && others.length > 0 && others.every(({ up }) => !up)
+    );
+  }
+
+  #reasonOfWaiting(): string {
+    // Until a worker has reported, nothing is known about the directory or the other peers.
+    if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
+      return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
+    return reasonOfWaiting({
+      name: this.#options.self.name,
+      id: this.#peer.id,
+      peers: this.#known,
+      hasLeaders: this.hasQuorum,
+      hasData: this.#peer.isReady,
+      hasDirectory: this.dir !== undefined,
+      refusal: this.#refusal,
+      lost: this.#attempt.lost,
+    });
+  }
+
+  #notJoined(): HoldfastError {
+    const text = `${this.#reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    return new HoldfastError(this.hasQuorum ? 'TIMEOUT' : 'NO_QUORUM', text);
+  }
+
+  /** An application without a listener or a logger gets a warning of the process, because `close()` never rejects. */
+  #warnOfUnsafeClose(reason: string): void {
+    const { self, logger } = this.#options;
+    const effect =
+      this.dir === undefined
+        ? 'Its copy of the data ends with it. Keep the other peers running, and check them with `holdfast status`'
+        : 'Keep its directory until `holdfast status` shows a leader, because the others may need its vote';
+    const message = `peer ${self.name} closes without passing on its vote: ${reason}. ${effect}`;
+    // A failed open() reports its own error.
+    if (this.#isOpen && logger === undefined && this.#events.listenerCount('unsafeClose') === 0)
+      process.emitWarning(message, { code: 'HOLDFAST_UNSAFE_CLOSE' });
+    this.#deliver('unsafeClose', { message });
+  }
+
+  #emit(event: HostEvent): void {
+    const { lost } = this.#attempt;
+    this.#metrics.observe(event);
+    switch (event.event) {
+      case 'leader':
+        this.#deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
+        this.#quorum.leaderChanged(event.shard, event.leader !== 0);
+        break;
+      case 'failover':
+        this.#deliver('failover', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) ?? '' });
+        break;
+      case 'role':
+        this.#deliver('role', withoutTag(event));
+        break;
+      case 'snapshotFailed':
+        this.#deliver('snapshotFailed', withoutTag(event));
+        break;
+      case 'slowEntry':
+        this.#deliver('slowEntry', withoutTag(event));
+        break;
+      case 'peer':
+        this.#deliver('peer', withoutTag(event));
+        break;
+      case 'disk':
+        this.#deliver('disk', withoutTag(event));
+        break;
+      case 'repair':
+        if (lost !== undefined)
+          this.#deliver('repair', { path: event.path, code: lost.code, message: lost.message });
+        break;
+      case 'voters':
+        this.#deliver('voters', withoutTag(event));
+        break;
+      case 'refused':
+        this.#refusal = { ...event, message: `${event.code}: ${event.message}` };
+        this.#deliver('refused', withoutTag(event));
+    }
+  }
+
+  /**
+   * Emits an event. An exception in a listener becomes an uncaught exception, and does not affect the store.
+   */
+  #deliver<E extends keyof StoreEvents>(event: E, ...args: StoreEvents[E]): void {
+    try {
+      (this.#events as EventEmitter).emit(event, ...args);
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+  }
+}
+
+const noData = (name: string): HoldfastError =>
+  new HoldfastError('NOT_PEER', `${name} is a witness and has no copy of the data; use another peer`);
+
+function withoutTag<T extends { event: string }>({ event: _, ...rest }: T): Omit<T, 'event'> {
+  return rest;
+}

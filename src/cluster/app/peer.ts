@@ -1,0 +1,586 @@
+/**
+ * One process as a peer of a cluster, as seen by the application's thread. Starts the workers, exchanges
+ * requests and outcomes with them, and stops them.
+ */
+
+import { availableParallelism, tmpdir } from 'node:os';
+import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
+import { shardOfSlot } from '../../engine/router.js';
+import { copyError, HoldfastError } from '../../errors.js';
+import type { RespPort } from '../../events.js';
+import { newDurations } from '../../histogram.js';
+import { limits } from '../../limits.js';
+import { DirectoryLock } from '../../log/directory-lock.js';
+import type { DiskNotice } from '../../log/disk-protocol.js';
+import { DiskThread } from '../../log/disk-thread.js';
+import { type Argument, type NativeMemoryLimit, native } from '../../native/addon.js';
+import { backlogBytes } from '../../net/backlog.js';
+import type { TlsSource } from '../../net/tls-files.js';
+import type { MemberId } from '../../raft/types.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import { processClock } from '../clock.js';
+import { newId } from '../members/founding.js';
+import type { MemberReply, MemberRequest } from '../members/member-changes.js';
+import type {
+  Failure,
+  Founded,
+  FromWorker,
+  HostEvent,
+  HostStatus,
+  PeerInfo,
+  ShardId,
+  SocketsSetup,
+  ToShard,
+  ToWorker,
+  WorkerSetup,
+} from '../protocol.js';
+import { newTimings, type ShardTimings } from '../timings.js';
+import { ShardClient } from './client.js';
+import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
+import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
+
+/** How long `close()` waits for new leaders and pending requests. */
+const DRAIN_MS = 3_000;
+/** How long a worker may take to stop. */
+const STOP_MS = 5_000;
+
+/** Options of a {@link Peer}. */
+export interface PeerOptions
+  extends Pick<
+    WorkerSetup,
+    | 'self'
+    | 'role'
+    | 'peers'
+    | 'shardCount'
+    | 'timers'
+    | 'givenTimers'
+    | 'limits'
+    | 'timeoutMs'
+    | 'failFast'
+    | 'dir'
+    | 'fsync'
+    | 'snapshotLogBytes'
+    | 'rollbackWindowMs'
+    | 'replaceAfterMs'
+  > {
+  /** How long `close()` may take to pass the vote on. */
+  readonly closeTimeoutMs: number;
+  readonly secret: string | undefined;
+  readonly tls: TlsSource | undefined;
+  readonly memoryLimit: NativeMemoryLimit | undefined;
+  readonly listen: string | undefined;
+  /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
+  readonly lostData: boolean;
+  /** Whether a worker for Redis clients needs ports to the shards. */
+  readonly hasRespWorker: boolean;
+  /** Writes all shards of this peer as one file. */
+  readonly snapshot: Snapshot;
+  /** Reports an event to the application. Must not throw. */
+  readonly onEvent: (event: HostEvent) => void;
+  /** `close()` could not pass the vote on, for this reason. Must not throw. */
+  readonly onUnsafeClose: (reason: string) => void;
+  /** The store is faulted, and all pending calls are rejected. */
+  readonly onFault: (error: HoldfastError) => void;
+}
+
+/** A query to a worker that has no reply yet. */
+interface PendingQuery<T> {
+  resolve(value: T): void;
+  reject(error: HoldfastError): void;
+}
+
+/** The threads of one peer. */
+export class Peer {
+  readonly clients: readonly ShardClient[];
+  /** Native ids of the replicas, by shard. */
+  readonly replicas: readonly number[];
+  /** For the worker of the Redis clients: a port to each shard worker. */
+  readonly shardPorts: MessagePort[] = [];
+  /** The shared memory in which the shard workers and the disk thread record durations. */
+  readonly timings: readonly ShardTimings[];
+  readonly syncDurations = newDurations();
+  readonly #options: PeerOptions;
+  readonly #workers: Worker[] = [];
+  readonly #freshness: Float64Array;
+  readonly #backlog: Int32Array;
+  readonly #leaders: MemberId[];
+  readonly #notReady: Set<ShardId>;
+  readonly #statuses = new Map<number, PendingQuery<readonly HostStatus[]>>();
+  readonly #changes = new Map<number, PendingQuery<MemberReply>>();
+  #peers: readonly PeerInfo[] = [];
+  /** The names of all processes that were ever known. */
+  readonly #names = new Map<MemberId, string>();
+  readonly #transfers = new Map<number, PendingQuery<boolean>>();
+  readonly #ready: PendingQuery<void> & { readonly promise: Promise<void> };
+  readonly #data: DataService;
+  readonly #runId = newId();
+  /** Set when this process belongs to a cluster. */
+  #cluster: Founded | undefined;
+  #lastQueryId = 0;
+  #lock: DirectoryLock | undefined;
+  #disk: DiskThread | undefined;
+  #draining: { left: number; done: () => void } | undefined;
+  #failure: HoldfastError | undefined;
+  /** Workers that have stopped with complete logs. */
+  readonly #clean = new Set<Worker>();
+  /** Set when the threads are stopped: the error for further queries. */
+  #ended: HoldfastError | undefined;
+
+  constructor(options: PeerOptions) {
+    const { shardCount } = options;
+    const shards = Array.from({ length: shardCount }, (_, shard) => shard);
+    this.#options = options;
+    this.#freshness = new Float64Array(new SharedArrayBuffer(8 * shardCount));
+    this.timings = shards.map(newTimings);
+    this.#backlog = backlogBytes();
+    this.#leaders = shards.map(() => 0);
+    this.#notReady = new Set(shards);
+    this.#ready = newQuery();
+    const { memoryLimit, limits } = options;
+    const [first, ...others] = shards;
+    const replica = first === undefined ? [] : [native.replicaCreate(memoryLimit, undefined, limits)];
+    this.replicas = [...replica, ...others.map(() => native.replicaCreate(memoryLimit, replica[0], limits))];
+    for (const [shard, id] of this.replicas.entries())
+      native.replicaSetShard(id, shard, this.replicas.length);
+    this.clients = shards.map(
+      (shard) => new ShardClient(shard, (message, transfer) => this.#post(message, transfer)),
+    );
+    if (options.tls !== undefined)
+      options.tls.onChange = (tls) => this.#workers[0]?.postMessage({ type: 'tls', tls } satisfies ToWorker);
+    this.#data = new DataService({
+      clients: this.clients,
+      temporary: options.dir ?? tmpdir(),
+      snapshot: options.snapshot,
+      staleness: () => this.staleness(),
+      post: (message) => this.#workers[0]?.postMessage(message satisfies ToWorker),
+    });
+  }
+
+  /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
+  async start(): Promise<void> {
+    if (!this.#lockDirectory()) return this.#ready.promise;
+    const workers = Math.min(this.#options.shardCount, availableParallelism());
+    if (this.#options.dir !== undefined) {
+      const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
+      const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
+      const { fsync, snapshotLogBytes } = this.#options;
+      // Old entries are removed with their whole file.
+      const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, snapshotLogBytes));
+      const { syncDurations } = this;
+      this.#disk = new DiskThread({
+        syncDurations,
+        fsync,
+        segmentBytes,
+        lock: this.#lock?.file,
+        onFull,
+        onError,
+      });
+    }
+    const relays = Array.from({ length: workers - 1 }, () => new MessageChannel());
+    for (let i = 0; i < workers; i++) {
+      const sockets: SocketsSetup | undefined =
+        i > 0
+          ? undefined
+          : {
+              secret: this.#options.secret,
+              tls: this.#options.tls?.current,
+              listen: this.#options.listen,
+              lostData: this.#options.lostData,
+              relays: relays.map(({ port1 }, n) => ({ port: port1, shards: this.#shardsOf(n + 1, workers) })),
+            };
+      this.#startWorker(i, workers, sockets, relays[i - 1]?.port2);
+    }
+    await this.#ready.promise;
+    this.#workers[0]?.postMessage({ type: 'caughtUp' } satisfies ToWorker);
+    await joined(this.#lifeCycle);
+    // Files that cannot be removed now do no harm. The next start tries again.
+    if (this.#options.dir !== undefined) await removeLeftBackups(this.#options.dir).catch(() => {});
+  }
+
+  get #lifeCycle(): LifeCycleDeps {
+    return {
+      clock: processClock,
+      status: () => this.status(),
+      peers: () => this.#peers,
+      ask: (request) => this.changeMembers(request),
+    };
+  }
+
+  /** The id of this process, or 0 while it belongs to no cluster. */
+  get id(): MemberId {
+    return this.#cluster?.self ?? 0;
+  }
+
+  /** Returns the client of a shard. */
+  client(shard: ShardId): ShardClient {
+    const client = this.clients[shard];
+    if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return client;
+  }
+
+  /** Whether this peer has caught up in all shards. */
+  get isReady(): boolean {
+    return this.#notReady.size === 0;
+  }
+
+  /** Whether this peer has caught up in at least one shard. */
+  get hasData(): boolean {
+    return this.#notReady.size < this.#options.shardCount;
+  }
+
+  /** Returns why local reads are refused now. */
+  notReady(): HoldfastError {
+    return this.#failure ?? new HoldfastError('NOT_READY', 'this peer has not caught up with the others yet');
+  }
+
+  /** Returns why leased reads of this key are refused now. */
+  notLeased(key: Argument | undefined): HoldfastError {
+    if (this.#failure !== undefined) return this.#failure;
+    const { shardCount } = this.#options;
+    const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
+    const leader = this.nameOf(this.#leaders[shardOfSlot(slot, shardCount)] ?? 0);
+    const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
+    return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
+  }
+
+  /**
+   * Returns the greatest possible age of this process's memory in milliseconds, or Infinity if it is unknown.
+   */
+  staleness(): number {
+    const freshMs = Math.min(...this.#freshness);
+    return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
+  }
+
+  /** Bytes that wait to be sent to other peers. */
+  get sendQueueBytes(): number {
+    return this.#backlog.reduce((sum, bytes) => sum + bytes, 0);
+  }
+
+  /** The members, and the connected replicas. */
+  get peers(): readonly PeerInfo[] {
+    return this.#peers;
+  }
+
+  /** Returns the name of a process, or undefined if it was never known. */
+  nameOf(id: MemberId): string | undefined {
+    return this.#names.get(id);
+  }
+
+  /** Requests a change of the members from the leader of shard 0. */
+  changeMembers(request: MemberRequest): Promise<MemberReply> {
+    return this.#query(this.#changes, (id) =>
+      this.#workers[0]?.postMessage({ type: 'members', id, request } satisfies ToWorker),
+    );
+  }
+
+  /** Returns the status of all shards. */
+  async status(): Promise<readonly HostStatus[]> {
+    const all = await Promise.all(
+      this.#workers.map((worker) =>
+        this.#query(this.#statuses, (id) => worker.postMessage({ type: 'status', id } satisfies ToWorker)),
+      ),
+    );
+    return all.flat().sort((a, b) => a.shard - b.shard);
+  }
+
+  /**
+   * Transfers the leadership of a shard. Returns false if this peer does not lead it, or if no peer can take
+   * over.
+   */
+  transfer(shard: ShardId, to: MemberId | undefined): Promise<boolean> {
+    return this.#query(this.#transfers, (id) => this.#post({ type: 'transfer', id, shard, to }));
+  }
+
+  /** Reports the port for Redis clients to the other peers. */
+  announceResp(resp: RespPort | undefined): void {
+    this.#workers[0]?.postMessage({ type: 'resp', resp } satisfies ToWorker);
+  }
+
+  /** Starts a snapshot of each shard. */
+  compactLogs(): void {
+    for (const shard of this.clients.keys()) this.#post({ type: 'compact', shard });
+  }
+
+  /** Transfers leadership, waits for pending requests, passes the vote on, and stops all threads. Never rejects. */
+  async close(error: HoldfastError): Promise<void> {
+    if (this.#ended !== undefined) return;
+    for (const client of this.clients) client.close(error);
+    await this.#data.close();
+    if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
+    const unsafe = await this.#leave();
+    if (unsafe !== undefined) this.#options.onUnsafeClose(unsafe);
+    this.#ended = error;
+    this.#refuse(error);
+    this.#disk?.stopWaiting();
+    // The first worker records a clean shutdown, so it stops last.
+    const [first, ...others] = this.#workers;
+    await Promise.all(others.map((worker) => this.#stopWorker(worker, true)));
+    const clean = this.#failure === undefined && others.every((worker) => this.#clean.has(worker));
+    if (first !== undefined) await this.#stopWorker(first, clean);
+    await this.#disk?.close();
+    this.#lock?.release();
+    for (const replica of this.replicas) native.replicaClose(replica);
+  }
+
+  /** This thread holds the lock, because it outlives all threads that use the directory. */
+  #lockDirectory(): boolean {
+    const { dir } = this.#options;
+    try {
+      if (dir !== undefined) this.#lock = DirectoryLock.acquire(dir);
+      return true;
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      this.#fault(error);
+      return false;
+    }
+  }
+
+  #startWorker(
+    i: number,
+    workers: number,
+    sockets: SocketsSetup | undefined,
+    relay: WorkerSetup['relay'],
+  ): void {
+    const {
+      self,
+      role,
+      peers,
+      shardCount,
+      timers,
+      givenTimers,
+      limits,
+      timeoutMs,
+      dir,
+      fsync,
+      snapshotLogBytes,
+    } = this.#options;
+    const shards = this.#shardsOf(i, workers).map((shard) => {
+      return { shard, replica: this.replicas[shard] ?? 0, disk: this.#disk?.connect() };
+    });
+    const [freshness, backlog] = [this.#freshness, this.#backlog];
+    const setup: WorkerSetup = {
+      ...{
+        self,
+        role,
+        peers,
+        shardCount,
+        timers,
+        givenTimers,
+        limits,
+        timeoutMs,
+        dir,
+        fsync,
+        snapshotLogBytes,
+      },
+      ...{ shards, freshness, backlog, sockets, relay, timings: this.timings },
+      runId: this.#runId,
+      failFast: this.#options.failFast,
+      replaceAfterMs: this.#options.replaceAfterMs,
+      respPort: this.#openRespPort(),
+      rollbackWindowMs: this.#options.rollbackWindowMs,
+    };
+    const ports = [
+      ...[relay, setup.respPort],
+      ...(sockets?.relays ?? []).map(({ port }) => port),
+      ...shards.map(({ disk }) => disk),
+    ];
+    const transferList: Transferable[] = ports.filter((port) => port !== undefined);
+    const worker = new Worker(new URL('../worker/worker.js', import.meta.url), {
+      name: `holdfast-${self.name}-${i}`,
+      workerData: setup,
+      transferList,
+      // Flags and preloaded modules of the application do not apply to this thread.
+      execArgv: [],
+    });
+    worker.on('message', (message: FromWorker) => this.#receive(worker, message));
+    worker.on('error', (cause: Error) =>
+      this.#fault({ code: 'FAULTED', message: `a worker failed: ${cause.message}` }),
+    );
+    worker.on('exit', () => {
+      if (this.#ended === undefined) this.#fault({ code: 'FAULTED', message: 'a worker ended' });
+    });
+    this.#workers.push(worker);
+  }
+
+  /** Adds one end of a channel to {@link shardPorts}, and returns the other. */
+  #openRespPort(): MessagePort | undefined {
+    if (!this.#options.hasRespWorker) return undefined;
+    const { port1, port2 } = new MessageChannel();
+    this.shardPorts.push(port1);
+    return port2;
+  }
+
+  /** Returns the shards of worker `i`. */
+  #shardsOf(i: number, workers: number): ShardId[] {
+    return this.#leaders.map((_, shard) => shard).filter((shard) => shard % workers === i);
+  }
+
+  #workerOf(shard: ShardId): Worker | undefined {
+    return this.#workers[shard % this.#workers.length];
+  }
+
+  #post(message: ToShard, transfer: ArrayBuffer[] = []): void {
+    this.#workerOf(message.shard)?.postMessage(message, transfer);
+  }
+
+  #receive(worker: Worker, message: FromWorker): void {
+    switch (message.type) {
+      case 'outcomes':
+      case 'abandoned':
+      case 'barriers':
+        this.clients[message.shard]?.receive(message);
+        break;
+      case 'status':
+        resolveQuery(this.#statuses, message.id, message.shards);
+        break;
+      case 'transferred':
+        resolveQuery(this.#transfers, message.id, message.begun);
+        break;
+      case 'members':
+        this.#membersChanged(message.id, message.reply);
+        break;
+      case 'peers':
+        this.#peers = message.peers;
+        for (const { id, name } of message.peers) if (id !== 0) this.#names.set(id, name);
+        break;
+      case 'data':
+        this.#data.receive(message);
+        break;
+      case 'founded':
+        this.#founded(message);
+        break;
+      case 'ready':
+        this.#notReady.delete(message.shard);
+        if (this.isReady) this.#ready.resolve();
+        break;
+      case 'event':
+        this.#event(message.event);
+        break;
+      case 'fault':
+        this.#fault(message.failure);
+        break;
+      case 'drained':
+        if (this.#draining !== undefined && --this.#draining.left === 0) this.#draining.done();
+        break;
+      case 'stopped':
+        if (message.clean) this.#clean.add(worker);
+    }
+  }
+
+  #membersChanged(id: number, reply: MemberReply | Failure): void {
+    if ('done' in reply) resolveQuery(this.#changes, id, reply);
+    else {
+      this.#changes.get(id)?.reject(errorOf(reply));
+      this.#changes.delete(id);
+    }
+  }
+
+  /** Events during `close()` are not reported. */
+  #event(event: HostEvent): void {
+    if (event.event === 'leader') this.#leaders[event.shard] = event.leader;
+    if (this.#ended === undefined) this.#options.onEvent(event);
+  }
+
+  /** The worker with the sockets sends this first. The other workers then open their shards. */
+  #founded(message: Founded): void {
+    this.#cluster = message;
+    for (const worker of this.#workers.slice(1)) worker.postMessage(message satisfies ToWorker);
+  }
+
+  #fault(failure: Failure): void {
+    if (this.#failure !== undefined || this.#ended !== undefined) return;
+    this.#failure = errorOf(failure);
+    // The failed worker may have ended before it could revoke its leases. The other workers must stop as
+    // well.
+    for (const replica of this.replicas) {
+      native.replicaSetLease(replica, 0);
+      native.replicaSetReady(replica, false);
+    }
+    for (const worker of this.#workers) worker.postMessage({ type: 'fault', failure } satisfies ToWorker);
+    this.#refuse(this.#failure);
+    this.#options.onFault(this.#failure);
+  }
+
+  #refuse(error: HoldfastError): void {
+    for (const client of this.clients) client.refuse(error);
+    for (const queries of [this.#statuses, this.#transfers, this.#changes]) {
+      for (const query of queries.values()) query.reject(error);
+      queries.clear();
+    }
+    this.#ready.reject(error);
+    this.#draining?.done();
+  }
+
+  #drain(): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, DRAIN_MS);
+      const done = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+      this.#draining = { left: this.#workers.length, done };
+      for (const worker of this.#workers) worker.postMessage({ type: 'drain' } satisfies ToWorker);
+    });
+  }
+
+  /** C12: returns why this process ends with a vote that it should have passed on, or undefined. */
+  async #leave(): Promise<string | undefined> {
+    const { role, dir, closeTimeoutMs: timeoutMs } = this.#options;
+    if (this.#cluster === undefined || role === 'replica') return undefined;
+    const self = { id: this.#cluster.self, runId: this.#runId, isDurable: dir !== undefined };
+    const isolatedMs = this.#cluster.founding.timers.electionTimeoutMs;
+    let timer: NodeJS.Timeout | undefined;
+    const hung = new Promise<string>((resolve) => {
+      const giveUp = () => resolve('its worker threads do not reply');
+      timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, 2 ** 31 - 1));
+    });
+    // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
+    const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }).catch(() => undefined);
+    return Promise.race([left, hung]).finally(() => clearTimeout(timer));
+  }
+
+  #stopWorker(worker: Worker, clean: boolean): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => void worker.terminate(), STOP_MS);
+      worker.once('exit', () => {
+        clearTimeout(timer);
+        resolve();
+      });
+      worker.postMessage({ type: 'stop', clean } satisfies ToWorker);
+      if (worker.threadId === -1) {
+        clearTimeout(timer);
+        resolve();
+      }
+    });
+  }
+
+  #query<T>(queries: Map<number, PendingQuery<T>>, post: (id: number) => void): Promise<T> {
+    const refusal = this.#failure ?? this.#ended;
+    if (refusal !== undefined) return Promise.reject(copyError(refusal));
+    const id = ++this.#lastQueryId;
+    return new Promise<T>((resolve, reject) => {
+      queries.set(id, { resolve, reject });
+      post(id);
+    });
+  }
+}
+
+function resolveQuery<T>(queries: Map<number, PendingQuery<T>>, id: number, value: T): void {
+  queries.get(id)?.resolve(value);
+  queries.delete(id);
+}
+
+function errorOf({ code, message }: Failure): HoldfastError {
+  return new HoldfastError(code, message);
+}
+
+function newQuery(): PendingQuery<void> & { readonly promise: Promise<void> } {
+  let resolve: () => void = () => {};
+  let reject: (error: HoldfastError) => void = () => {};
+  const promise = new Promise<void>((yes, no) => {
+    resolve = yes;
+    reject = no;
+  });
+  promise.catch(() => {});
+  return { promise, resolve: () => resolve(), reject: (error) => reject(error) };
+}

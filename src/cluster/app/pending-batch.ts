@@ -1,0 +1,37 @@
+/** Requests that share a promise. */
+import type { RequestBatch } from '../../commands/executor.js';
+import type { Encoded } from '../../native/addon.js';
+import type { Decode, Pending } from './client.js';
+
+/** Receives the outcome of each request, in their order. */
+export class PendingBatch implements Pending {
+  /** The average size of a request. */
+  readonly sizeBytes: number;
+  readonly #batch: RequestBatch;
+  readonly #decode: Decode<Encoded>;
+  readonly #resolve: (replies: Encoded[]) => void;
+  readonly #replies: Encoded[] = [];
+
+  constructor(batch: RequestBatch, decode: Decode<Encoded>, resolve: (replies: Encoded[]) => void) {
+    this.sizeBytes = Math.ceil(batch.requests.length / batch.count);
+    this.#batch = batch;
+    this.#decode = decode;
+    this.#resolve = resolve;
+  }
+
+  settle(replies: Buffer, start: number, end: number): void {
+    try {
+      this.#add(this.#decode(replies, start, end));
+    } catch (error) {
+      this.reject(error);
+    }
+  }
+
+  reject(error: unknown): void {
+    this.#add(this.#batch.failure(error));
+  }
+
+  #add(reply: Encoded): void {
+    if (this.#replies.push(reply) === this.#batch.count) this.#resolve(this.#replies);
+  }
+}

@@ -1,0 +1,64 @@
+/** Decides from the leaders of the shards whether this peer is connected to a working majority. */
+import type { Timers } from '../../raft/types.js';
+import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
+import type { ShardId } from '../protocol.js';
+
+/** A shard may lack a leader for the longer of both times. An election with split votes takes less. */
+const LEADERLESS_MS = 2_000;
+const LEADERLESS_TIMEOUTS = 3;
+
+/** It has timers only while a shard has no leader. */
+export class QuorumWatch {
+  readonly #waitMs: number;
+  readonly #onChange: (lost: boolean) => void;
+  /** Shards that have had no leader yet, or none for `#waitMs`. */
+  readonly #unavailable: Set<ShardId>;
+  readonly #timers = new Map<ShardId, NodeJS.Timeout>();
+  #isReported = false;
+  #isStopped = false;
+
+  /** `onChange` is not called for the first leaders. */
+  constructor(shards: number, { electionTimeoutMs }: Timers, onChange: (lost: boolean) => void) {
+    this.#unavailable = new Set(Array(shards).keys());
+    this.#waitMs = Math.max(LEADERLESS_MS, LEADERLESS_TIMEOUTS * electionTimeoutMs);
+    this.#onChange = onChange;
+  }
+
+  get hasQuorum(): boolean {
+    return !this.#isStopped && this.#unavailable.size === 0;
+  }
+
+  /** A shard has another leader, or none. */
+  leaderChanged(shard: ShardId, hasLeader: boolean): void {
+    if (this.#isStopped) return;
+    clearTimeout(this.#timers.get(shard));
+    this.#timers.delete(shard);
+    if (hasLeader) {
+      this.#unavailable.delete(shard);
+      if (this.hasQuorum) this.#report(false);
+      return;
+    }
+    // After a blocked event loop, timers run first. The message with the new leader may already wait.
+    const timer = setTimeout(() => setImmediate(() => this.#expire(shard, timer)), this.#waitMs);
+    this.#timers.set(shard, timer);
+  }
+
+  /** The store is faulted or closes. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const timer of this.#timers.values()) clearTimeout(timer);
+    this.#timers.clear();
+  }
+
+  #expire(shard: ShardId, timer: NodeJS.Timeout): void {
+    if (this.#timers.get(shard) !== timer) return;
+    this.#unavailable.add(shard);
+    this.#report(true);
+  }
+
+  #report(lost: boolean): void {
+    if (lost === this.#isReported) return;
+    this.#isReported = lost;
+    this.#onChange(lost);
+  }
+}

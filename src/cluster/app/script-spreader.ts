@@ -1,0 +1,36 @@
+/**
+ * Loads the script of an `EVAL` on the other shards, too. Clients such as ioredis send the code once, and then use
+ * `EVALSHA` with any keys. In a transaction or a pipeline, they cannot recover from `NOSCRIPT`.
+ */
+import { createHash } from 'node:crypto';
+import type { Request } from '../../commands/executor.js';
+import { runsScript, withoutCaller } from '../../commands/script-caller.js';
+import type { Route } from '../../engine/router.js';
+import type { ShardClient } from './client.js';
+
+const REMEMBERED_MAX = 10_000;
+
+/** The digests of the scripts that were sent to each shard. */
+const sentTo = new WeakMap<ShardClient, Set<string>>();
+
+/** Call it before `requests` are sent to `route`. Later requests follow the load in the log of each shard. */
+export function spreadScripts(
+  clients: readonly ShardClient[],
+  requests: readonly Request[],
+  route: Route,
+): void {
+  for (const request of requests) {
+    // It may be `SCRIPT FLUSH`.
+    if (request.command.name === 'script') for (const client of clients) sentTo.delete(client);
+    const [name, source] = runsScript(request) ? withoutCaller(request) : [];
+    if (name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;
+    const sha = createHash('sha1').update(source).digest('hex');
+    for (const [shard, client] of clients.entries()) {
+      const sent = sentTo.get(client) ?? new Set();
+      if (shard === route || sent.has(sha)) continue;
+      if (sent.size >= REMEMBERED_MAX) sent.clear();
+      sentTo.set(client, sent.add(sha));
+      client.request(['SCRIPT', 'LOAD', source], () => null).catch(() => sent.delete(sha));
+    }
+  }
+}

@@ -1,0 +1,118 @@
+/** Creates founding records, and checks those that other peers send. */
+import { randomBytes } from 'node:crypto';
+import { HoldfastError, protocolError } from '../../errors.js';
+import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
+import { parseAddress } from '../../net/address.js';
+import { type Configuration, type Member, withoutVote } from '../../raft/configuration.js';
+import type { Timers } from '../../raft/types.js';
+import { processClock } from '../clock.js';
+
+/** Returns 128 random bits in hexadecimal digits. */
+export function newId(): string {
+  return randomBytes(16).toString('hex');
+}
+
+/** Creates the founding record of a new cluster. */
+export function foundingOf(
+  members: readonly Member[],
+  settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version'>,
+): FoundingRecord {
+  const clusterId = newId();
+  const foundedAtMs = Math.floor(processClock.wall());
+  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings };
+}
+
+/** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
+export function recoveredFounding(previous: FoundingRecord, members: readonly Member[]): FoundingRecord {
+  return { ...previous, clusterId: newId(), recoveredFrom: previous.clusterId, members };
+}
+
+/**
+ * Returns the members after a recovery, in which only `survivor` votes. If it was a replica or a spare, it becomes a
+ * member.
+ */
+export function withOnlyVoter(previous: readonly Member[], survivor: Member): Member[] {
+  const members = previous.map((member) => (member.name === survivor.name ? survivor : withoutVote(member)));
+  return members.includes(survivor) ? members : [...members, survivor];
+}
+
+/** Returns the configuration with which all logs begin. */
+export function firstConfiguration({ members, version }: FoundingRecord): Configuration {
+  return { members, outgoing: [], version: { current: version } };
+}
+
+/** Throws `FOREIGN` if the application has set a timer that differs from the one of the cluster. */
+export function checkTimers({ timers }: FoundingRecord, given: Partial<Timers>): void {
+  const own = Object.entries({ ...timers, ...given });
+  const differing = own.find(([name, value]) => timers[name as keyof Timers] !== value);
+  if (differing === undefined) return;
+  const [name, value] = differing;
+  const text = `the cluster was created with timers.${name}: ${timers[name as keyof Timers]}`;
+  throw new HoldfastError('FOREIGN', `${text}, which cannot be changed to ${value}`);
+}
+
+/** Checks a record from another peer, and keeps the fields of later releases. Throws `PROTOCOL` if it is malformed. */
+export function readFounding(value: unknown): FoundingRecord {
+  const { clusterId, logId, hashSecret, members, shards, timers, limits, version } = fields(value);
+  if (typeof clusterId !== 'string' || typeof logId !== 'string') throw malformed();
+  if (typeof hashSecret !== 'string') throw malformed();
+  if (typeof shards !== 'number') throw malformed();
+  const { heartbeatMs, leaseMs, electionTimeoutMs, stepDownMs, drift } = fields(timers);
+  return {
+    ...fields(value),
+    version: number(version),
+    clusterId,
+    logId,
+    hashSecret,
+    members: readMembers(members),
+    shards,
+    limits: readLimits(limits),
+    timers: {
+      ...fields(timers),
+      heartbeatMs: number(heartbeatMs),
+      leaseMs: number(leaseMs),
+      electionTimeoutMs: number(electionTimeoutMs),
+      stepDownMs: number(stepDownMs),
+      drift: number(drift),
+    },
+  };
+}
+
+/** Checks members from another peer. Throws `PROTOCOL` if they are malformed. */
+export function readMembers(value: unknown): Member[] {
+  if (!Array.isArray(value)) throw malformed();
+  return value.map(readMember);
+}
+
+function readMember(value: unknown): Member {
+  const { id, name, address, isWitness, ...later } = fields(value);
+  if (typeof name !== 'string' || typeof address !== 'string' || !isAddress(address)) throw malformed();
+  return { ...later, id: number(id), name, address, ...(isWitness === true && { isWitness }) };
+}
+
+function isAddress(address: string): boolean {
+  try {
+    if (address !== '') parseAddress(address);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function readLimits(value: unknown): FoundingLimits {
+  return Object.fromEntries(Object.entries(fields(value)).map(([name, limit]) => [name, number(limit)]));
+}
+
+function number(value: unknown): number {
+  if (typeof value !== 'number') throw malformed();
+  return value;
+}
+
+function fields(value: unknown): Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value === null) throw malformed();
+  return Object.fromEntries(Object.entries(value));
+}
+
+function malformed(): Error {
+  return protocolError('an invalid founding record');
+}

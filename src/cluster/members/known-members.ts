@@ -1,0 +1,103 @@
+/**
+ * What a process knows about the members of its cluster, and so which processes it connects to. The log is the best source,
+ * but a process can read it only through a leader. Until then it depends on its options, its directory, and on what other
+ * processes report. Those reports matter because each deployment can change all addresses: the leader may be at an address
+ * that only the running members know.
+ */
+import type { LinkPeer } from '../../net/link.js';
+import type { LinkTarget } from '../../net/link-targets.js';
+import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
+import type { PeerInfo } from '../protocol.js';
+
+/** A running process, and whether it belongs to no cluster yet. */
+export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty'>;
+
+/** The sources of the members, from the options to the log. */
+export class KnownMembers {
+  readonly #self: Member;
+  readonly #peers: readonly LinkPeer[];
+  /** From the directory or the founding record. */
+  #stored: readonly Member[] | undefined;
+  #heard: { readonly from: MemberId; readonly configuration: Configuration } | undefined;
+  /** The members that shard 0 has committed, as far as this process has its log. */
+  committed: Configuration | undefined;
+  /** The newest members in that log. They differ from `committed` during a change. */
+  expected: Configuration | undefined;
+
+  /** @param stored - The members at the end of the last run. Empty if there was none. */
+  constructor(self: Member, peers: readonly LinkPeer[], stored: readonly Member[]) {
+    this.#self = self;
+    this.#peers = peers;
+    this.#stored = stored.length > 0 ? stored : undefined;
+  }
+
+  /** The newest known members. They can be outdated until this process has caught up. */
+  get newest(): Configuration | undefined {
+    const own = this.committed ?? (this.#stored && { members: this.#stored, outgoing: [] });
+    const heard = this.#heard?.configuration;
+    return own === undefined || (heard !== undefined && revisionOf(heard) > revisionOf(own)) ? heard : own;
+  }
+
+  /** The members that this process reports to its application. */
+  get members(): readonly Member[] | undefined {
+    return (this.committed ?? this.newest)?.members;
+  }
+
+  /** This process belongs to a new cluster with these first members. What it knew of another one is void. */
+  founded(members: readonly Member[]): void {
+    this.#stored = members;
+    this.#heard = undefined;
+    this.committed = undefined;
+    this.expected = undefined;
+  }
+
+  /** Another process has reported its members. */
+  heard(from: MemberId, configuration: Configuration): void {
+    const before = this.#heard?.configuration;
+    if (before === undefined || revisionOf(configuration) >= revisionOf(before))
+      this.#heard = { from, configuration };
+  }
+
+  /** A process without a cluster forgets the members with their reporter, because that cluster may have ended. */
+  down(id: MemberId): void {
+    if (this.#stored === undefined && this.#heard?.from === id) this.#heard = undefined;
+  }
+
+  /** Returns the processes to connect to. The options count until the log is known, because all addresses may have changed. */
+  targets(): LinkTarget[] {
+    const members = [this.newest, this.expected].flatMap((configuration) => configuration?.members ?? []);
+    const all: LinkTarget[] = [...(this.committed ? [] : this.#peers), ...members];
+    const byAddress = new Map(all.map((target) => [`${target.name} ${target.address}`, target]));
+    return [...byAddress.values()].filter((target) => !this.#isSelf(target));
+  }
+
+  /** Another process with the name of this one counts only while it has the vote, and at another address. */
+  #isSelf({ name, address, id = 0 }: LinkTarget): boolean {
+    const self = this.#self;
+    return id === self.id || (name === self.name && (id === 0 || address === self.address));
+  }
+
+  /**
+   * Returns the members, followed by the other running processes. `processes` includes this one. `errorOf` returns why the
+   * last connection to a name failed.
+   */
+  describe(processes: readonly KnownProcess[], errorOf: (name: string) => string | undefined): PeerInfo[] {
+    const founders = this.#peers.map(({ name, address }) => {
+      return { name, address, id: processes.find((process) => process.name === name)?.id ?? 0 };
+    });
+    const members: readonly Member[] = this.members ?? founders;
+    const described = members.map(({ hasLeft: _, ...member }): PeerInfo => {
+      // A process can return at another address before the log has it.
+      const running = processes.find(({ id }) => id === member.id);
+      const hasVote = member.id !== 0 && this.members !== undefined;
+      const error = running === undefined ? errorOf(member.name) : undefined;
+      return { ...member, ...running, isMember: true, hasVote, up: running !== undefined, error };
+    });
+    const others = processes.filter(({ id }) => members.every((member) => member.id !== id));
+    return [
+      ...described,
+      ...others.map((other) => ({ ...other, isMember: false, hasVote: false, up: true, error: undefined })),
+    ];
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * Shows the requests in the log of a stopped peer. An entry that ends the process leaves no event, so this is how an
+ * operator finds the index for `holdfast recover --before`.
+ */
+
+import { argvOfRequest } from '../../engine/load.js';
+import { HoldfastError } from '../../errors.js';
+import { readFounding, shardDirectory } from '../../log/identity.js';
+import { recoverLog } from '../../log/log-recovery.js';
+import { readWatermark } from '../../log/log-watermark.js';
+import type { Entry } from '../../raft/types.js';
+import { requestsOf, timeOf } from '../entry-payload.js';
+
+/** Number of different commands that are shown for an entry, and characters for each of them. */
+const EXAMPLES_MAX = 3;
+const EXAMPLE_CHARACTERS_MAX = 100;
+
+/** A log entry with requests of callers. */
+export interface ListedEntry {
+  readonly shard: number;
+  readonly index: number;
+  /** When the leader appended the entry, by its wall clock. */
+  readonly writtenAt: Date;
+  /** Number of requests. A transaction is one request. */
+  readonly requests: number;
+  /** The start of one request for each of the rarest commands. Bytes other than printable ASCII appear as `.`. */
+  readonly examples: readonly string[];
+}
+
+/**
+ * Returns the last `count` entries with requests of each shard in `dir`. Changes no file.
+ *
+ * @throws HoldfastError `ERR` if `dir` contains no store; `IO` or `CORRUPT` if its files cannot be read.
+ */
+export function lastEntries(dir: string, count: number): ListedEntry[] {
+  const founding = readFounding(dir);
+  if (founding === undefined) throw new HoldfastError('ERR', `${dir} contains no store: check the path`);
+  return Array.from({ length: founding.shards }).flatMap((_, shard) => {
+    const log = shardDirectory(dir, shard);
+    const watermark = readWatermark(log).position;
+    const options = {
+      dir: log,
+      shard,
+      clusterId: founding.logId,
+      versions: undefined,
+      watermark,
+      lossy: true,
+    };
+    const listed: ListedEntry[] = [];
+    for (const entry of recoverLog(options).entries.reverse()) {
+      if (listed.length === count) break;
+      listed.push(...listEntries(shard, [entry]));
+    }
+    return listed.reverse();
+  });
+}
+
+/** Describes those of `entries` that contain requests of callers. */
+export function listEntries(shard: number, entries: readonly Entry[]): ListedEntry[] {
+  return entries.flatMap(({ index, kind, data }) => {
+    const requests = kind === 'configuration' ? [] : requestsOf(data);
+    if (requests.length === 0) return [];
+    const writtenAt = new Date(timeOf(data)?.wallMs ?? 0);
+    return [{ shard, index, writtenAt, requests: requests.length, examples: examplesOf(requests) }];
+  });
+}
+
+/** An entry can contain thousands of ordinary writes and one script, so the rarest commands come first. */
+function examplesOf(requests: readonly Buffer[]): string[] {
+  const byName = new Map<string, { readonly argv: readonly Buffer[]; count: number }>();
+  for (const request of requests) {
+    const argv = argvOfRequest(request);
+    const name = textOf(argv.slice(0, 1)).toUpperCase();
+    const found = byName.get(name) ?? { argv, count: 0 };
+    found.count++;
+    byName.set(name, found);
+  }
+  const rarest = [...byName.values()].sort((a, b) => a.count - b.count).slice(0, EXAMPLES_MAX);
+  return rarest.map(({ argv }) => textOf(argv));
+}
+
+function textOf(argv: readonly Buffer[]): string {
+  const words = argv
+    .slice(0, EXAMPLE_CHARACTERS_MAX)
+    .map((arg) => arg.toString('latin1', 0, EXAMPLE_CHARACTERS_MAX));
+  const text = words.join(' ').slice(0, EXAMPLE_CHARACTERS_MAX);
+  return text.replaceAll(/\s+/g, ' ').replaceAll(/[^ -~]/g, '.');
+}

@@ -1,0 +1,376 @@
+/**
+ * Changes the members of one shard, on its leader (rules C2 to C8 and C12). Shard 0 decides: its leader makes the changes
+ * that operators request, and those that `Succession` derives from the running processes. The leaders of the other shards
+ * follow its committed members. Each step only depends on the log, so the next leader can repeat it.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { HoldfastError } from '../../errors.js';
+import type { LinkPeer } from '../../net/link.js';
+import {
+  type Configuration,
+  copiesOf,
+  type Departure,
+  type Member,
+  quorumOf,
+  revisionOf,
+  votersOf,
+  withoutVote,
+  witnessOf,
+} from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import { isCurrent } from '../followers.js';
+import type { HostStatus, ShardId, Standing } from '../protocol.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { Network } from '../transport.js';
+import { mayVoteFor, type RunningProcess, Succession } from './succession.js';
+import type { UpgradeRequest } from './version-changes.js';
+import { memberOf, witnessConflict } from './witness-members.js';
+
+/** A request to the leader of shard 0. */
+export type MemberRequest = MemberChange | LeaveRequest | RecoverRequest | UpgradeRequest | TransferRequest;
+
+/** Asks whether a process that closes may end now, and starts to pass its vote on (rule C12). */
+export interface LeaveRequest extends Departure {
+  readonly action: 'leave';
+}
+
+/** Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader. */
+interface RecoverRequest {
+  readonly action: 'recover';
+}
+
+/** Transfers the leadership of shard 0 to the member `name`. It is done when the transfer has begun. */
+interface TransferRequest {
+  readonly action: 'transfer';
+  readonly name: string;
+}
+
+/** A change that an operator requests. It can be repeated. */
+export type MemberChange =
+  /** Adds a member. The process with this name gets the vote as soon as it has the data. */
+  | { readonly action: 'add'; readonly name: string; readonly address?: string | undefined }
+  /** Like `add`, but changes nothing until the process is connected and has the data. */
+  | { readonly action: 'promote'; readonly name: string }
+  /** Removes a member. If its process runs, it continues as a replica. */
+  | { readonly action: 'remove'; readonly name: string }
+  /** Passes the vote of a member to the replica with another name, in a single step. */
+  | { readonly action: 'replace'; readonly name: string; readonly by: string }
+  /** Changes nothing: asks whether all shards keep a majority when the peer stops. */
+  | { readonly action: 'stop'; readonly name: string };
+
+/**
+ * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
+ * `revision`: the change is complete when all shards have this revision of the members. `stalenessMs`: the greatest
+ * possible age of the data with which a recovery continues.
+ */
+export type MemberReply =
+  | {
+      readonly done: true;
+      readonly version?: number;
+      readonly revision?: number;
+      readonly stalenessMs?: number;
+    }
+  | { readonly done: false; readonly reason: string };
+
+const DONE: MemberReply = { done: true };
+
+/** Dependencies of {@link MemberChanges}. */
+export interface MemberChangesDeps {
+  readonly shard: ShardId;
+  readonly self: RunningProcess;
+  /** The option `peers`. */
+  readonly peers: readonly LinkPeer[];
+  readonly host: Pick<ShardHost, 'leads' | 'ready' | 'change' | 'recover' | 'transfer' | 'raft'>;
+  readonly network: Network;
+  readonly clock: Clock;
+  /** Rule C8: how long a member may be away before a spare replaces it. Undefined: for ever. */
+  readonly replaceAfterMs?: number | undefined;
+}
+
+/** The members of one shard: changes them while this process leads, and reports whether this process has a vote. */
+export class MemberChanges {
+  readonly #deps: MemberChangesDeps;
+  /** Since when this leader has had no connection to a process with the name of a member. */
+  #awaySinceMs = new Map<string, number>();
+  /** The members after a recovery, until they are in the log. */
+  #recovered: Configuration | undefined;
+
+  constructor(deps: MemberChangesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Makes the next step, if there is one. */
+  tick(): void {
+    const { shard, host, network, clock } = this.#deps;
+    if (this.#recovered !== undefined && !host.recover(this.#recovered)) return;
+    this.#recovered = undefined;
+    const { configuration, committed } = host.raft.members;
+    if (shard === 0 && host.ready) network.expectMembers?.(configuration);
+    if (!committed) return;
+    // Before that, the members in the options can be newer.
+    if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
+    this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
+    if (!host.leads) return;
+    if (configuration.outgoing.length > 0) this.#change(configuration, { ...configuration, outgoing: [] });
+    else if (shard === 0) this.#start(configuration, this.#nextMembers(configuration));
+    else this.#follow(configuration, network.members);
+  }
+
+  /** Section 2.17: replaces the members without a majority. */
+  recover(configuration: Configuration): void {
+    this.#recovered = configuration;
+    this.tick();
+  }
+
+  /** Returns what `open()` and `close()` wait for. */
+  status(): Pick<HostStatus, 'standing' | 'revision' | 'hasMajority'> {
+    const { host, self, network } = this.#deps;
+    const { commit, leader } = host.raft.status();
+    const committed = host.raft.configurationAt(commit);
+    const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
+    return {
+      standing: host.ready ? this.#standingIn(committed) : 'joining',
+      revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
+      hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
+    };
+  }
+
+  #standingIn(committed: Configuration): Standing {
+    const { self } = this.#deps;
+    const { outgoing, members } = committed;
+    const member = members.find(({ name }) => name === self.name);
+    if (member?.id === self.id)
+      return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
+    // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
+    if (votersOf(committed).includes(self.id)) return 'joining';
+    if (member === undefined || self.role === 'replica') return 'spare';
+    const isDue =
+      this.#succession(committed).isVacant(member) && mayVoteFor(memberOf(self, self.role), member);
+    return isDue ? 'joining' : 'spare';
+  }
+
+  /**
+   * Starts a requested change, on the leader of shard 0. Returns whether it is complete in this shard.
+   *
+   * @throws HoldfastError `ERR` if it can never be made.
+   */
+  request(request: MemberChange | LeaveRequest): MemberReply {
+    const { host } = this.#deps;
+    const { configuration, committed } = host.raft.members;
+    if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
+    const reply =
+      request.action === 'leave'
+        ? this.#leave(configuration, request)
+        : this.#request(configuration, request);
+    return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
+  }
+
+  /**
+   * C12: records the departure, after which {@link tick} passes the vote on. A process without a vote is recorded as well.
+   * Otherwise it could catch up and receive a vote in the moment in which it ends.
+   */
+  #leave(configuration: Configuration, { id, runId, isDurable }: LeaveRequest): MemberReply {
+    const succession = this.#succession(configuration);
+    const { members } = configuration;
+    if (succession.departureOf(id)?.runId !== runId) {
+      const departures = succession.withDeparture({ id, runId, isDurable });
+      const revision = revisionOf(configuration) + 1;
+      this.#change(configuration, { ...configuration, departures, revision });
+      return waiting('a majority has not stored the departure yet');
+    }
+    if (!votersOf(configuration).includes(id)) return DONE;
+    if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
+      return waiting('the other voters have not taken over yet');
+    // The process keeps its vote: on its disk, or as the last copy. If the others have no majority without it, no vote
+    // can be replaced after its end. So it waits for the new processes that still copy the data.
+    const voters = votersOf(configuration);
+    const staying = members.filter((member) => !succession.isVacant(member));
+    if (isDurable && staying.length >= majority(voters.length)) return DONE;
+    const [successor] = members
+      .filter((member) => succession.isVacant(member))
+      .flatMap((member) => succession.successorsOf(member))
+      .filter(({ isWitness }) => isDurable || !isWitness);
+    return successor === undefined
+      ? DONE
+      : waiting(`the new process of ${successor.name} still copies the data`);
+  }
+
+  #request(configuration: Configuration, request: MemberChange): MemberReply {
+    const { members } = configuration;
+    const member = members.find(({ name }) => name === request.name);
+    if (request.action !== 'remove')
+      this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
+    const conflict = witnessConflict(this.#requested(members, request));
+    if (conflict !== undefined) throw refused(conflict);
+    if (request.action === 'add') return this.#add(configuration, request, member);
+    if (request.action === 'promote') return this.#promote(configuration, request.name, member);
+    if (request.action === 'replace') return this.#replace(configuration, request, member);
+    // A later release may request more (rule V3).
+    if (request.action !== 'remove')
+      throw new HoldfastError('VERSION', `the leader's release has no action ${request.action}`);
+    if (member === undefined) return DONE;
+    if (members.length === 1) throw refused(`${member.name} is the only member`);
+    const others = members.filter((other) => other !== member);
+    return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
+  }
+
+  /** Returns the members that would result from a request, as far as their processes are connected. */
+  #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
+    const others = members.filter(({ name }) => name !== request.name);
+    if (request.action === 'remove') return others;
+    const process = this.#processOf(request.action === 'replace' ? request.by : request.name);
+    return process === undefined ? members : [...others.filter(({ name }) => name !== process.name), process];
+  }
+
+  #add(
+    configuration: Configuration,
+    { name, address }: Extract<MemberRequest, { action: 'add' }>,
+    member: Member | undefined,
+  ): MemberReply {
+    const process = this.#processOf(name);
+    if (member === undefined) {
+      const added = { name, address: address ?? process?.address ?? '', id: 0 };
+      this.#start(configuration, [...configuration.members, added]);
+    } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
+    else if (process !== undefined && !mayVoteFor(process, member))
+      throw refused(`${name} runs as a witness, but the member is a copy. Remove it, then add it`);
+    return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
+  }
+
+  #promote(configuration: Configuration, name: string, member: Member | undefined): MemberReply {
+    if (member !== undefined) return this.#add(configuration, { action: 'add', name }, member);
+    const process = this.#processOf(name);
+    if (process === undefined) return waiting(notStarted(name));
+    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${name} copies the data`);
+    const target = [...configuration.members, process];
+    return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+  }
+
+  #refuseReplica(name: string): void {
+    const processes = [...this.#deps.network.connected.values()];
+    if (!processes.some((peer) => peer.name === name && peer.role === 'replica')) return;
+    throw refused(
+      `${name} has role: 'replica' and never votes. Start it without this option, and with its address in peers`,
+    );
+  }
+
+  #replace(
+    configuration: Configuration,
+    { name, by }: Extract<MemberRequest, { action: 'replace' }>,
+    member: Member | undefined,
+  ): MemberReply {
+    const { members } = configuration;
+    const heir = members.find((other) => other.name === by);
+    if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
+    if (member === undefined) throw refused(`${name} is not a member`);
+    if (heir !== undefined) throw refused(`${by} is a member already`);
+    const process = this.#processOf(by);
+    if (process === undefined) return waiting(notStarted(by));
+    if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} copies the data`);
+    const target = members.map((other) => (other === member ? process : other));
+    return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+  }
+
+  #succession(configuration = this.#deps.host.raft.members.configuration): Succession {
+    const { self, network, host } = this.#deps;
+    return new Succession(configuration, self, network.connected.values(), (id) => isCurrent(host.raft, id));
+  }
+
+  /** Returns the members that shard 0 should have now. */
+  #nextMembers(configuration: Configuration): readonly Member[] {
+    const { self, peers, clock, replaceAfterMs = Number.POSITIVE_INFINITY } = this.#deps;
+    const [first, second] = configuration.members;
+    // A store that has never had an address is opened with peers. Its user expects a cluster of all of them. Later, the
+    // option must not add members, because it would undo a removal.
+    if (second === undefined && first?.address === '' && self.address !== '')
+      return peers.map(({ name, address }) => ({ name, address, id: name === self.name ? self.id : 0 }));
+    const now = clock.now();
+    const isOverdue = ({ name }: Member) => now - (this.#awaySinceMs.get(name) ?? now) >= replaceAfterMs;
+    return this.#succession(configuration).next(isOverdue);
+  }
+
+  /**
+   * C7: makes the change that shard 0 has committed. The copy of shard 0 in this process can lag. Without the revision,
+   * this shard could then return the vote to a process that has left all shards and ended.
+   */
+  #follow(current: Configuration, decided: Configuration | undefined): void {
+    if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
+    const { version: _, ...next } = decided;
+    const isDone =
+      revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);
+    if (isDone || this.#begin(current, next)) return;
+    // A new voter has the data of shard 0, but still copies this shard, which can take minutes. A process without a
+    // directory cannot wait that long to end. So it leaves first, and the new voter follows in a second step.
+    const voters = votersOf(current);
+    const leaves = ({ id, isDurable }: Departure) =>
+      !isDurable && voters.includes(id) && !votersOf(next).includes(id);
+    const members = next.members.map((member) => (voters.includes(member.id) ? member : withoutVote(member)));
+    if (next.departures?.some(leaves) && copiesOf({ members }).length > 0)
+      this.#begin(current, { ...next, members });
+  }
+
+  #noteAbsent(members: readonly Member[], now: number): void {
+    const absent = members.filter(({ name }) => this.#processOf(name) === undefined);
+    this.#awaySinceMs = new Map(absent.map(({ name }) => [name, this.#awaySinceMs.get(name) ?? now]));
+  }
+
+  #processOf(name: string): Member | undefined {
+    return this.#succession().processOf(name);
+  }
+
+  /** Starts a change of shard 0 if it is safe. Returns undefined if it is not, or not yet. */
+  #start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
+    if (isDeepStrictEqual(members, current.members)) return DONE;
+    const hasBegun = this.#begin(current, { ...current, members, revision: revisionOf(current) + 1 });
+    return hasBegun ? waiting('the members are being changed') : undefined;
+  }
+
+  /** Appends `next`, as a joint configuration if it has other voters. Returns false if this is not safe. */
+  #begin(current: Configuration, next: Configuration): boolean {
+    const [before, after] = [votersOf(current), votersOf(next)];
+    const isEqual = before.length === after.length && before.every((id) => after.includes(id));
+    if (!isEqual && !(this.#isSafe(before, after) && this.#keepsEntries(current, next))) return false;
+    this.#change(current, { ...next, outgoing: isEqual ? [] : before });
+    return true;
+  }
+
+  /** C3: new voters have the data, and a majority of the voters is connected. */
+  #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
+    const { host, self } = this.#deps;
+    const hasData = (id: MemberId) => id === self.id || isCurrent(host.raft, id);
+    const added = after.filter((id) => !before.includes(id));
+    return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
+  }
+
+  /** W5: a new witness may lack older entries, so the copies must not need those of the previous one. */
+  #keepsEntries(current: Configuration, next: Configuration): boolean {
+    if (witnessOf(current) === witnessOf(next)) return true;
+    const { host, self } = this.#deps;
+    const copies = copiesOf(next);
+    return (
+      copies.filter((id) => id === self.id || isCurrent(host.raft, id)).length >= majority(copies.length)
+    );
+  }
+
+  /** C6: a leader that leaves first transfers the leadership to a member that stays. */
+  #change(current: Configuration, next: Configuration): void {
+    const { host, network, self } = this.#deps;
+    const staying = votersOf(next);
+    const heirs = copiesOf(current).filter((id) => staying.includes(id) && network.isUp(id));
+    const heir = heirs.find((id) => isCurrent(host.raft, id)) ?? heirs[0];
+    if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
+    else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
+  }
+
+  #absent(members: readonly Member[]): string {
+    const absent = members.filter(({ id }) => id !== this.#deps.self.id && !this.#deps.network.isUp(id));
+    return absent.map(({ name }) => name).join(', ') || 'a majority';
+  }
+}
+
+const waiting = (reason: string): MemberReply => ({ done: false, reason });
+const notStarted = (name: string): string =>
+  `${name} is not connected. Start it with the addresses of the members`;
+const refused = (message: string): HoldfastError => new HoldfastError('ERR', message);

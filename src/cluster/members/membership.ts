@@ -1,0 +1,328 @@
+/**
+ * Decides which processes belong to the cluster, founds it, and admits new processes (rules I1 to I3, C4).
+ *
+ * A cluster is founded once, by the peer with the first name. It waits until it is connected to all others
+ * and none of them belongs to a cluster. It then creates the founding record, with a cluster id and the id of
+ * each member. A process without a record that meets a working cluster receives the record of this cluster. It
+ * follows the logs without a vote, until it receives one from the leaders (`member-changes.ts`).
+ *
+ * A process that may have lost its data founds no cluster, and keeps its files until it receives the record (rule C10).
+ */
+
+import { HoldfastError } from '../../errors.js';
+import { type VersionRange, versionError } from '../../log/entry-version.js';
+import { differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
+import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
+import type { LinkPeer, Refusal } from '../../net/link.js';
+import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import { leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
+import { memberOf, twoWitnesses, witnessConflict } from './witness-members.js';
+
+/** Dependencies of a {@link Membership}. */
+export interface MembershipDeps {
+  readonly self: LinkPeer;
+  readonly role: PeerRole;
+  /** Whether this process may have lost the data of a cluster. */
+  readonly lostData: boolean;
+  /** The peers that found the cluster, from the options. */
+  readonly peers: readonly LinkPeer[];
+  readonly incarnation: string;
+  readonly runId: string;
+  readonly shards: number;
+  /** A digest of the list of peers. */
+  readonly peersDigest: string;
+  /** Limits for the encodings of collections, by name. */
+  readonly limits: FoundingLimits;
+  /** Returns the newest known members of the cluster. */
+  readonly members: () => readonly Member[];
+  /** The founding record in the data directory. */
+  readonly founding: FoundingRecord | undefined;
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
+  /** Called if this process can never take part, for example because the cluster uses a later version (rule V5). */
+  readonly fail: (error: HoldfastError) => void;
+  /** Creates a founding record for these members and this cluster version. */
+  readonly found: (members: readonly Member[], version: number) => FoundingRecord;
+  /** Makes the record durable. Throws if it cannot. */
+  readonly store: (founding: FoundingRecord) => void;
+  readonly send: (to: MemberId, founding: FoundingRecord) => void;
+  /** Closes the connections to a process, with this reason. */
+  readonly disconnect: (id: MemberId, error: HoldfastError) => void;
+  /** Whether a majority of the members serves all shards. */
+  readonly isServing: () => boolean;
+  /** Called when this process belongs to a cluster. */
+  readonly founded: (founding: FoundingRecord) => void;
+}
+
+/** The cluster of one process. */
+export class Membership {
+  readonly #deps: MembershipDeps;
+  /** The connected processes, each with the cluster id that it has stated last. */
+  readonly #connected = new Map<MemberId, Hello>();
+  /** The connected processes that were sent the founding record. */
+  readonly #admitted = new Set<MemberId>();
+  /** The names of members that belonged to another cluster when they were last reached. */
+  readonly #foreignMembers = new Set<string>();
+  #mayFound = false;
+  #founding: FoundingRecord | undefined;
+  #version = 0;
+
+  constructor(deps: MembershipDeps) {
+    this.#deps = deps;
+    this.#founding = deps.founding;
+  }
+
+  /** The founding record, or undefined before this process belongs to a cluster. */
+  get founding(): FoundingRecord | undefined {
+    return this.#founding;
+  }
+
+  /** The id of the cluster, or {@link zeroId}. */
+  get clusterId(): string {
+    return this.#founding?.clusterId ?? zeroId;
+  }
+
+  /** This cluster version is committed. */
+  setVersion(version: number): void {
+    this.#version = Math.max(this.#version, version);
+  }
+
+  /** Returns the identity of this process for a handshake. */
+  hello(): Hello {
+    const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
+    const { clusterId } = this;
+    const process = { ...self, role, lostData, incarnation, runId };
+    const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
+    return {
+      clusterId,
+      ...process,
+      versions: this.#deps.versions,
+      clusterVersion,
+      shards,
+      peersDigest,
+      limits,
+      cluster: this.#founding && this.#facts(this.#founding),
+    };
+  }
+
+  #facts({ foundedAtMs = 0, recoveredFrom = zeroId }: FoundingRecord): ClusterFacts {
+    const { incarnation, isServing } = this.#deps;
+    const members = this.#deps.members();
+    const isVoter = members.some(({ id }) => id === memberIdOf(incarnation));
+    return {
+      foundedAtMs,
+      recoveredFrom,
+      isServing: isServing(),
+      isVoter,
+      members: members.filter((member) => !isNew(member)).map(memberDigest),
+    };
+  }
+
+  /** Returns the identity of a connected process, with the cluster that it has stated last. */
+  helloOf(id: MemberId): Hello | undefined {
+    return this.#connected.get(id);
+  }
+
+  /**
+   * I3: whether a connected process has stated that it belongs to this cluster. Two processes can connect before one of
+   * them has a cluster, and then join different ones. So only this statement allows messages of the shards.
+   */
+  sharesCluster(id: MemberId): boolean {
+    return this.#founding !== undefined && this.#connected.get(id)?.clusterId === this.#founding.clusterId;
+  }
+
+  /** Returns why a process is refused, or undefined if it is accepted. */
+  checkPeer(hello: Hello): Refusal | undefined {
+    const { shards, limits, peersDigest } = this.#deps;
+    if (this.#isForeign(hello)) return this.#meetRival(hello);
+    if (hello.shards !== shards) return foreign(hello, `has ${hello.shards} shards, not ${shards}`);
+    const differing = differingLimit(hello.limits, limits);
+    if (differing !== undefined) {
+      const { name, left, right } = differing;
+      return foreign(hello, `has limits.${name}: ${left}, not ${right}`);
+    }
+    if (hello.role === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
+      return foreign(hello, 'is a replica with the name of a member; each process needs its own name');
+    const isFounding = hello.clusterId === zeroId && this.#founding === undefined;
+    const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
+    if (bothFound && this.#hasEmptyNamesake(hello))
+      return foreign(hello, 'runs twice; until the cluster is founded, each process needs its own name');
+    if (bothFound && hello.role === 'witness' && this.#deps.role === 'witness')
+      return { code: 'FOREIGN', message: twoWitnesses(this.#deps.self.name, hello.name) };
+    return bothFound && hello.peersDigest !== peersDigest
+      ? foreign(hello, 'has a different list of peers, so they cannot found a cluster')
+      : this.#checkVersions(hello);
+  }
+
+  #isForeign({ clusterId }: Hello): boolean {
+    return this.#founding !== undefined && clusterId !== zeroId && clusterId !== this.#founding.clusterId;
+  }
+
+  /** Two empty processes with the first name could each found a cluster, and each could win a majority of the others. */
+  #hasEmptyNamesake({ name, incarnation }: Hello): boolean {
+    const empty = [...this.#connected.values()].filter(({ clusterId }) => clusterId === zeroId);
+    return (
+      name === this.#deps.self.name ||
+      empty.some((other) => other.name === name && other.incarnation !== incarnation)
+    );
+  }
+
+  /** C16: refuses a process of another cluster, and ends this process if that cluster has taken the place of its own. */
+  #meetRival(rival: Hello): Refusal {
+    const own = this.hello();
+    const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
+    if (reason !== undefined) this.#deps.fail(reason);
+    // The rival stops and is started again. After a refusal with another code, this process would dial only seconds
+    // later. By then the new process could have founded yet another cluster, instead of joining this one.
+    const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
+    return { ...foreign(rival, 'belongs to another cluster'), code, isMutual: true };
+  }
+
+  /** C15: a process without a vote prevents no founding, so its members can start a new cluster while it runs. */
+  #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
+    const names = this.#deps.members().map(({ name }) => name);
+    if (cluster?.isVoter || cluster?.isServing || !names.includes(rival.name)) return undefined;
+    this.#foreignMembers.add(rival.name);
+    const gone = names.filter((name) => this.#foreignMembers.has(name));
+    return gone.length >= majority(names.length) ? leftBehindError(gone) : undefined;
+  }
+
+  /** An outdated process is not refused. It receives the proof of this one, and then stops by itself. */
+  #checkVersions(hello: Hello): Refusal | undefined {
+    const { versions, fail } = this.#deps;
+    if (hello.clusterVersion > versions.newest) {
+      const error = versionError(hello.clusterVersion, versions, `peer ${hello.name}`);
+      fail(error);
+      return {
+        code: 'VERSION',
+        message: `the release of peer ${this.#deps.self.name} lacks cluster version ${hello.clusterVersion}`,
+      };
+    }
+    const { oldest, newest } = hello.versions;
+    if (oldest <= versions.newest && newest >= versions.oldest) return undefined;
+    const ranges = `${oldest} to ${newest}, not ${versions.oldest} to ${versions.newest}`;
+    const message = `peer ${hello.name} supports the cluster versions ${ranges}; deploy a release between them first`;
+    return { code: 'VERSION', message };
+  }
+
+  /** A process that was accepted is connected. */
+  up(hello: Hello): void {
+    const id = memberIdOf(hello.incarnation);
+    this.#connected.set(id, hello);
+    if (this.sharesCluster(id)) this.#foreignMembers.delete(hello.name);
+    this.#disconnectForeign();
+    this.#foundCluster();
+    this.admit();
+  }
+
+  /** A connected process has stated its cluster. */
+  stated(id: MemberId, clusterId: string): void {
+    const hello = this.#connected.get(id);
+    if (hello === undefined || hello.clusterId === clusterId) return;
+    this.#connected.set(id, { ...hello, clusterId });
+    this.#disconnectForeign();
+  }
+
+  /**
+   * Sends the founding record to connected processes without one. Called regularly.
+   *
+   * C15: only a working cluster admits a process that is not among its founders. A process with the record of a cluster
+   * without a majority could neither vote there nor found a new one. It would also pass the record on.
+   */
+  admit(): void {
+    const founding = this.#founding;
+    if (founding === undefined) return;
+    for (const [id, hello] of this.#connected) {
+      if (hello.clusterId !== zeroId || this.#admitted.has(id)) continue;
+      if (founding.members.every((founder) => founder.id !== id) && !this.#deps.isServing()) continue;
+      this.#admitted.add(id);
+      this.#deps.send(id, founding);
+    }
+  }
+
+  /** A process is no longer connected. It may have prevented a founding. */
+  down(peer: MemberId): void {
+    this.#connected.delete(peer);
+    this.#admitted.delete(peer);
+    this.#foundCluster();
+  }
+
+  /** An existing cluster has had the time to reach this process, so it may found one from now on. */
+  start(): void {
+    this.#mayFound = true;
+    this.#foundCluster();
+  }
+
+  /** This process closes. The end of its connections must not look like the end of another cluster. */
+  stop(): void {
+    this.#mayFound = false;
+  }
+
+  /** Handles a founding record from another process. */
+  received(from: MemberId, founding: FoundingRecord): void {
+    // This process waits to be admitted by a cluster that the sender, a new founder, has not reached.
+    const knowsOther = [...this.#connected.values()].some(({ clusterId, cluster }) => {
+      return cluster?.isVoter && clusterId !== founding.clusterId && clusterId !== founding.recoveredFrom;
+    });
+    this.stated(from, founding.clusterId);
+    if (this.#founding !== undefined) return;
+    if (!knowsOther) this.#setFounding(founding);
+    else this.#deps.disconnect(from, new HoldfastError('FOREIGN', 'a voter of another cluster is connected'));
+  }
+
+  /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
+  refound(founding: FoundingRecord): void {
+    this.#founding = founding;
+    // Processes that have received the previous record may not have stated it yet.
+    for (const id of [...this.#admitted])
+      this.#deps.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
+    this.#disconnectForeign();
+  }
+
+  /** The code `IO` lets the processes connect again at once. That handshake reports the reason, and applies rule C16. */
+  #disconnectForeign(): void {
+    for (const [id, hello] of [...this.#connected]) {
+      if (this.#isForeign(hello)) this.#deps.disconnect(id, new HoldfastError('IO', 'the clusters differ'));
+    }
+  }
+
+  #foundCluster(): void {
+    const { self, peers, found } = this.#deps;
+    const [first] = peers.map(({ name }) => name).sort();
+    if (this.#founding !== undefined || !this.#mayFound || !canFound(this.#deps) || self.name !== first)
+      return;
+    const connected = [...this.#connected.values()];
+    // A voter has data that a new cluster would hide, even if its own has no majority. Any other process of a cluster
+    // must not prevent a founding (rule C15). If its cluster works, it has sent the record when it connected.
+    if (connected.some(({ cluster }) => cluster?.isVoter)) return;
+    const empty = connected.filter(({ clusterId }) => clusterId === zeroId);
+    const members = peers.flatMap(({ name, address }) => {
+      const hello = empty.find((other) => other.name === name && canFound(other));
+      const its = name === self.name ? this.#deps : hello;
+      return its === undefined ? [] : memberOf({ name, address, id: memberIdOf(its.incarnation) }, its.role);
+    });
+    const version = Math.min(...[this.#deps, ...empty].map(({ versions }) => versions.newest));
+    if (members.length === peers.length && witnessConflict(members) === undefined)
+      this.#setFounding(found(members, version));
+  }
+
+  /** Stores the record before it is used or sent, so that it survives a crash. */
+  #setFounding(founding: FoundingRecord): void {
+    const { versions } = this.#deps;
+    if (founding.version > versions.newest) throw versionError(founding.version, versions, 'the cluster');
+    this.#deps.store(founding);
+    this.#founding = founding;
+    this.#disconnectForeign();
+    this.admit();
+    this.#deps.founded(founding);
+  }
+}
+
+const canFound = ({ role, lostData }: Pick<Hello, 'role' | 'lostData'>): boolean =>
+  role !== 'replica' && !lostData;
+
+function foreign(hello: Hello, reason: string): Refusal {
+  return { code: 'FOREIGN', message: `peer ${hello.name} ${reason}` };
+}

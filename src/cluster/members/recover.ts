@@ -1,0 +1,158 @@
+/**
+ * `holdfast recover`: makes a new cluster of one surviving peer, after a majority of the members is lost
+ * (section 2.17). It works on the directory of the stopped peer.
+ */
+import { HoldfastError } from '../../errors.js';
+import { DirectoryLock } from '../../log/directory-lock.js';
+import { type FoundingRecord, Identity, shardDirectory } from '../../log/identity.js';
+import { LogFile } from '../../log/log-file.js';
+import { connectClient } from '../../net/status-client.js';
+import type { PeerCredentials } from '../../net/tls.js';
+import {
+  type Configuration,
+  encodeConfiguration,
+  type Member,
+  memberIdOf,
+} from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import { newestTime } from '../entry-payload.js';
+import { recoveredFounding, withOnlyVoter } from './founding.js';
+import { type ListedEntry, listEntries } from './log-listing.js';
+
+/** Options of {@link recoverCluster}. */
+export interface RecoverOptions extends PeerCredentials {
+  /** The directory of the surviving peer. */
+  readonly dir: string;
+  readonly name: string;
+  /** How long to wait for each of the other members. */
+  readonly timeoutMs: number;
+  /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
+  readonly members?: readonly Member[];
+  /**
+   * For some shards, the index of a log entry that ends or blocks each peer which applies it. This entry and all later
+   * ones of its shard are dropped.
+   */
+  readonly before?: ReadonlyMap<number, number> | undefined;
+}
+
+/** The end of a shard's log. */
+export interface RecoveredShard {
+  readonly shard: number;
+  readonly lastIndex: number;
+  /** When the leader appended the newest entry, or undefined if the log contains only a snapshot. */
+  readonly newestAt: Date | undefined;
+  /** The entries with requests that `before` has dropped. */
+  readonly dropped: readonly ListedEntry[];
+}
+
+/**
+ * Assigns a new cluster id to the directory. Its peer becomes the only voter. The other names remain members
+ * without a process: each takes its place when it starts with an empty directory.
+ *
+ * @throws HoldfastError `ERR` if a majority can still work; `IO`, `CORRUPT` or `FOREIGN` if the directory
+ * cannot be used. Nothing has changed then, unless a write failed. An interrupted call must be repeated.
+ */
+export async function recoverCluster(options: RecoverOptions): Promise<readonly RecoveredShard[]> {
+  const { dir, name } = options;
+  const lock = DirectoryLock.acquire(dir);
+  try {
+    const identity = Identity.open(dir, { name, isLossy: true });
+    const { founding } = identity;
+    if (founding === undefined) throw new HoldfastError('ERR', `${dir} belongs to no cluster`);
+    const previous = options.members ?? identity.members;
+    await refuseMajority(previous, options);
+    const id = memberIdOf(identity.incarnation);
+    // A survivor that was no member reports its address at its start.
+    const { address = '' } = previous.find((member) => member.name === name) ?? {};
+    const members = withOnlyVoter(previous, { name, address, id });
+    const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);
+    if (unknown !== undefined)
+      throw new HoldfastError('ERR', `${dir} has no shard ${unknown}: check --before`);
+    const shards = Array.from({ length: founding.shards }, (_, shard) =>
+      readEnd(dir, shard, founding, options.before?.get(shard)),
+    );
+    // The new id comes first: a log with a single voter must never meet the previous cluster.
+    identity.refound(recoveredFounding(founding, members), members);
+    for (const end of shards) changeMembers(dir, end, founding, { members, outgoing: [] });
+    identity.close(true);
+    return shards;
+  } finally {
+    lock.release();
+  }
+}
+
+/** Two clusters with the same data must not exist. */
+export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
+  const { name, timeoutMs } = options;
+  const others = members.filter((member) => member.name !== name && member.address !== '');
+  const replies = await Promise.all(
+    others.map(async (member) => {
+      try {
+        const client = await connectClient(member.address, options, timeoutMs);
+        await client.close();
+        return member.name;
+      } catch (error) {
+        if (error instanceof HoldfastError && error.code === 'IO') return undefined;
+        throw error;
+      }
+    }),
+  );
+  const up = replies.filter((found) => found !== undefined);
+  if (options.members !== undefined && up.length > 0) {
+    const text = `${up.join(', ')} can be reached, and may have newer data than the backup`;
+    throw new HoldfastError(
+      'ERR',
+      `${text}: stop all peers first, and recover a surviving peer if there is one`,
+    );
+  }
+  const voters = members.filter(({ id }) => id !== 0);
+  const running = voters.filter((voter) => voter.name === name || up.includes(voter.name));
+  if (up.length === 0 || running.length < majority(voters.length)) return;
+  const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
+  const witness = others.find((member) => member.isWitness && up.includes(member.name));
+  const hint = witness
+    ? `If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
+    : 'If the others have lost their data, stop them and repeat';
+  throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
+}
+
+/** Checks the log of a shard, and returns its end without the entries from `before` on. */
+function readEnd(
+  dir: string,
+  shard: number,
+  { logId }: FoundingRecord,
+  before: number | undefined,
+): RecoveredShard {
+  const { log, entries, mark } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
+  const lastIndex = before === undefined ? log.lastIndex : before - 1;
+  log.close();
+  if (lastIndex < mark.index || (before ?? 0) > log.lastIndex) {
+    const text = `the log of shard ${shard} in ${dir} does not contain entry ${before}`;
+    const reason =
+      lastIndex < mark.index
+        ? `the snapshot has applied all up to ${mark.index}`
+        : `it ends at ${log.lastIndex}`;
+    throw new HoldfastError('ERR', `${text}, because ${reason}. See its entries with --list`);
+  }
+  const time = newestTime(entries.slice(0, lastIndex - mark.index));
+  const dropped = listEntries(shard, entries.slice(lastIndex - mark.index));
+  return { shard, lastIndex, newestAt: time === undefined ? undefined : new Date(time.wallMs), dropped };
+}
+
+/** Writes the new members after `lastIndex`. This removes all later entries in the same step (rule R1). */
+function changeMembers(
+  dir: string,
+  { shard, lastIndex }: RecoveredShard,
+  { logId }: FoundingRecord,
+  configuration: Configuration,
+): void {
+  const { log, hardState } = LogFile.open(shardDirectory(dir, shard), { shard, clusterId: logId });
+  const entry = {
+    index: lastIndex + 1,
+    term: hardState.term,
+    kind: 'configuration',
+    data: encodeConfiguration(configuration),
+  } as const;
+  log.append([{ type: 'entry', entry }]);
+  log.close();
+}

@@ -1,0 +1,39 @@
+/**
+ * Decides when `open()` starts a peer once more, with a new incarnation. A member that has lost data repairs itself this
+ * way (rule C10): when the cluster works without it, it moves its old files away and copies the data. A process without
+ * a directory gets rid of the record of a cluster that has ended (rule C15).
+ */
+import type { HoldfastError } from '../../errors.js';
+import { codeOf } from '../../kinds.js';
+import type { CheckedOptions } from '../../options.js';
+
+/** Errors of a peer that may have lost acknowledged data. */
+const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);
+
+/** The message of a peer that has applied an entry which the leader lacks (rule P4). */
+export const LOST_COMMIT =
+  "this peer has writes that a majority has lost, as after a power failure with fsync: 'everysec'. " +
+  'When it is opened again, it copies the data from the others';
+
+/** One start of a peer within a call of `open()`. */
+export interface Attempt {
+  /** The part of `openTimeoutMs` that earlier attempts have left. */
+  readonly timeoutMs: number;
+  /** Why the data in the directory cannot be used. It is copied from the other peers. */
+  readonly lost?: HoldfastError;
+}
+
+/** Ends an attempt if its cluster has ended before this process had its data. It never reaches the application. */
+export class OrphanedError extends Error {}
+
+/** Returns the attempt that follows a failed one, or undefined if `open()` rejects with `error`. */
+export function nextAttempt(
+  { self, peers }: CheckedOptions,
+  failed: Attempt,
+  error: unknown,
+): Attempt | undefined {
+  if (error instanceof OrphanedError) return failed;
+  const isLost = LOST_CODES.has(codeOf(error)) && peers.some(({ name }) => name !== self.name);
+  if (!isLost || failed.lost !== undefined) return undefined;
+  return { ...failed, lost: error as HoldfastError };
+}

@@ -1,0 +1,153 @@
+/**
+ * Decides which process votes for each member (rules C4, C8 and C12). The leader of shard 0 asks this before each
+ * change. The results depend only on the configuration and on the processes that are connected now.
+ */
+import {
+  type Configuration,
+  copiesOf,
+  type Departure,
+  isNew,
+  type Member,
+  withoutVote,
+} from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import type { ConnectedPeer } from '../transport.js';
+import { memberOf, witnessConflict } from './witness-members.js';
+
+/** Departures that stay in the configuration although their processes are not connected. */
+const DEPARTURES_KEPT = 16;
+
+/** A running process, without the details of its connection. */
+export type RunningProcess = Pick<ConnectedPeer, 'id' | 'name' | 'address' | 'role' | 'runId'>;
+
+/** The members of a configuration and the running processes, as one process sees them at one moment. */
+export class Succession {
+  readonly #configuration: Configuration;
+  readonly #self: RunningProcess;
+  readonly #processes: readonly RunningProcess[];
+  readonly #hasData: (id: MemberId) => boolean;
+
+  /** @param hasData - Whether a process has almost the whole log. Only a leader knows it. */
+  constructor(
+    configuration: Configuration,
+    self: RunningProcess,
+    connected: Iterable<RunningProcess>,
+    hasData: (id: MemberId) => boolean,
+  ) {
+    this.#configuration = configuration;
+    this.#self = self;
+    this.#processes = [self, ...connected];
+    this.#hasData = hasData;
+  }
+
+  isRunning(id: MemberId): boolean {
+    return this.#processes.some((process) => process.id === id);
+  }
+
+  /** Returns the departure of a process, unless it has started again since. */
+  departureOf(id: MemberId): Departure | undefined {
+    const running = this.#processes.find((process) => process.id === id);
+    return this.#configuration.departures?.find((departure) => {
+      return departure.id === id && departure.runId === (running ?? departure).runId;
+    });
+  }
+
+  /**
+   * Returns the departures with a new one. A departure must stay for as long as its process runs. A new leader may not be
+   * connected to that process yet, so the newest ones stay in any case.
+   */
+  withDeparture(added: Departure): Departure[] {
+    const { departures = [] } = this.#configuration;
+    const kept = departures.filter(({ id }, at) => {
+      return id !== added.id && (at >= departures.length - DEPARTURES_KEPT || this.isRunning(id));
+    });
+    return [...kept, added];
+  }
+
+  /** Returns the process with this name that has the vote or may get it. */
+  processOf(name: string): Member | undefined {
+    const candidates = this.#candidates().filter((process) => process.name === name);
+    const voter = this.#configuration.members.find((member) => member.name === name);
+    return (
+      candidates.find(({ id }) => id === voter?.id) ??
+      candidates.find(({ id }) => this.#hasData(id)) ??
+      candidates[0]
+    );
+  }
+
+  /** Whether the vote of a member waits for a successor, because its process is gone or closes. */
+  isVacant({ id }: Member): boolean {
+    return !this.isRunning(id) || this.departureOf(id) !== undefined;
+  }
+
+  /** Returns the processes that can take the vote of a member as soon as they have the data. */
+  successorsOf(member: Member): Member[] {
+    return this.#candidates().filter((process) => {
+      return process.name === member.name && process.id !== member.id && mayVoteFor(process, member);
+    });
+  }
+
+  /**
+   * Returns the members after all steps that are possible now. `isOverdue` returns whether a spare should replace a
+   * member.
+   */
+  next(isOverdue: (member: Member) => boolean): readonly Member[] {
+    const filled = this.#configuration.members.reduce((members, member, at) => {
+      const changed = members.with(at, this.#voterOf(member));
+      return witnessConflict(changed) === undefined ? changed : members;
+    }, this.#configuration.members);
+    return this.#withoutDeparted(this.#withSpare(filled, isOverdue));
+  }
+
+  /** The processes that may get a vote. */
+  #candidates(): Member[] {
+    return this.#processes
+      .filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined)
+      .map((process) => memberOf(process, process.role));
+  }
+
+  /** C4: returns the process that should vote for a member, with its present name and address. */
+  #voterOf(member: Member): Member {
+    if (!this.isVacant(member)) return this.#candidates().find(({ id }) => id === member.id) ?? member;
+    return this.successorsOf(member).find(({ id }) => this.#hasData(id)) ?? member;
+  }
+
+  /** C8: returns the members, where a spare takes the place of one that is overdue. */
+  #withSpare(members: readonly Member[], isOverdue: (member: Member) => boolean): readonly Member[] {
+    const spares = this.#candidates().filter(({ id, name }) => {
+      return members.every((member) => member.name !== name) && this.#hasData(id);
+    });
+    for (const [at, member] of members.entries()) {
+      if (isNew(member) || !isOverdue(member)) continue;
+      const spare = spares.find(({ isWitness }) => isWitness === member.isWitness);
+      if (spare !== undefined) return members.with(at, spare);
+    }
+    return members;
+  }
+
+  /**
+   * C12: returns the members without the votes of closing processes that have no directory. Their logs end with them,
+   * so each later majority would otherwise need a process that never returns. If all running copies close, the leader
+   * stays the last voter. A witness then has no data to vote for, and would only prevent the next founding.
+   */
+  #withoutDeparted(members: readonly Member[]): readonly Member[] {
+    const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;
+    const hasHeir = copiesOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
+    const leaving = members.filter(({ id, isWitness }) => {
+      return hasHeir ? leaves(id) : id !== 0 && id !== this.#self.id && (leaves(id) || isWitness);
+    });
+    if (leaving.length === 0) return members;
+    const staying = members.filter((member) => member.id !== 0 && !leaving.includes(member));
+    const absent = staying.filter(({ id }) => !this.isRunning(id));
+    // Of three voters, one has crashed and another one closes. The two that stay would have no majority, so the absent
+    // one loses its vote in the same change. It gets the vote back when it returns.
+    if (staying.length - absent.length < majority(staying.length)) leaving.push(...absent);
+    return members.map((member) => (leaving.includes(member) ? withoutVote(member) : member));
+  }
+}
+
+/** W5: a witness never takes the vote of a copy by itself, because the cluster would have one copy less. */
+export function mayVoteFor(process: Pick<Member, 'isWitness'>, member: Member): boolean {
+  return !process.isWitness || member.isWitness === true || isNew(member);
+}

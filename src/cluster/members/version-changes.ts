@@ -1,0 +1,153 @@
+/**
+ * Raises the cluster version of one shard, on its leader (rule V4). Shard 0 decides, and the other shards follow
+ * it. The start of the rollback window is in the log. So the window continues across restarts and new leaders,
+ * also without directories.
+ */
+import { HoldfastError } from '../../errors.js';
+import { type VersionRange, versionError } from '../../log/entry-version.js';
+import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
+import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import { encodeTime } from '../entry-payload.js';
+import type { ShardId } from '../protocol.js';
+import type { GroupClock } from '../shard/group-clock.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { ConnectedPeer, Network } from '../transport.js';
+import type { MemberReply } from './member-changes.js';
+
+/** The cluster version as one peer sees it. See docs/compatibility.md. */
+export interface VersionStatus {
+  /** The version in use. Releases without it cannot join the cluster. */
+  readonly current: number;
+  /** The newest version that this process or a connected one supports. */
+  readonly available: number;
+  /** The peers that prevent the rise to `available`. Empty if this version is in use. */
+  readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
+  /** Unix time in milliseconds at which the rollback window ends. Missing if no window has begun. */
+  readonly rollbackUntilMs?: number;
+}
+
+/** Ends the rollback window. `without`: names of members that need not be connected. */
+export interface UpgradeRequest {
+  readonly action: 'upgrade';
+  readonly without: readonly string[];
+}
+
+/** Dependencies of {@link VersionChanges}. */
+export interface VersionChangesDeps {
+  readonly shard: ShardId;
+  readonly self: { readonly id: MemberId; readonly name: string };
+  /** The versions of this release. */
+  readonly versions: VersionRange;
+  readonly rollbackWindowMs: Milliseconds;
+  readonly host: Pick<ShardHost, 'leads' | 'applied' | 'raft'>;
+  readonly network: Pick<Network, 'connected' | 'members' | 'isUp'>;
+  readonly clock: Clock;
+  readonly groupClock: GroupClock;
+}
+
+/** See the comment at the top of the file. */
+export class VersionChanges {
+  readonly #deps: VersionChangesDeps;
+
+  constructor(deps: VersionChangesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Makes the next step, if there is one. */
+  tick(): void {
+    const { shard, host, network, versions } = this.#deps;
+    const current = host.raft.version;
+    // The keys of a snapshot can have an older version than its configuration.
+    if (current > versions.newest) throw versionError(current, versions, `shard ${shard}`);
+    if (!host.leads) return;
+    const decided = network.members === undefined ? current : versionOf(network.members);
+    if (shard === 0) this.#decide(current);
+    else if (decided > current) this.#propose({ current: decided });
+  }
+
+  /**
+   * Raises the version without the rollback window, on the leader of shard 0. Returns whether this shard has it.
+   *
+   * @throws HoldfastError `ERR` if a name in `without` is not a member.
+   */
+  upgrade(without: readonly string[]): MemberReply {
+    const { configuration } = this.#deps.host.raft.members;
+    const unknown = without.find((name) => configuration.members.every((member) => member.name !== name));
+    if (unknown !== undefined) throw new HoldfastError('ERR', `${unknown} is not a member`);
+    const { current, available, blockedBy } = this.status(without);
+    if (current === available) return { done: true, version: current };
+    if (blockedBy.length > 0)
+      return { done: false, reason: blockedBy.map(({ name, reason }) => `${name} ${reason}`).join('; ') };
+    if (available > versionOf(configuration)) this.#propose({ current: available });
+    return { done: false, reason: 'a majority has not stored the new version yet' };
+  }
+
+  /** Returns the applied version, and what prevents a higher one. */
+  status(without: readonly string[] = []): VersionStatus {
+    const { host, rollbackWindowMs } = this.#deps;
+    const configuration = host.raft.configurationAt(host.applied);
+    const current = versionOf(configuration);
+    const processes = this.#processes();
+    const available = Math.max(current, ...processes.map(({ newest }) => newest));
+    if (available === current) return { current, available, blockedBy: [] };
+    const older = processes.filter(({ newest }) => newest < available);
+    const absent = this.absentMembers().filter((name) => !without.includes(name));
+    const blockedBy = [
+      ...older.map(({ name }) => ({ name, reason: `runs a release without cluster version ${available}` })),
+      ...absent.map((name) => ({ name, reason: 'is not connected' })),
+    ];
+    const next = configuration.version?.next;
+    return {
+      current,
+      available,
+      blockedBy,
+      ...(next && { rollbackUntilMs: next.wallMs + rollbackWindowMs }),
+    };
+  }
+
+  /** Returns the names of the members that are not connected. They may return with any release. */
+  absentMembers(): string[] {
+    const { host, network, self } = this.#deps;
+    const { members } = host.raft.members.configuration;
+    return members.filter(({ id }) => id !== self.id && !network.isUp(id)).map(({ name }) => name);
+  }
+
+  /** Whether a new snapshot would have a higher version than the one at `index`. */
+  hasRisenSince(index: LogIndex): boolean {
+    const { raft, applied } = this.#deps.host;
+    const configuration = raft.configurationAt(applied);
+    if (versionOf(configuration) <= versionOf(raft.configurationAt(index))) return false;
+    // The state machine skips configurations, so it has the version only after another entry.
+    return configuration === raft.configurationAt(applied - 1);
+  }
+
+  /** Begins, cancels or ends the rollback window. */
+  #decide(current: number): void {
+    const { host, groupClock, rollbackWindowMs } = this.#deps;
+    const next = host.raft.members.configuration.version?.next;
+    const version = Math.min(...this.#processes().map(({ newest }) => newest));
+    if (next !== undefined && version < next.version) this.#propose({ current });
+    else if (version > current && this.absentMembers().length === 0) {
+      const { groupMs, wallMs } = groupClock.read();
+      if (next === undefined) this.#propose({ current, next: { version, groupMs, wallMs } });
+      else if (groupMs - next.groupMs >= rollbackWindowMs) this.#propose({ current: next.version });
+    }
+  }
+
+  /** Does nothing during another change (rule C2). The next tick of the host stores and sends the entries. */
+  #propose(version: ClusterVersion): void {
+    const { host, clock, groupClock } = this.#deps;
+    const { configuration } = host.raft.members;
+    if (configuration.outgoing.length > 0) return;
+    if (typeof host.raft.change(clock.now(), { ...configuration, version }) !== 'number') return;
+    // An idle shard also needs an entry with this version and time.
+    host.raft.propose(clock.now(), encodeTime(version.current, groupClock.read()));
+  }
+
+  /** This process and the connected ones. Replicas count, because they also execute the log. */
+  #processes(): Pick<ConnectedPeer, 'name' | 'newest'>[] {
+    const { self, versions, network } = this.#deps;
+    return [{ name: self.name, newest: versions.newest }, ...network.connected.values()];
+  }
+}

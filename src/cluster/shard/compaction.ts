@@ -1,0 +1,83 @@
+/**
+ * Decides which part of the log a leader keeps for its followers after a snapshot, and when it slows writes
+ * down for them.
+ */
+import { copiesOf, witnessOf } from '../../raft/configuration.js';
+import type { Raft } from '../../raft/raft.js';
+import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+
+/** For each follower, the index of the last snapshot that was sent over its current connection. */
+export type SentSnapshots = ReadonlyMap<MemberId, LogIndex>;
+
+/**
+ * Largest size of the log that is kept for a follower. A follower that lags further needs another snapshot.
+ */
+const KEPT_BYTES_MAX = 256 * 1024 * 1024;
+/** Writes slow down so that a follower has at least this time to catch up before the limit is reached. */
+const CATCH_UP_MS = 10_000;
+/** The lowest rate of writes while a follower lags, in bytes per millisecond. */
+const RATE_MIN = 1024;
+
+/** Returns the positions of the followers that follow the log or were sent a snapshot. */
+function positions(raft: Pick<Raft, 'followers'>, sent: SentSnapshots): LogIndex[] {
+  return raft
+    .followers()
+    .flatMap(({ id, state, match }) => (state === 'replicate' ? match : (sent.get(id) ?? [])));
+}
+
+/**
+ * Returns the index up to which the log can be compacted after a durable snapshot at `mark`. The log keeps
+ * the newest entries for followers that are disconnected for a short time. It also keeps what connected
+ * followers need after the snapshot that they were sent.
+ */
+export function compactIndex(
+  raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
+  mark: SnapshotMark,
+  logBytesMax: number,
+  sent: SentSnapshots,
+): LogIndex {
+  const needed = Math.min(raft.lowestIndexWithin(mark.index, logBytesMax / 4), ...positions(raft, sent));
+  return Math.max(needed, raft.lowestIndexWithin(mark.index, Math.max(logBytesMax, KEPT_BYTES_MAX)));
+}
+
+/**
+ * Returns how many bytes a leader may append in a millisecond. The rate falls when a follower with a sent
+ * snapshot lags by more than half the limit. At full speed, it would need one snapshot after another.
+ */
+export function writeRate(
+  raft: Pick<Raft, 'followers' | 'bytesAfter'>,
+  sent: SentSnapshots,
+  bytesMax = KEPT_BYTES_MAX,
+): number {
+  if (sent.size === 0) return Number.POSITIVE_INFINITY;
+  const lagging = raft.followers().filter(({ id }) => sent.has(id));
+  const behind = Math.max(
+    0,
+    ...positions({ followers: () => lagging }, sent).map((at) => raft.bytesAfter(at)),
+  );
+  if (behind < bytesMax / 2) return Number.POSITIVE_INFINITY;
+  return Math.max(RATE_MIN, (bytesMax - behind) / CATCH_UP_MS);
+}
+
+/** W3: returns the size of the newest entries that a witness keeps. `logBytesMax` is `snapshotLogBytes`. */
+export function witnessBytes(logBytesMax: number): number {
+  return 2 * logBytesMax;
+}
+
+/**
+ * Returns the {@link writeRate} that suits all followers. W3: it also falls before a connected copy lags by more
+ * than the witness keeps. Otherwise only the leader would have some acknowledged writes.
+ */
+export function lowestWriteRate(
+  raft: Pick<Raft, 'followers' | 'bytesAfter' | 'members'>,
+  sent: SentSnapshots,
+  logBytesMax: number,
+): number {
+  const rate = writeRate(raft, sent);
+  const { configuration } = raft.members;
+  if (witnessOf(configuration) === undefined) return rate;
+  const copies = copiesOf(configuration);
+  const following = raft.followers().filter(({ id, state }) => state === 'replicate' && copies.includes(id));
+  const matches = new Map(following.map(({ id, match }) => [id, match]));
+  return Math.min(rate, writeRate(raft, matches, witnessBytes(logBytesMax)));
+}

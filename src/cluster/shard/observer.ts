@@ -1,0 +1,77 @@
+/** Observes the leaders of one shard, and reports changes as events. It does no I/O. */
+import type { MemberId, RaftStatus, Term } from '../../raft/types.js';
+import type { HostEvent, ShardId } from '../protocol.js';
+
+/** The host calls {@link Observer.tick} with each maintenance. After a longer gap, this process was suspended. */
+const SUSPENDED_MS = 600;
+
+/** All times are from the lease clock. */
+export class Observer {
+  readonly #shard: ShardId;
+  readonly #emit: (event: HostEvent) => void;
+  #role: RaftStatus['role'] = 'follower';
+  #leader: MemberId = 0;
+  #term: Term = 0;
+  /** The newest term in which an entry was applied. */
+  #servedTerm: Term = 0;
+  /** When the leader of that term was last heard. 0 if not since the start of this process. */
+  #servedAtMs = 0;
+  #tickedAtMs = 0;
+
+  constructor(shard: ShardId, emit: (event: HostEvent) => void) {
+    this.#shard = shard;
+    this.#emit = emit;
+  }
+
+  /**
+   * Called often, and before events at `nowMs` are reported. The time of a suspension does not count as
+   * silence.
+   */
+  tick(nowMs: number): void {
+    const gapMs = nowMs - this.#tickedAtMs;
+    if (this.#servedAtMs > 0 && gapMs > SUSPENDED_MS) this.#servedAtMs += gapMs;
+    this.#tickedAtMs = nowMs;
+  }
+
+  /** The leader of this term was heard, or this peer is the leader and in contact with a quorum. */
+  heard(term: Term, nowMs: number): void {
+    // A snapshot can contain all entries.
+    if (this.#servedTerm === 0) this.#servedTerm = term;
+    if (term === this.#servedTerm) this.#servedAtMs = nowMs;
+  }
+
+  /** Returns the milliseconds since the leader was heard. */
+  silentMs(nowMs: number): number {
+    return this.#servedAtMs === 0 ? 0 : Math.max(0, nowMs - this.#servedAtMs);
+  }
+
+  /** Handles a new status. Returns whether requests now go to another leader. */
+  status(status: RaftStatus): boolean {
+    const changed = status.leader !== this.#leader || status.term !== this.#term;
+    if (status.role !== this.#role) {
+      this.#role = status.role;
+      this.#emit({ event: 'role', shard: this.#shard, role: status.role, term: status.term });
+    }
+    if (status.leader !== this.#leader) {
+      this.#leader = status.leader;
+      this.#emit({ event: 'leader', shard: this.#shard, leader: status.leader, term: status.term });
+    }
+    this.#term = status.term;
+    return changed;
+  }
+
+  /**
+   * An entry of this term was applied, so its leader is serving. `live`: this peer had already applied all
+   * earlier entries.
+   */
+  applied(term: Term, nowMs: number, live: boolean): void {
+    if (term <= this.#servedTerm) return;
+    this.#servedTerm = term;
+    if (term !== this.#term) return;
+    if (live && this.#servedAtMs > 0) {
+      const unavailableMs = Math.round(this.silentMs(nowMs));
+      this.#emit({ event: 'failover', shard: this.#shard, leader: this.#leader, term, unavailableMs });
+    }
+    this.#servedAtMs = nowMs;
+  }
+}

@@ -1,0 +1,182 @@
+/** The writes and read barriers of this process in one shard: sends them to the leader, repeats and ends them. */
+import type { Milliseconds, ReadState } from '../../raft/types.js';
+import { decodeOutcomes } from '../entry-payload.js';
+import { Barriers } from './barriers.js';
+import type { Proposals } from './proposals.js';
+import { type Abandoned, Inquiries } from './session.js';
+import type { ShardHostDeps } from './shard-host.js';
+
+/** After this time without a reply, a read barrier requests the index again. */
+const READ_STALL_MS = 1_000;
+/** How often an idle session reports that it is in use, so that it does not expire. */
+const TOUCH_EVERY_MS = 120_000;
+
+/** See the comment at the top of the file. After each call, the host handles proposals and the output of Raft. */
+export class OwnRequests {
+  readonly #deps: ShardHostDeps;
+  readonly #proposals: Proposals;
+  readonly #barriers: Barriers;
+  readonly #inquiries = new Inquiries();
+  #requestedAtMs = 0;
+
+  /** @param proposals - Receives the session runs while this peer is the leader. */
+  constructor(deps: ShardHostDeps, proposals: Proposals) {
+    this.#deps = deps;
+    this.#proposals = proposals;
+    this.#barriers = new Barriers(deps.clock.random32() * 2 ** 16);
+  }
+
+  /** When the next call is overdue. */
+  get deadlineMs(): Milliseconds {
+    return Math.min(this.#deps.session.deadlineMs, this.#barriers.deadlineMs);
+  }
+
+  /** Whether the leader or a full queue has refused something, which the next {@link tick} sends again. */
+  get needsRetry(): boolean {
+    const { session, raft } = this.#deps;
+    return (session.unsent || this.#barriers.needsRequest) && raft.status().leader !== 0;
+  }
+
+  /** Adds a request chunk. */
+  add(count: number, requests: Uint8Array): void {
+    const { clock, session, timeoutMs } = this.#deps;
+    const now = clock.now();
+    if (session.pending === 0) this.#inquiries.restart(now);
+    session.add(count, requests, now + timeoutMs);
+    if (!this.failIfIsolated()) this.#sendRequests(now);
+  }
+
+  withdraw(ids: readonly number[]): void {
+    this.#abandoned(this.#deps.session.withdraw(ids));
+  }
+
+  addBarrier(): void {
+    this.#barriers.add(this.#deps.clock.now() + this.#deps.timeoutMs);
+    if (!this.failIfIsolated()) this.#requestBarrier();
+  }
+
+  /** Handles the leader's replies to read barriers. */
+  onReads(reads: readonly ReadState[]): void {
+    for (const { id, index } of reads) this.#barriers.onReply(id, index);
+    this.endBarriers();
+  }
+
+  /** The leader or the connection to it changed. */
+  resend(): void {
+    const now = this.#deps.clock.now();
+    this.#deps.session.resend();
+    this.#inquiries.restart(now);
+    this.#sendRequests(now);
+    this.#barriers.reset();
+    this.#requestBarrier();
+  }
+
+  /** With `failFast`, rejects all calls of an isolated peer. Returns whether it did. */
+  failIfIsolated(): boolean {
+    if (!this.#deps.failFast || !this.#deps.raft.isolated) return false;
+    this.#expire(Number.POSITIVE_INFINITY, 'NO_QUORUM', 'no majority of the peers can be reached');
+    return true;
+  }
+
+  /** `silentMs`: the time since the leader was heard. */
+  tick(now: Milliseconds, silentMs: Milliseconds): void {
+    const { session, raft, timeoutMs } = this.#deps;
+    const { role, leader } = raft.status();
+    if (now >= this.deadlineMs) {
+      const code = leader === 0 || silentMs > timeoutMs / 2 ? 'NO_QUORUM' : 'TIMEOUT';
+      this.#expire(now, code, `no leader confirmed the read within ${timeoutMs} ms`);
+    }
+    // Each inquiry is a log entry. A leader needs none, because its own requests cannot be lost.
+    if (role !== 'leader' && session.awaited && this.#inquiries.due(now))
+      this.#sendControl(session.inquiry());
+    if (role !== 'leader') this.#repeatBarrier(now);
+    if (session.unsent) this.#sendRequests(now);
+    else if (session.needsTouch(now, TOUCH_EVERY_MS)) this.#sendControl(session.touch(now));
+    this.#requestBarrier();
+  }
+
+  /** Rejects the calls with a deadline up to `untilMs`. `message` is for reads. */
+  #expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT', message: string): void {
+    const { session, post, shard } = this.#deps;
+    this.#abandoned(session.expire(untilMs, code));
+    const count = this.#barriers.takeExpired(untilMs);
+    if (count > 0) post({ type: 'barriers', shard, count, failure: { code, message } });
+  }
+
+  /** Request ids depend on the current session, and an outcome can start a new one. */
+  outcomes(outcomes: Buffer | undefined): void {
+    if (outcomes === undefined || outcomes.length === 0) return;
+    const { session, post } = this.#deps;
+    const base = session.requestIdOf(0);
+    const { id, pending } = session;
+    const abandoned: Abandoned[] = [];
+    for (const outcome of decodeOutcomes(outcomes)) {
+      // The remaining sequence numbers belong to the previous session.
+      if (session.id !== id) break;
+      abandoned.push(...session.settle(outcome));
+    }
+    if (session.pending < pending) this.#inquiries.restart(this.#deps.clock.now());
+    post({ type: 'outcomes', shard: this.#deps.shard, base, outcomes });
+    this.#abandoned(abandoned);
+    if (session.unsent) this.#sendRequests(this.#deps.clock.now());
+  }
+
+  #abandoned(abandoned: readonly Abandoned[]): void {
+    if (abandoned.length > 0) this.#deps.post({ type: 'abandoned', shard: this.#deps.shard, abandoned });
+  }
+
+  #sendRequests(now: Milliseconds): void {
+    const { session, transport } = this.#deps;
+    const { role, leader, id } = this.#deps.raft.status();
+    this.#abandoned(session.renew(now));
+    if (role !== 'leader' && (leader === 0 || !transport.isUp(leader))) return;
+    while (session.unsent) {
+      const hasCapacity = role === 'leader' ? !this.#proposals.full : transport.hasCapacity(leader);
+      if (!hasCapacity) break;
+      const runs = session.takeRuns(now);
+      const taken = role === 'leader' ? this.#proposals.add(id, runs) : transport.propose(leader, runs);
+      if (!taken) {
+        session.unsend();
+        break;
+      }
+    }
+  }
+
+  /** Sends a run that needs no outcome. */
+  #sendControl(run: Uint8Array): void {
+    const { role, leader, id } = this.#deps.raft.status();
+    if (role === 'leader') {
+      this.#proposals.add(id, [run]);
+    } else if (leader !== 0 && this.#deps.transport.isUp(leader)) {
+      this.#deps.transport.propose(leader, [run]);
+    }
+  }
+
+  #requestBarrier(): void {
+    const { role, leader } = this.#deps.raft.status();
+    if (role !== 'leader' && leader === 0) return;
+    const id = this.#barriers.nextRequest();
+    if (id === undefined) return;
+    this.#requestedAtMs = this.#deps.clock.now();
+    this.#deps.raft.readIndex(this.#requestedAtMs, id);
+  }
+
+  /**
+   * The request or its reply may be lost. The copy has the same id, so the reply to the first request still
+   * counts if it is only late. With a new id, no read would end on a network that needs more than `READ_STALL_MS`.
+   */
+  #repeatBarrier(now: Milliseconds): void {
+    const id = this.#barriers.requested;
+    if (id === undefined || now - this.#requestedAtMs <= READ_STALL_MS) return;
+    this.#requestedAtMs = now;
+    this.#deps.raft.readIndex(now, id);
+  }
+
+  /** Ends the barriers for which enough entries are applied. */
+  endBarriers(): void {
+    const count = this.#barriers.takePassed(this.#deps.machine.applied);
+    if (count === 0) return;
+    this.#deps.post({ type: 'barriers', shard: this.#deps.shard, count, failure: undefined });
+    this.#requestBarrier();
+  }
+}

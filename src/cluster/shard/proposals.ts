@@ -1,0 +1,92 @@
+/**
+ * The session runs that a leader has received and not appended yet. While few entries are in progress, runs
+ * are appended at once. Otherwise they wait until an entry is committed, and then share the next one.
+ */
+import type { MemberId } from '../../raft/types.js';
+
+/** With this number of entries in progress, runs wait. */
+const ENTRIES_UNDER_WAY_MAX = 4;
+/** Size of an entry, unless a single run is larger. */
+const ENTRY_BYTES_MAX = 256 * 1024;
+/** Size of the waiting runs above which further ones are refused. */
+const GATHERED_BYTES_MAX = 32 * 1024 * 1024;
+
+/** The session runs that wait for an entry. */
+export class Proposals {
+  /**
+   * The runs of each sender, in the order of their turns. So a process that sends much does not delay the
+   * others.
+   */
+  readonly #runs = new Map<MemberId, Uint8Array[]>();
+  #bytes = 0;
+
+  /** Whether any runs wait. */
+  get waiting(): boolean {
+    return this.#runs.size > 0;
+  }
+
+  /** The members with runs that wait. */
+  get senders(): Iterable<MemberId> {
+    return this.#runs.keys();
+  }
+
+  /** Whether further runs are refused. */
+  get full(): boolean {
+    return this.#bytes > GATHERED_BYTES_MAX;
+  }
+
+  /** Adds runs. Returns false if it is {@link full}, without adding any. */
+  add(from: MemberId, runs: readonly Uint8Array[]): boolean {
+    if (this.full) return false;
+    if (runs.length > 0) this.#runs.set(from, [...(this.#runs.get(from) ?? []), ...runs]);
+    for (const run of runs) this.#bytes += run.byteLength;
+    return true;
+  }
+
+  /**
+   * Returns the runs for the next entry, or none while enough entries are in progress. They remain until
+   * {@link taken}.
+   */
+  next(entriesUnderWay: number): readonly Uint8Array[] {
+    if (entriesUnderWay >= ENTRIES_UNDER_WAY_MAX) return [];
+    const runs: Uint8Array[] = [];
+    let bytes = 0;
+    for (const run of this.#inTurns()) {
+      if (bytes > 0 && bytes + run.byteLength > ENTRY_BYTES_MAX) break;
+      runs.push(run);
+      bytes += run.byteLength;
+    }
+    return runs;
+  }
+
+  /** Yields one run of each sender, then the next one of each. */
+  *#inTurns(): Generator<Uint8Array> {
+    const queues = [...this.#runs.values()];
+    for (let at = 0; queues.some((runs) => at < runs.length); at++) {
+      for (const runs of queues) {
+        const run = runs[at];
+        if (run !== undefined) yield run;
+      }
+    }
+  }
+
+  /** Removes the first `count` runs, which an entry now contains. */
+  taken(count: number): void {
+    for (let i = 0; i < count; i++) {
+      const [next] = this.#runs;
+      if (next === undefined) return;
+      const [from, runs] = next;
+      this.#bytes -= runs.shift()?.byteLength ?? 0;
+      this.#runs.delete(from);
+      if (runs.length > 0) this.#runs.set(from, runs);
+    }
+  }
+
+  /** Removes all runs. Returns the members that sent them. */
+  drop(): ReadonlySet<MemberId> {
+    const senders = new Set(this.#runs.keys());
+    this.#runs.clear();
+    this.#bytes = 0;
+    return senders;
+  }
+}

@@ -1,0 +1,555 @@
+/**
+ * One shard on one peer. Runs on the worker thread of the shard and never blocks.
+ *
+ *     requests, messages, ticks  ->  Raft  ->  Ready: lease, messages, log, apply, reads
+ */
+import { type Configuration, votersOf } from '../../raft/configuration.js';
+import type { Raft } from '../../raft/raft.js';
+import type {
+  Entry,
+  LogIndex,
+  MemberId,
+  Message,
+  Milliseconds,
+  Persist,
+  RaftStatus,
+  Ready,
+  SnapshotMark,
+} from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import {
+  COMPARE_EVERY_ENTRIES,
+  Comparisons,
+  type DigestReport,
+  DivergenceError,
+  lostEntryError,
+} from '../comparison.js';
+import { encodeComparison, isComparison, newestTime, timeOf } from '../entry-payload.js';
+import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
+import type { FromWorker, HostStatus, ShardId } from '../protocol.js';
+import type { SnapshotState } from '../snapshot/snapshot-store.js';
+import type { ShardTransport } from '../transport.js';
+import type { Alarm } from '../worker/alarm.js';
+import { Applier } from './applier.js';
+import { compactIndex, lowestWriteRate, type SentSnapshots } from './compaction.js';
+import { Evictions } from './evictions.js';
+import type { GroupClock } from './group-clock.js';
+import { Observer } from './observer.js';
+import { OwnRequests } from './own-requests.js';
+import { Proposals } from './proposals.js';
+import type { Session } from './session.js';
+import type { ShardLog } from './shard-log.js';
+import type { StateMachine } from './state-machine.js';
+
+/** The time between two checks whether the group clock needs an entry (rule D3). It depends on the next expiry. */
+const CLOCK_CHECK_MS = { min: 20, max: 400 } as const;
+/** How soon work is tried again that waits for a queue or a transfer. These can end without an event. */
+const RETRY_MS = 10;
+
+/** Dependencies of a {@link ShardHost}. */
+export interface ShardHostDeps {
+  readonly shard: ShardId;
+  readonly raft: Raft;
+  readonly machine: StateMachine;
+  readonly session: Session;
+  readonly log: ShardLog;
+  readonly transport: ShardTransport;
+  readonly clock: Clock;
+  readonly alarm: Pick<Alarm, 'set' | 'changed'>;
+  /** Also used by `raft`, for the times in entries and heartbeats. */
+  readonly groupClock: GroupClock;
+  readonly post: (message: FromWorker) => void;
+  /** For the application's thread: until when the memory of each shard is known to be complete. */
+  readonly freshness: Float64Array;
+  /** How long a request may wait for its outcome. */
+  readonly timeoutMs: Milliseconds;
+  /** Whether calls are rejected at once while this peer is isolated. */
+  readonly failFast: boolean;
+  /** Called for followers that need a snapshot. */
+  readonly sendSnapshot: (to: MemberId) => void;
+  /** Runs a callback. An exception faults the store. */
+  readonly guard: (work: () => void) => void;
+}
+
+/** See the comment at the top of the file. */
+export class ShardHost {
+  readonly shard: ShardId;
+  readonly raft: Raft;
+  readonly #deps: ShardHostDeps;
+  readonly #clock: Clock;
+  readonly #groupClock: GroupClock;
+  readonly #proposals = new Proposals();
+  readonly #own: OwnRequests;
+  readonly #evictions: Evictions;
+  readonly #observer: Observer;
+  readonly #applier: Applier;
+  #flushing = false;
+  #processing = false;
+  #caughtUp = false;
+  #stopped = false;
+  /**
+   * The commit index of the first heartbeat with `leased: true`. It covers every earlier acknowledged write.
+   */
+  #catchUpIndex: number | undefined;
+  readonly #startedAtMs: Milliseconds;
+  /** The newest entry proposed by this peer in this term. */
+  #proposedIndex = 0;
+  /** The newest entry at which peers compare digests. */
+  #comparedIndex = 0;
+  readonly #comparisons = new Comparisons();
+  #retryAtMs = Number.POSITIVE_INFINITY;
+  /** When this leader checks the group clock. */
+  #clockAtMs = 0;
+  /** Bytes per millisecond that this leader may append, and when it may append the next entry. */
+  #writeRate = Number.POSITIVE_INFINITY;
+  #writeAtMs = 0;
+  /** The published end of the lease, or 0. */
+  #leaseUntilMs: Milliseconds = 0;
+
+  constructor(deps: ShardHostDeps) {
+    this.shard = deps.shard;
+    this.raft = deps.raft;
+    this.#deps = deps;
+    this.#clock = deps.clock;
+    this.#startedAtMs = deps.clock.now();
+    this.#groupClock = deps.groupClock;
+    this.#own = new OwnRequests(deps, this.#proposals);
+    this.#evictions = new Evictions(deps.machine);
+    this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
+    this.#applier = new Applier({
+      clock: deps.clock,
+      machine: deps.machine,
+      session: () => deps.session.id,
+      onEntry: (entry) => this.#entryApplied(entry),
+      onApplied: (outcomes) => this.#applied(outcomes),
+      guard: deps.guard,
+    });
+    deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
+  }
+
+  /** Whether this peer has caught up since it started. */
+  get ready(): boolean {
+    return this.#caughtUp;
+  }
+
+  /** The index of the last applied entry. */
+  get applied(): number {
+    return this.#deps.machine.applied;
+  }
+
+  /** When {@link tick} has to be called. */
+  get wakeAt(): Milliseconds {
+    const clockAtMs = this.leads ? this.#clockAtMs : Number.POSITIVE_INFINITY;
+    return Math.min(this.raft.wakeAt, this.#own.deadlineMs, this.#retryAtMs, clockAtMs);
+  }
+
+  /** Called at {@link wakeAt}, and with each maintenance. */
+  tick(): void {
+    if (this.#stopped) return;
+    const now = this.#clock.now();
+    this.#observer.tick(now);
+    this.raft.tick(now);
+    this.#retryAtMs = Number.POSITIVE_INFINITY;
+    this.#own.failIfIsolated();
+    this.#own.tick(now, this.#observer.silentMs(now));
+    this.#tickClock(now);
+    this.#reportLosses();
+    const index = this.#applier.takeSlow(now);
+    if (index !== undefined)
+      this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
+    // The other peers commit without this peer's disk, so one of them can lead.
+    if (this.#deps.log.full && this.leads) this.transfer(undefined);
+    if (this.#proposals.waiting) this.#scheduleFlush();
+    this.#processReady();
+  }
+
+  /** Handles a Raft message. */
+  message(message: Message): void {
+    if (this.#stopped) return;
+    const now = this.#clock.now();
+    this.#observer.tick(now);
+    this.#observeLeader(message, now);
+    this.raft.step(now, message);
+    this.#processReady();
+  }
+
+  /** The connections to a peer are established. */
+  peerUp(peer: MemberId): void {
+    if (this.#stopped) return;
+    this.raft.peerUp(this.#clock.now(), peer);
+    if (peer === this.raft.status().leader) this.#leaderChanged();
+    this.#processReady();
+  }
+
+  /** The connections to a peer are closed. */
+  peerDown(peer: MemberId): void {
+    if (this.#stopped) return;
+    this.raft.peerDown(this.#clock.now(), peer);
+    this.#own.failIfIsolated();
+    this.#processReady();
+  }
+
+  /** Accepts requests of this process. */
+  requests(count: number, requests: Uint8Array): void {
+    if (this.#stopped) return;
+    this.#own.add(count, requests);
+    this.#flushNew();
+  }
+
+  /** Callers in this process cancelled these requests. */
+  withdraw(ids: readonly number[]): void {
+    if (!this.#stopped) this.#own.withdraw(ids);
+  }
+
+  /** Accepts session runs of another process. */
+  proposal(from: MemberId, runs: readonly Uint8Array[]): void {
+    if (this.#stopped) return;
+    if (this.raft.status().role !== 'leader' || !this.#proposals.add(from, runs)) {
+      this.#deps.transport.refuse(from);
+      return;
+    }
+    this.#flushNew();
+  }
+
+  /** A leader refused the runs of this process. They are sent again at the next tick. */
+  refused(from: MemberId): void {
+    if (from === this.raft.status().leader) this.#deps.session.resend();
+    this.#setAlarm();
+  }
+
+  /** Starts a read barrier for the application. */
+  barrier(): void {
+    if (this.#stopped) return;
+    this.#own.addBarrier();
+    this.#processReady();
+  }
+
+  /**
+   * Transfers leadership to `to`, or to the follower with the longest log. Returns whether a transfer
+   * started.
+   */
+  transfer(to: MemberId | undefined): boolean {
+    const target = to ?? heirOf(this.raft);
+    const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target);
+    this.#processReady();
+    return begun;
+  }
+
+  /** Changes the members, if this peer leads the shard (rule C1). */
+  change(next: Configuration): void {
+    this.raft.change(this.#clock.now(), next);
+    this.#processReady();
+  }
+
+  /** Replaces the members without a majority. See {@link Raft.recover}. */
+  recover(configuration: Configuration): boolean {
+    const isDone = this.raft.recover(this.#clock.now(), configuration);
+    this.#processReady();
+    return isDone;
+  }
+
+  get leads(): boolean {
+    return this.raft.status().role === 'leader';
+  }
+
+  /** Resigns at once. */
+  stepDown(reason: string): void {
+    this.raft.stepDown(this.#clock.now(), reason);
+    this.#processReady();
+  }
+
+  /** Campaigns at once. Used in a new cluster, to distribute the leaders. */
+  campaign(): void {
+    this.raft.campaign(this.#clock.now());
+    this.#processReady();
+  }
+
+  /** Handles a digest report. `differs` and `lost` fault the store, other reports are for the leader. */
+  compared(from: MemberId, report: DigestReport): void {
+    const { id, role } = this.raft.status();
+    const voters = votersOf(this.raft.members.configuration);
+    if (report.lost) throw lostEntryError(this.shard, report.index);
+    if (report.differs) throw new DivergenceError(this.shard, report.index);
+    if (role !== 'leader') return;
+    for (const member of this.#comparisons.add(from, report, voters)) {
+      if (member === id) throw new DivergenceError(this.shard, report.index);
+      this.#deps.transport.report(member, { ...report, differs: true });
+    }
+  }
+
+  /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
+  holdApply(): Promise<void> {
+    return this.#applier.hold();
+  }
+
+  /** Ends one {@link holdApply}. */
+  releaseApply(): void {
+    this.#applier.release();
+    this.#processReady();
+  }
+
+  /** Whether an entry is being executed. Meanwhile the state belongs to no single index. */
+  get applying(): boolean {
+    return this.#applier.executing;
+  }
+
+  /**
+   * The snapshot of a leader is loaded into the keyspace. The caller has held {@link holdApply} since before
+   * it accepted the snapshot.
+   */
+  snapshotLoaded(
+    mark: SnapshotMark,
+    { time, configuration }: Pick<SnapshotState, 'time' | 'configuration'>,
+  ): void {
+    this.#groupClock.observeEntry(time);
+    this.#applier.drop(mark.index);
+    this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
+    const { machine, session } = this.#deps;
+    session.entriesSkipped();
+    if (session.pending > 0) this.#own.outcomes(machine.remembered(session.id, session.firstPendingSeq));
+    this.#observeReady();
+    this.#own.endBarriers();
+    this.#setAlarm();
+  }
+
+  /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
+  compact(mark: SnapshotMark, logBytesMax: number, sent: SentSnapshots): void {
+    const index = compactIndex(withoutReplicas(this.raft, this.#deps.transport), mark, logBytesMax, sent);
+    for (const part of [this.raft, this.#deps.machine]) part.compact(index);
+  }
+
+  /** Slows writes down while a follower lags. See {@link lowestWriteRate}. */
+  limitWrites(sent: SentSnapshots, logBytesMax: number): void {
+    this.#writeRate = lowestWriteRate(withoutReplicas(this.raft, this.#deps.transport), sent, logBytesMax);
+  }
+
+  /** Returns the state of this shard. */
+  status(): Omit<HostStatus, 'version' | 'standing' | 'revision' | 'hasMajority'> {
+    const now = this.#clock.now();
+    const status = this.raft.status();
+    return {
+      ...status,
+      shard: this.shard,
+      leased: this.#leaseUntilMs > now,
+      ready: this.#caughtUp,
+      silentMs: status.role === 'leader' ? 0 : this.#observer.silentMs(now),
+      logBytes: this.#deps.log.bytes,
+      snapshotIndex: this.#deps.log.mark.index,
+      ...votersStatus(this.raft),
+    };
+  }
+
+  /** Whether requests of this process have no outcome yet. */
+  get hasPending(): boolean {
+    return this.#deps.session.pending > 0;
+  }
+
+  /** Stops this host. The application's thread rejects the pending calls. */
+  stop(): void {
+    if (this.#stopped) return;
+    this.#stopped = true;
+    this.#deps.machine.publishLease(0);
+    this.#deps.machine.publishReady(false);
+  }
+
+  #processReady(): void {
+    if (this.#processing || this.#stopped) return;
+    this.#processing = true;
+    try {
+      for (;;) {
+        const ready = this.raft.ready(this.#clock.now());
+        if (ready === undefined) break;
+        this.#handleReady(ready);
+      }
+      this.#publishFreshness();
+      this.#observeReady();
+      this.#setAlarm();
+    } finally {
+      this.#processing = false;
+    }
+  }
+
+  #setAlarm(): void {
+    const retries = this.#proposals.waiting || this.#own.needsRetry;
+    this.#retryAtMs = retries
+      ? Math.min(this.#retryAtMs, this.#clock.now() + RETRY_MS)
+      : Number.POSITIVE_INFINITY;
+    this.#deps.alarm.set(this.wakeAt);
+  }
+
+  #handleReady(ready: Ready): void {
+    if (ready.leaseUntil !== undefined) {
+      this.#leaseUntilMs = ready.leaseUntil;
+      this.#deps.machine.publishLease(ready.leaseUntil);
+      this.#observeReady();
+    }
+    if (ready.status !== undefined) this.#statusChanged(ready.status);
+    for (const message of ready.messages) this.#deps.transport.message(message);
+    if (ready.persist !== undefined) {
+      const time = newestTime(ready.persist.entries);
+      if (time !== undefined) this.#groupClock.observeEntry(time);
+      this.#deps.log.append(ready.persist);
+    }
+    if (ready.committed.length > 0) this.#applier.add(ready.committed);
+    if (ready.reads.length > 0) this.#own.onReads(ready.reads);
+    for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
+  }
+
+  #compare(index: LogIndex): void {
+    const { id, role, leader } = this.raft.status();
+    this.#comparedIndex = index;
+    const report = { index, digest: this.#deps.machine.digestAt(index) };
+    if (role === 'leader') this.compared(id, report);
+    else if (leader !== 0 && !this.raft.isWitness) this.#deps.transport.report(leader, report);
+  }
+
+  #durable(persist: Persist): void {
+    if (this.#stopped) return;
+    for (const message of persist.messages) this.#deps.transport.message(message);
+    this.raft.persisted(this.#clock.now(), persist.seq);
+    if (this.#proposals.waiting) this.#scheduleFlush();
+    this.#processReady();
+  }
+
+  #entryApplied(entry: Entry): void {
+    if (this.#stopped) return;
+    if (entry.kind === 'normal' && isComparison(entry.data)) this.#compare(entry.index);
+    this.#observer.applied(entry.term, this.#clock.now(), this.#caughtUp);
+  }
+
+  /** Rule R6: the Raft core reports a commit only after this peer has applied it. */
+  #applied(outcomes: readonly Buffer[]): void {
+    if (this.#stopped) return;
+    const now = this.#clock.now();
+    this.raft.applied(now, this.applied);
+    this.#clockAtMs = Math.min(this.#clockAtMs, now + CLOCK_CHECK_MS.min);
+    this.#deps.alarm.changed();
+    if (outcomes.length > 0)
+      this.#own.outcomes(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
+    this.#observeReady();
+    this.#own.endBarriers();
+    if (this.#proposals.waiting) this.#scheduleFlush();
+    this.#processReady();
+  }
+
+  /** Appends new session runs at once if no entry is in progress. */
+  #flushNew(): void {
+    if (this.#proposals.waiting) {
+      if (this.#flushing || this.#proposedIndex > this.applied) this.#scheduleFlush();
+      else this.#flush();
+    }
+    this.#setAlarm();
+  }
+
+  /** Runs after the I/O of the turn, so that all session runs of the turn share an entry. */
+  #scheduleFlush(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    this.#clock.defer(() => {
+      this.#flushing = false;
+      this.#deps.guard(() => this.#flush());
+    });
+  }
+
+  #flush(): void {
+    if (this.#stopped) return;
+    for (;;) {
+      if (this.#deps.log.full || this.#evictions.inProgress || this.#clock.now() < this.#writeAtMs) break;
+      const inProgress = Math.max(0, this.#proposedIndex - this.applied);
+      const runs = this.#proposals.next(inProgress);
+      const taken = runs.length === 0 ? undefined : this.#propose(runs);
+      if (taken === undefined) break;
+      this.#proposals.taken(taken);
+      this.#processReady();
+    }
+    if (this.#proposedIndex - this.#comparedIndex >= COMPARE_EVERY_ENTRIES) this.#proposeComparison();
+    this.#processReady();
+  }
+
+  /** Returns the number of runs in the proposed entry, or undefined if none was proposed. */
+  #propose(runs: readonly Uint8Array[]): number | undefined {
+    const now = this.#clock.now();
+    const seed = [this.#clock.random32(), this.#clock.random32()] as const;
+    const { data, taken } = this.#evictions.encode(this.raft.version, this.#groupClock.read(), seed, runs);
+    const index = this.raft.propose(now, data, this.#proposals.senders);
+    if (typeof index !== 'number') return undefined;
+    this.#evictions.proposed(index);
+    this.#proposedIndex = index;
+    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
+    this.#writeAtMs = now + data.byteLength / this.#writeRate;
+    return taken;
+  }
+
+  #proposeComparison(): void {
+    const now = this.#clock.now();
+    const index = this.raft.propose(now, encodeComparison(this.raft.version, this.#groupClock.read()));
+    if (typeof index === 'number') this.#comparedIndex = index;
+  }
+
+  #statusChanged(status: RaftStatus): void {
+    if (!this.#observer.status(status)) return;
+    this.#proposedIndex = 0;
+    this.#evictions.clear();
+    this.#comparedIndex = this.applied;
+    this.#comparisons.clear();
+    this.#leaderChanged();
+  }
+
+  /** The leader or the connection to it changed: resends requests, and refuses queued runs of other peers. */
+  #leaderChanged(): void {
+    const { transport } = this.#deps;
+    const { id } = this.raft.status();
+    for (const sender of this.#proposals.drop()) if (sender !== id) transport.refuse(sender);
+    this.#own.resend();
+    if (this.#proposals.waiting) this.#scheduleFlush();
+  }
+
+  /** Informs peers that have lost acknowledged entries. The leader no longer counts them (rule I4). */
+  #reportLosses(): void {
+    for (const { id, match: index, lostState } of this.raft.followers()) {
+      if (lostState) this.#deps.transport.report(id, { index, digest: '', lost: true });
+    }
+  }
+
+  /** An idle leader appends an entry when the clocks must change, because keys expire by them (rule D3). */
+  #tickClock(now: Milliseconds): void {
+    if (this.raft.isInContact) this.#observer.heard(this.raft.status().term, now);
+    if (now < this.#clockAtMs || !this.leads) return;
+    this.#clockAtMs = now + CLOCK_CHECK_MS.min;
+    // Pending entries update the clock as well.
+    if (this.#deps.log.full || this.#proposedIndex > this.applied) return;
+    const dueMs = this.#deps.machine.nextExpiryMs();
+    const leftMs = (dueMs ?? Number.POSITIVE_INFINITY) - this.#groupClock.read().groupMs;
+    if (this.#groupClock.needsEntry(dueMs)) this.#propose([]);
+    else this.#clockAtMs = now + Math.min(leftMs, CLOCK_CHECK_MS.max);
+  }
+
+  #observeLeader(message: Message, now: Milliseconds): void {
+    if (message.type !== 'heartbeat' && message.type !== 'append') return;
+    if (message.term < this.raft.status().term) return;
+    if (message.type === 'heartbeat' && message.leased) this.#catchUpIndex ??= message.commit;
+    this.#observer.heard(message.term, now);
+    const time = message.type === 'heartbeat' ? timeOf(message.time) : undefined;
+    if (time !== undefined) this.#groupClock.observe(time);
+  }
+
+  /**
+   * Section 2.10: this peer is ready when it has every write that was acknowledged before its start. A heartbeat
+   * of a leader with a lease proves that soonest. On a slow network there is no lease, and `freshAt` proves it.
+   */
+  #observeReady(): void {
+    if (this.#caughtUp) return;
+    const caughtUp = this.#catchUpIndex !== undefined && this.applied >= this.#catchUpIndex;
+    if (!caughtUp && this.raft.freshAt < this.#startedAtMs) return;
+    this.#caughtUp = true;
+    this.#deps.alarm.changed();
+    this.#deps.machine.publishReady(true);
+    this.#deps.post({ type: 'ready', shard: this.shard });
+  }
+
+  /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */
+  #publishFreshness(): void {
+    const { freshness } = this.#deps;
+    freshness[this.shard] = Math.max(freshness[this.shard] ?? 0, this.raft.freshAt);
+  }
+}

@@ -1,0 +1,167 @@
+/** The log of a shard: in a directory, or only in memory. */
+import type { HoldfastError } from '../../errors.js';
+import { checkEntryVersions, type VersionRange } from '../../log/entry-version.js';
+import type { LogRecord } from '../../log/log-records.js';
+import { LogWriter, type LogWriterOptions, type RecoveredShard } from '../../log/log-writer.js';
+import { native } from '../../native/addon.js';
+import { ENTRY_BYTES } from '../../raft/log.js';
+import type { Entry, LogIndex, Persist, SnapshotMark } from '../../raft/types.js';
+
+/** The log of one shard. */
+export interface ShardLog {
+  /** Called for each {@link append}, in order, when it is durable. Set by the host. */
+  onDurable: (persist: Persist) => void;
+  /** Size of the log after the last snapshot. */
+  readonly bytes: number;
+  /** Whether the disk queue is full, so that the host should start no further work. */
+  readonly full: boolean;
+  /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
+  readonly mark: SnapshotMark;
+  /**
+   * Makes these changes durable after all earlier ones. Throws `VERSION` and stores nothing if this release does
+   * not support an entry (rule V3).
+   */
+  append(persist: Persist): void;
+  /** Resolves when all earlier changes are durable. */
+  drained(): Promise<void>;
+  /**
+   * Records a durable snapshot, and resolves when the mark is durable. If the log does not continue the
+   * snapshot, its entries are removed in the same step (rule S3).
+   */
+  setMark(mark: SnapshotMark): Promise<void>;
+  /** Entries up to `index` are no longer needed. */
+  compact(index: LogIndex): void;
+  close(): Promise<void>;
+}
+
+/** The log of a peer without a directory. The Raft core keeps all entries in memory. */
+export class MemoryLog implements ShardLog {
+  onDurable: (persist: Persist) => void = () => {};
+  readonly full: boolean = false;
+  bytes = 0;
+  mark: SnapshotMark = { index: 0, term: 0 };
+
+  append(persist: Persist): void {
+    checkVersions(persist.entries);
+    this.bytes += bytesOf(persist.entries);
+    this.onDurable(persist);
+  }
+
+  async drained(): Promise<void> {}
+
+  async setMark(mark: SnapshotMark): Promise<void> {
+    this.mark = mark;
+  }
+
+  compact(): void {
+    this.bytes = 0;
+  }
+
+  async close(): Promise<void> {}
+}
+
+/** A callback that waits until all changes up to `seq` are durable. */
+interface Waiting {
+  readonly seq: number;
+  readonly done: () => void;
+  readonly failed: ((error: HoldfastError) => void) | undefined;
+}
+
+const bytesOf = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, { data }) => sum + ENTRY_BYTES + data.length, 0);
+
+const checkVersions = (entries: readonly Entry[], versions: VersionRange = native.clusterVersions): void =>
+  checkEntryVersions(entries, versions, 'the log of the leader');
+
+/** A log in a directory, written by the disk thread. */
+export class DiskLog implements ShardLog {
+  onDurable: (persist: Persist) => void = () => {};
+  bytes = 0;
+  mark: SnapshotMark;
+  readonly #writer: LogWriter;
+  readonly #versions: VersionRange | undefined;
+  #seq = 0;
+  #durableSeq = 0;
+  #waiting: Waiting[] = [];
+  #failure: HoldfastError | undefined;
+
+  private constructor(writer: LogWriter, mark: SnapshotMark, versions: VersionRange | undefined) {
+    this.#writer = writer;
+    this.#versions = versions;
+    this.mark = mark;
+  }
+
+  /** Opens the log and returns its content. */
+  static async open(
+    options: Omit<LogWriterOptions, 'onDurable' | 'onError'>,
+    onError: (error: HoldfastError) => void,
+  ): Promise<{ log: DiskLog; recovered: RecoveredShard }> {
+    let log: DiskLog | undefined;
+    const onDurable = (seq: number) => log?.durable(seq);
+    const failed = (error: HoldfastError) => {
+      log?.failed(error);
+      onError(error);
+    };
+    const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
+    log = new DiskLog(writer, recovered.mark, options.versions);
+    log.bytes = bytesOf(recovered.entries);
+    return { log, recovered };
+  }
+
+  get full(): boolean {
+    return this.#writer.full;
+  }
+
+  append(persist: Persist): void {
+    const { hardState, entries } = persist;
+    checkVersions(entries, this.#versions);
+    const records: LogRecord[] = entries.map((entry) => ({ type: 'entry', entry }));
+    if (hardState !== undefined) records.unshift({ type: 'hardState', hardState });
+    this.bytes += bytesOf(entries);
+    if (records.length > 0) this.#writer.append(++this.#seq, records);
+    this.#wait(() => this.onDurable(persist));
+  }
+
+  drained(): Promise<void> {
+    return new Promise((resolve, reject) => this.#wait(resolve, reject));
+  }
+
+  setMark(mark: SnapshotMark): Promise<void> {
+    this.#writer.setMark(++this.#seq, mark);
+    return new Promise((resolve, reject) =>
+      this.#wait(() => {
+        this.mark = mark;
+        resolve();
+      }, reject),
+    );
+  }
+
+  compact(index: LogIndex): void {
+    this.bytes = 0;
+    this.#writer.compact(index);
+  }
+
+  close(): Promise<void> {
+    return this.#writer.close();
+  }
+
+  /** All changes up to `seq` are durable. */
+  durable(seq: number): void {
+    this.#durableSeq = seq;
+    const first = this.#waiting.findIndex((waiting) => waiting.seq > seq);
+    const done = this.#waiting.splice(0, first < 0 ? this.#waiting.length : first);
+    for (const waiting of done) waiting.done();
+  }
+
+  /** No further changes will become durable. Informs all waiting callers. */
+  failed(error: HoldfastError): void {
+    this.#failure = error;
+    for (const waiting of this.#waiting.splice(0)) waiting.failed?.(error);
+  }
+
+  #wait(done: () => void, failed?: (error: HoldfastError) => void): void {
+    if (this.#durableSeq === this.#seq) done();
+    else if (this.#failure === undefined) this.#waiting.push({ seq: this.#seq, done, failed });
+    else failed?.(this.#failure);
+  }
+}

@@ -1,0 +1,167 @@
+/** The state that results from committed entries, and the native replica that contains it. */
+import { type Native, type NativeReplicaState, type NativeRoom, native } from '../../native/addon.js';
+import type { Entry, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
+import { processClock } from '../clock.js';
+import { COMPARE_EVERY_ENTRIES } from '../comparison.js';
+import type { SessionId } from '../entry-payload.js';
+
+/** How long the caller waits for an entry. Most entries take less. */
+const WAIT_MS = 1;
+/** How often to check whether a longer entry has finished. */
+const ASK_EVERY_MS = 1;
+
+/** The content of a snapshot besides the keys. */
+export type MachineState = NativeReplicaState;
+
+/** Encoded outcomes of a session's requests in an entry, or undefined if there are none. */
+export type Outcomes = Buffer | undefined;
+
+/**
+ * The state of one shard. Long entries are executed on another thread. Until such an entry has finished, the
+ * host must not call `apply`, `digestAt`, `remembered`, `save` or `restore`. No other method waits for it.
+ */
+export interface StateMachine {
+  /**
+   * Called on the host's thread when an entry has finished for which {@link apply} returned `pending`. Set by
+   * the host.
+   */
+  onFinished: () => void;
+  /** The index of the last applied entry. */
+  readonly applied: LogIndex;
+  /** The term of that entry. */
+  readonly appliedTerm: Term;
+  /** Applies the next entry. Returns the outcomes for the session `own`. Throws if an invariant is broken. */
+  apply(entry: Entry, own: SessionId): Outcomes | 'pending';
+  /**
+   * Returns the outcomes of the entry that has finished, and marks it as applied. Throws like {@link apply}.
+   */
+  collect(): Outcomes;
+  /**
+   * Returns the digest of the part of the keys that peers compare at `index`, which must be the last applied
+   * entry.
+   */
+  digestAt(index: LogIndex): string;
+  /** Returns the outcomes of requests that a snapshot contains instead of their entries. */
+  remembered(session: SessionId, firstSeq: number): Buffer;
+  /** Returns the cluster version, clocks and sessions at {@link applied}. */
+  save(): MachineState;
+  /** Continues after a snapshot. The keyspace must already contain its keys. */
+  restore(mark: SnapshotMark, state: MachineState): void;
+  /** Frees the recorded changes of the entries up to `index`. */
+  compact(index: LogIndex): void;
+  /** Publishes the end of the lease, or 0. Leased reads of all threads compare it with their clock. */
+  publishLease(untilMs: number): void;
+  /** Allows or refuses local reads. */
+  publishReady(ready: boolean): void;
+  /**
+   * Returns what is needed to keep the memory limit before requests are appended, or undefined without a limit.
+   */
+  planEviction(): NativeRoom | undefined;
+  /** Returns when the next key expires by the group clock, or undefined if none does. */
+  nextExpiryMs(): number | undefined;
+}
+
+/**
+ * A native replica (`native/src/replica`). Its id is unique in the process, and also the id of its keyspace.
+ */
+export class Replica implements StateMachine {
+  readonly id: number;
+  onFinished: () => void = () => {};
+  readonly #native: Native = native;
+  readonly #waitMs: number;
+  #applied: SnapshotMark = { index: 0, term: 0 };
+  #executing: Entry | undefined;
+
+  /** @param waitMs - How long {@link apply} waits for an entry before it returns `pending`. */
+  constructor(id: number, waitMs = WAIT_MS) {
+    this.id = id;
+    this.#waitMs = waitMs;
+  }
+
+  /**
+   * Sets the secret for hashing keys, which is equal on all peers. Called before entries are applied or
+   * restored.
+   */
+  hashBy(secret: string): void {
+    this.#native.replicaHashBy(this.id, secret);
+  }
+
+  get applied(): LogIndex {
+    return this.#applied.index;
+  }
+
+  get appliedTerm(): Term {
+    return this.#applied.term;
+  }
+
+  apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
+    // The state does not depend on the members.
+    const data = entry.kind === 'configuration' || entry.data.length === 0 ? null : entry.data;
+    const outcomes = this.#native.replicaApply(this.id, entry.index, data, own, this.#waitMs);
+    if (outcomes === false) {
+      this.#executing = entry;
+      this.#askLater();
+      return 'pending';
+    }
+    this.#applied = { index: entry.index, term: entry.term };
+    return outcomes ?? undefined;
+  }
+
+  collect(): Outcomes {
+    const entry = this.#executing;
+    if (entry === undefined) throw new TypeError('no entry is being executed');
+    this.#executing = undefined;
+    const outcomes = this.#native.replicaCollect(this.id);
+    this.#applied = { index: entry.index, term: entry.term };
+    return outcomes ?? undefined;
+  }
+
+  #askLater(): void {
+    processClock.after(ASK_EVERY_MS, () => {
+      if (this.#native.replicaIsExecuting(this.id)) this.#askLater();
+      else this.onFinished();
+    });
+  }
+
+  digestAt(index: LogIndex): string {
+    return this.#native.replicaDigestSlice(this.id, Math.floor(index / COMPARE_EVERY_ENTRIES));
+  }
+
+  remembered(session: SessionId, firstSeq: number): Buffer {
+    return this.#native.replicaRemembered(this.id, session, firstSeq);
+  }
+
+  /** Size of the received parts of incomplete requests. */
+  get receivedBytes(): number {
+    return this.#native.replicaReceivedBytes(this.id);
+  }
+
+  save(): MachineState {
+    return this.#native.replicaSave(this.id);
+  }
+
+  restore(mark: SnapshotMark, state: MachineState): void {
+    this.#native.replicaRestore(this.id, mark.index, state);
+    this.#applied = mark;
+  }
+
+  compact(index: LogIndex): void {
+    this.#native.compactChanges(this.id, index);
+  }
+
+  publishLease(untilMs: number): void {
+    this.#native.replicaSetLease(this.id, untilMs);
+  }
+
+  publishReady(ready: boolean): void {
+    this.#native.replicaSetReady(this.id, ready);
+  }
+
+  planEviction(): NativeRoom | undefined {
+    return this.#native.replicaRoom(this.id) ?? undefined;
+  }
+
+  nextExpiryMs(): number | undefined {
+    return this.#native.replicaNextExpiry(this.id) ?? undefined;
+  }
+}

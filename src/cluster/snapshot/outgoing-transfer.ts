@@ -1,0 +1,67 @@
+import type { SnapshotAck } from '../../net/snapshot-codec.js';
+import type { Clock } from '../clock.js';
+
+/** After this time without a reply, a transfer has failed. */
+export const ACK_TIMEOUT_MS = 30_000;
+
+/** The transfer of a snapshot to a follower. */
+export class OutgoingTransfer {
+  readonly transfer: number;
+  readonly #clock: Clock;
+  #ack: SnapshotAck | undefined;
+  #wake: (() => void) | undefined;
+  #closed = false;
+  #sent = false;
+
+  constructor(transfer: number, clock: Clock) {
+    this.transfer = transfer;
+    this.#clock = clock;
+  }
+
+  /** Handles an acknowledgement of the follower. */
+  onAck(ack: SnapshotAck): void {
+    if (ack.transfer !== this.transfer) return;
+    this.#ack = ack;
+    this.#wake?.();
+  }
+
+  /** The connection to the follower is closed. */
+  end(): void {
+    this.#closed = true;
+    this.#wake?.();
+  }
+
+  /** Waits until the bytes up to `offset` may be sent. Returns false if the transfer has ended. */
+  async waitForCredit(offset: number): Promise<boolean> {
+    return this.#waitUntil((ack) => offset <= ack.offset + ack.creditBytes);
+  }
+
+  /** Whether all bytes are sent, and only the last acknowledgement is missing. */
+  get isSent(): boolean {
+    return this.#sent;
+  }
+
+  /**
+   * Called when all bytes are sent. Returns true when the snapshot is durable on the follower, or false if
+   * the transfer ends before.
+   */
+  async waitUntilDurable(): Promise<boolean> {
+    this.#sent = true;
+    return (await this.#waitUntil((ack) => ack.state === 'done')) && this.#ack?.state === 'done';
+  }
+
+  async #waitUntil(reached: (ack: SnapshotAck) => boolean): Promise<boolean> {
+    while (!this.#closed && this.#ack?.state !== 'refused') {
+      if (this.#ack !== undefined && reached(this.#ack)) return true;
+      const acknowledged = await new Promise<boolean>((resolve) => {
+        const cancel = this.#clock.after(ACK_TIMEOUT_MS, () => resolve(false));
+        this.#wake = () => {
+          cancel();
+          resolve(true);
+        };
+      });
+      if (!acknowledged) return false;
+    }
+    return false;
+  }
+}

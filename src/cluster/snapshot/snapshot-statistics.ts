@@ -1,0 +1,46 @@
+/** Counts the snapshots that a shard takes. */
+import type { Clock } from '../clock.js';
+
+/** The snapshots of a shard since this peer was opened. */
+export interface SnapshotCounts {
+  /** Number of started snapshots. */
+  readonly count: number;
+  /** Number of failures since the last success. */
+  readonly failures: number;
+  /** Duration of the last snapshot, or -1. */
+  readonly lastMs: number;
+  /** Time since the running snapshot began, or -1. */
+  readonly runningMs: number;
+}
+
+export class SnapshotStatistics {
+  readonly #clock: Clock;
+  readonly #counts = { count: 0, failures: 0, lastMs: -1 };
+  #startedAtMs: number | undefined;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get counts(): SnapshotCounts {
+    return {
+      ...this.#counts,
+      runningMs: this.#startedAtMs === undefined ? -1 : this.#clock.now() - this.#startedAtMs,
+    };
+  }
+
+  /** Counts a snapshot that has just started. Returns its promise. */
+  observe<T>(snapshot: Promise<T>): Promise<T> {
+    this.#startedAtMs = this.#clock.now();
+    this.#counts.count++;
+    const end = (failures: number): void => {
+      Object.assign(this.#counts, { failures, lastMs: this.counts.runningMs });
+      this.#startedAtMs = undefined;
+    };
+    snapshot.then(
+      () => end(0),
+      () => end(this.#counts.failures + 1),
+    );
+    return snapshot;
+  }
+}

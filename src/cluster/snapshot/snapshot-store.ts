@@ -1,0 +1,216 @@
+/**
+ * The snapshot files of one shard. They are in the directory of the peer, or in memory while they are needed.
+ */
+import { dirname } from 'node:path';
+import { HoldfastError } from '../../errors.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import { damaged } from '../../log/durable-file.js';
+import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { retryDuringShortage } from '../../log/waiting-disk.js';
+import type { Configuration } from '../../raft/configuration.js';
+import type { SnapshotMark } from '../../raft/types.js';
+import { takeSnapshot } from '../../rdb/index.js';
+import type { MachineState } from '../shard/state-machine.js';
+import type { SnapshotIo } from '../worker/platform.js';
+import { MemoryFiles } from './memory-files.js';
+
+/** The AUX fields that a snapshot must contain. So snapshots of other clusters and shards are refused. */
+export interface SnapshotOwner {
+  readonly clusterId: string;
+  readonly shard: number;
+}
+
+/** The content of a snapshot besides the keys. */
+export interface SnapshotState extends MachineState {
+  /** The members at the snapshot's index. */
+  readonly configuration: Configuration;
+}
+
+const SESSIONS = 'holdfast-sessions';
+/** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
+const FIELDS: ReadonlySet<string> = new Set([
+  'holdfast-exact',
+  'holdfast-upstream',
+  'holdfast-version',
+  'holdfast-cluster',
+  'holdfast-shard',
+  'holdfast-index',
+  'holdfast-term',
+  'holdfast-clock',
+  'holdfast-members',
+  SESSIONS,
+]);
+/**
+ * The sessions are split into fields of this size. With long replies, a single string could not contain them.
+ */
+const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
+
+/** The snapshot files of one shard. */
+export class SnapshotStore {
+  readonly #owner: SnapshotOwner;
+  readonly #dir: string | undefined;
+  /** Undefined without a directory. */
+  readonly #files: SnapshotFiles | undefined;
+  readonly #memory = new MemoryFiles();
+  /** File operations. */
+  readonly io: SnapshotIo;
+
+  /** @param dir - The directory of the shard, or undefined for a peer without one. */
+  constructor(owner: SnapshotOwner, dir: string | undefined, io: SnapshotIo) {
+    this.#owner = owner;
+    this.io = io;
+    this.#dir = dir;
+    this.#files = dir === undefined ? undefined : SnapshotFiles.open(dir);
+  }
+
+  /** Whether snapshots survive a restart. */
+  get isDurable(): boolean {
+    return this.#files !== undefined;
+  }
+
+  /** Returns the path of the snapshot at `mark`, or undefined. */
+  pathOf(mark: SnapshotMark): string | undefined {
+    if (this.#files === undefined) return this.#memory.pathOf(mark);
+    return this.#files.list().find((file) => file.mark.index === mark.index && file.mark.term === mark.term)
+      ?.path;
+  }
+
+  /** Returns a path for a snapshot that is being received. */
+  draftPath(mark: SnapshotMark): string {
+    return this.#files?.draftPath(mark) ?? this.#memory.create();
+  }
+
+  /**
+   * Writes and publishes a snapshot. Returns its mark and path.
+   *
+   * @param describe - Returns the mark and state of the keyspace when the snapshot is taken. Called again if
+   * it returns undefined.
+   */
+  async save(
+    keyspace: number,
+    describe: () => { mark: SnapshotMark; state: SnapshotState } | undefined,
+    signal: AbortSignal,
+  ): Promise<{ mark: SnapshotMark; path: string }> {
+    let saved: { mark: SnapshotMark; draft: string } | undefined;
+    const take = () => {
+      const described = describe();
+      if (described === undefined) return undefined;
+      const { mark, state } = described;
+      const draft = this.draftPath(mark);
+      const snapshot = takeSnapshot([keyspace], { aux: this.#aux(mark, state), exact: true });
+      if (snapshot === undefined) return undefined;
+      saved = { mark, draft };
+      return { snapshot, path: draft, inPlace: !this.isDurable };
+    };
+    try {
+      await this.io.save([keyspace], take, { signal });
+    } catch (error) {
+      if (saved !== undefined) await this.remove(saved.draft);
+      throw error;
+    }
+    if (saved === undefined) throw new TypeError('the snapshot was saved but never taken');
+    const { mark, draft } = saved;
+    return { mark, path: await this.publish(draft, mark) };
+  }
+
+  #aux(mark: SnapshotMark, state: SnapshotState): [string, string][] {
+    const { clusterId, shard } = this.#owner;
+    return [
+      // First, because it determines how to load the rest.
+      ['holdfast-version', `${state.version}/${state.version}`],
+      ['holdfast-cluster', clusterId],
+      ['holdfast-shard', String(shard)],
+      ['holdfast-index', String(mark.index)],
+      ['holdfast-term', String(mark.term)],
+      ['holdfast-clock', JSON.stringify(state.time)],
+      ['holdfast-members', JSON.stringify(state.configuration)],
+      ...sessionFields(state.sessions),
+    ];
+  }
+
+  /** Loads the snapshot that a log refers to. */
+  async loadAt(mark: SnapshotMark, keyspace: number): Promise<SnapshotState> {
+    const path = this.pathOf(mark);
+    if (path !== undefined) {
+      return this.load(path, keyspace, mark).catch((error: unknown) => {
+        throw codeOf(error) === 'CORRUPT' ? damaged(messageOf(error)) : error;
+      });
+    }
+    const text = `${this.#dir}: the snapshot at entry ${mark.index} of term ${mark.term} is missing`;
+    throw damaged(`${text}, and the log starts after it`);
+  }
+
+  /**
+   * Replaces the content of the keyspace by a snapshot. A damaged file changes nothing. Rejects with `VERSION` if
+   * this release does not support the snapshot.
+   */
+  async load(path: string, keyspace: number, mark: SnapshotMark): Promise<SnapshotState> {
+    const { aux } = await this.io.load(path, keyspace);
+    const fields = new Map<string, string>(aux);
+    const unknown = aux.find(([name]) => name.startsWith('holdfast-') && !FIELDS.has(name));
+    if (unknown !== undefined) {
+      const text = `${path} has the unknown field ${unknown[0]}; start this peer with the release that wrote it`;
+      throw new HoldfastError('VERSION', text);
+    }
+    const { clusterId, shard } = this.#owner;
+    const owner = {
+      'holdfast-cluster': clusterId,
+      'holdfast-shard': `${shard}`,
+      'holdfast-index': `${mark.index}`,
+    };
+    for (const [name, value] of Object.entries(owner)) {
+      if (fields.get(name) === value) continue;
+      throw new HoldfastError(
+        'CORRUPT',
+        `${path}: ${name} is ${fields.get(name) ?? 'missing'}, not ${value}`,
+      );
+    }
+    const version = Number.parseInt(fields.get('holdfast-version') ?? '', 10);
+    if (Number.isNaN(version)) throw new HoldfastError('CORRUPT', `${path}: holdfast-version is missing`);
+    const time = JSON.parse(fields.get('holdfast-clock') ?? '{}');
+    const configuration = JSON.parse(fields.get('holdfast-members') ?? '{}');
+    const sessions = aux.filter(([name]) => name === SESSIONS).map(([, text]) => Buffer.from(text, 'base64'));
+    return { version, time, configuration, sessions: Buffer.concat(sessions) };
+  }
+
+  /**
+   * Renames a durable draft.
+   *
+   * @param wait - Called during a shortage. Resolves after some time, to whether to try again. Default: no wait.
+   */
+  async publish(draft: string, mark: SnapshotMark, wait = async () => false): Promise<string> {
+    if (this.#files === undefined) {
+      this.#memory.publish(draft, mark);
+      return draft;
+    }
+    const path = this.#files.path(mark);
+    await retryDuringShortage(() => this.io.rename(draft, path), wait);
+    await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
+    return path;
+  }
+
+  /** Removes all snapshots except the one at `mark`. */
+  async keepOnly(mark: SnapshotMark): Promise<void> {
+    const kept = this.pathOf(mark);
+    for (const { path } of this.#files?.list() ?? []) if (path !== kept) await this.io.remove(path);
+  }
+
+  /** Removes a draft. */
+  async remove(path: string): Promise<void> {
+    if (this.isDurable) await this.io.remove(path);
+    else this.#memory.remove(path);
+  }
+
+  /** Frees the snapshots in memory. Called when none is being sent or loaded. */
+  release(): void {
+    this.#memory.clear();
+  }
+}
+
+function sessionFields(sessions: Buffer): [string, string][] {
+  const fields: [string, string][] = [];
+  for (let from = 0; from < sessions.length; from += SESSIONS_FIELD_BYTES) {
+    fields.push([SESSIONS, sessions.toString('base64', from, from + SESSIONS_FIELD_BYTES)]);
+  }
+  return fields;
+}

@@ -1,0 +1,572 @@
+/**
+ * Takes, sends and receives the snapshots of one shard. A snapshot is taken when the log has grown, and sent
+ * to followers that need entries which the log no longer contains. It is an RDB file with its mark, clocks
+ * and sessions in AUX fields (rules S1 to S4, X5). Committed entries wait while a snapshot is loaded, but
+ * heartbeats and votes continue.
+ */
+import { HoldfastError } from '../../errors.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
+import { FrameKind } from '../../net/frame.js';
+import {
+  decodeSnapshotAck,
+  decodeSnapshotChunk,
+  decodeSnapshotOffer,
+  encodeSnapshotAck,
+  encodeSnapshotChunk,
+  encodeSnapshotOffer,
+  type SnapshotAck,
+  type SnapshotChunk,
+  type SnapshotOffer,
+} from '../../net/snapshot-codec.js';
+import type { Raft } from '../../raft/raft.js';
+import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { Failure, ShardId } from '../protocol.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardLog } from '../shard/shard-log.js';
+import type { Replica } from '../shard/state-machine.js';
+import type { ShardTransport } from '../transport.js';
+import type { OpenFile, SnapshotIo } from '../worker/platform.js';
+import { ApplyPause } from './apply-pause.js';
+import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import { SnapshotStatistics } from './snapshot-statistics.js';
+import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
+
+const CHUNK_BYTES = 256 * 1024;
+/** Bytes that may be sent before the follower has written them. */
+const CREDIT_BYTES = 8 * CHUNK_BYTES;
+/** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
+export const RETRY_MS = 10_000;
+/** How often to check the lag of followers that were sent a snapshot. */
+const LIMIT_EVERY_MS = 100;
+/** How long to wait when the connection is full. */
+const FULL_WAIT_MS = 5;
+
+/** What snapshots need from the host of the shard. */
+export interface SnapshotsHost
+  extends Pick<
+    ShardHost,
+    'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
+  > {
+  readonly raft: Pick<
+    Raft,
+    | 'status'
+    | 'bytesAfter'
+    | 'configurationAt'
+    | 'snapshotChunk'
+    | 'snapshotSent'
+    | 'snapshotFailed'
+    | 'installSnapshot'
+    | 'snapshotAbandoned'
+  >;
+}
+
+/** Dependencies of {@link Snapshots}. */
+export interface SnapshotsDeps {
+  readonly shard: ShardId;
+  readonly self: MemberId;
+  readonly host: SnapshotsHost;
+  readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore'>;
+  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
+  readonly store: Pick<
+    SnapshotStore,
+    | 'io'
+    | 'isDurable'
+    | 'pathOf'
+    | 'draftPath'
+    | 'save'
+    | 'load'
+    | 'publish'
+    | 'keepOnly'
+    | 'remove'
+    | 'release'
+  >;
+  readonly transport: Pick<ShardTransport, 'isUp' | 'message' | 'snapshot' | 'hasCapacityForChunk'>;
+  readonly clock: Clock;
+  /** Size of the log above which a snapshot is taken. */
+  readonly logBytesMax: number;
+  /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
+  readonly isOutdated: (mark: SnapshotMark) => boolean;
+  readonly fault: (failure: Failure) => void;
+  /** A snapshot could not be written. The log is still complete, so it is tried again later. */
+  readonly failed: (failure: Failure) => void;
+  /** Runs a callback. An exception faults the store. */
+  readonly guard: (work: () => void) => void;
+}
+
+/** The transfer of a snapshot from a leader. */
+interface IncomingTransfer {
+  readonly from: MemberId;
+  readonly offer: SnapshotOffer;
+  readonly path: string;
+  readonly file: Promise<OpenFile>;
+  /** Number of bytes received, and number of bytes written. */
+  received: number;
+  written: number;
+  /** Writes the received bytes in order. */
+  work: Promise<void>;
+  /** When the last chunk arrived. */
+  heardAtMs: number;
+  /** The Raft core has accepted the snapshot, so it is loaded even if the leader disconnects. */
+  installing: boolean;
+  ended: boolean;
+}
+
+/** The snapshots of one shard. */
+export class Snapshots {
+  readonly statistics: SnapshotStatistics;
+  readonly #deps: SnapshotsDeps;
+  readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
+  /** For each follower, the index of the last snapshot that was sent over its current connection. */
+  readonly #sent = new Map<MemberId, LogIndex>();
+  #retryAtMs = 0;
+  #limitedAtMs = 0;
+  /** Size of the log above which the next snapshot is taken. */
+  #logBytesMax: number;
+  /** Followers that need another snapshot while a transfer to them is in progress. */
+  readonly #requestedAgain = new Set<MemberId>();
+  #incoming: IncomingTransfer | undefined;
+  /** The newest reply to each peer that could not be sent because its connection was full. */
+  readonly #unsentReplies = new Map<MemberId, Uint8Array>();
+  #transfers = 0;
+  /** The snapshot that is being taken. */
+  #taking: Promise<string> | undefined;
+  /** Transfers and other work that may still use files. */
+  readonly #pendingWork = new Set<Promise<void>>();
+  #closed = false;
+  readonly #closing = new AbortController();
+
+  constructor(deps: SnapshotsDeps) {
+    this.#deps = deps;
+    this.statistics = new SnapshotStatistics(deps.clock);
+    this.#logBytesMax = this.#randomLogBytesMax();
+  }
+
+  /**
+   * Takes a snapshot if the log has grown enough. Not while another one is received, which would replace the
+   * saved state.
+   */
+  tick(): void {
+    const { log, machine, store, host, clock } = this.#deps;
+    if (this.#closed) return;
+    this.#endStaleTransfer();
+    for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
+    const now = clock.now();
+    if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
+      this.#limitedAtMs = now;
+      host.limitWrites(this.#sent, this.#deps.logBytesMax);
+    }
+    if (this.#taking !== undefined || this.#incoming !== undefined || now < this.#retryAtMs) return;
+    if (machine.applied <= log.mark.index) return;
+    if (!this.#isLogLong && !this.#deps.isOutdated(log.mark)) return;
+    this.#logBytesMax = this.#randomLogBytesMax();
+    // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
+    if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
+    else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /** Only applied entries count. Otherwise a restarted peer would take a snapshot of the start of its log. */
+  get #isLogLong(): boolean {
+    const { log, host, machine } = this.#deps;
+    if (log.bytes <= this.#logBytesMax) return false;
+    return log.bytes - host.raft.bytesAfter(machine.applied) > this.#logBytesMax;
+  }
+
+  /**
+   * Peers have equal logs. Different limits prevent them from taking snapshots, and filling their disks, at
+   * the same time.
+   */
+  #randomLogBytesMax(): number {
+    const { logBytesMax, clock } = this.#deps;
+    return logBytesMax * (1 - (0.25 * clock.random32()) / 2 ** 32);
+  }
+
+  /** Lets the next tick take a snapshot if any entry was applied since the last one. */
+  request(): void {
+    if (this.#deps.machine.applied > this.#deps.log.mark.index) this.#logBytesMax = 0;
+  }
+
+  /** Whether a snapshot is requested or being taken. */
+  get isCompacting(): boolean {
+    const { machine, log } = this.#deps;
+    return this.#taking !== undefined || (this.#logBytesMax === 0 && machine.applied > log.mark.index);
+  }
+
+  /** Sends a snapshot to a follower. */
+  send(to: MemberId): void {
+    if (this.#closed) return;
+    if (this.#deps.clock.now() < this.#retryAtMs) {
+      this.#guard(() => this.#failed(to));
+      return;
+    }
+    const before = this.#outgoing.get(to);
+    if (before !== undefined) {
+      this.#requestedAgain.add(to);
+      // The Raft core requests another one only after it has waited long enough for the last acknowledgement.
+      if (before.isSent) before.end();
+      return;
+    }
+    const outgoing = new OutgoingTransfer(++this.#transfers, this.#deps.clock);
+    this.#outgoing.set(to, outgoing);
+    this.#runReporting(
+      this.#send(to, outgoing).finally(() => {
+        this.#outgoing.delete(to);
+        this.#release();
+        if (this.#requestedAgain.delete(to)) this.#guard(() => this.#failed(to));
+      }),
+    );
+  }
+
+  /** Handles a frame of a transfer. */
+  frame(from: MemberId, kind: FrameKind, body: Buffer): void {
+    if (this.#closed) return;
+    if (kind === FrameKind.snapshotAck) this.#outgoing.get(from)?.onAck(decodeSnapshotAck(body));
+    else if (kind === FrameKind.snapshotOffer) this.#offered(from, decodeSnapshotOffer(body));
+    else if (kind === FrameKind.snapshotChunk) this.#chunk(from, decodeSnapshotChunk(body));
+  }
+
+  /** The connections to a peer are closed, so its transfers end. */
+  peerDown(peer: MemberId): void {
+    this.#sent.delete(peer);
+    this.#outgoing.get(peer)?.end();
+    const incoming = this.#incoming;
+    if (incoming?.from === peer && !incoming.installing) this.#abandon(incoming);
+  }
+
+  /** Ends all transfers. Resolves when no file is in use any more. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#closing.abort(new HoldfastError('CLOSED', 'the store is closed'));
+    for (const outgoing of this.#outgoing.values()) outgoing.end();
+    if (this.#incoming !== undefined) this.#abandon(this.#incoming);
+    while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);
+    this.#deps.store.release();
+  }
+
+  /** {@link Snapshots.close} waits for this work. */
+  #track(work: Promise<void>): void {
+    const ended = work.finally(() => this.#pendingWork.delete(ended)).catch(() => {});
+    this.#pendingWork.add(ended);
+  }
+
+  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path. */
+  #take(): Promise<string> {
+    this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
+      this.#taking = undefined;
+    });
+    return this.#taking;
+  }
+
+  async #takeNow(): Promise<string> {
+    const { machine, store, host } = this.#deps;
+    const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
+    const describe = () => {
+      if (!pause.reached()) return undefined;
+      const mark = { index: machine.applied, term: machine.appliedTerm };
+      const configuration = host.raft.configurationAt(mark.index);
+      return { mark, state: { ...machine.save(), configuration } };
+    };
+    const saving = store.save(machine.id, describe, this.#closing.signal);
+    const { mark, path } = await saving.finally(() => pause.end());
+    await this.#compact(mark);
+    await store.keepOnly(mark);
+    return path;
+  }
+
+  /** Records `mark` in the log, and removes the entries that no follower needs. */
+  async #compact(mark: SnapshotMark): Promise<void> {
+    const { host, log, logBytesMax } = this.#deps;
+    await log.setMark(mark);
+    host.compact(mark, logBytesMax, this.#sent);
+    log.compact(mark.index);
+  }
+
+  async #send(to: MemberId, outgoing: OutgoingTransfer): Promise<void> {
+    const { log, store, host, clock } = this.#deps;
+    let mark = log.mark;
+    let sent = false;
+    try {
+      const path = store.pathOf(mark) ?? (await this.#take());
+      mark = log.mark;
+      sent = await this.#stream(to, outgoing, path, mark);
+    } finally {
+      this.#guard(() => {
+        if (sent) host.raft.snapshotSent(clock.now(), to, mark);
+        else this.#failed(to);
+      });
+    }
+    if (sent) await outgoing.waitUntilDurable();
+  }
+
+  /** The follower has no snapshot. The Raft core asks for the end of its log, and may request another one. */
+  #failed(to: MemberId): void {
+    const { host, clock, log } = this.#deps;
+    host.raft.snapshotFailed(clock.now(), to, log.mark);
+  }
+
+  async #stream(
+    to: MemberId,
+    outgoing: OutgoingTransfer,
+    path: string,
+    mark: SnapshotMark,
+  ): Promise<boolean> {
+    const { shard, self, host, store } = this.#deps;
+    const { transfer } = outgoing;
+    const file = await openIfExists(store.io, path);
+    if (file === undefined) return false;
+    try {
+      const sizeBytes = (await file.stat()).size;
+      const term = host.raft.status().term;
+      this.#sent.set(to, mark.index);
+      const header = new Uint8Array();
+      const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes, header });
+      if (!(await this.#sendFrame(to, mark, offer))) return false;
+      for (let offset = 0; offset < sizeBytes; ) {
+        const { buffer, bytesRead } = await file.read(
+          Buffer.allocUnsafeSlow(CHUNK_BYTES),
+          0,
+          CHUNK_BYTES,
+          offset,
+        );
+        const end = offset + bytesRead;
+        if (bytesRead === 0 || !(await outgoing.waitForCredit(end))) return false;
+        const data = buffer.subarray(0, bytesRead);
+        const chunk = encodeSnapshotChunk(shard, { transfer, offset, last: end === sizeBytes, data });
+        if (!(await this.#sendFrame(to, mark, chunk))) return false;
+        offset = end;
+      }
+      return true;
+    } finally {
+      await file.close();
+    }
+  }
+
+  /** Returns false if this peer is no longer the leader, or if the follower is not connected. */
+  async #sendFrame(to: MemberId, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
+    const { transport, host, clock } = this.#deps;
+    for (;;) {
+      const sign = host.raft.snapshotChunk(clock.now(), to, mark);
+      if (this.#closed || sign === undefined || !transport.isUp(to)) return false;
+      transport.message(sign);
+      if (transport.hasCapacityForChunk(to) && transport.snapshot(to, frame)) return true;
+      await new Promise<void>((resolve) => clock.after(FULL_WAIT_MS, resolve));
+    }
+  }
+
+  /**
+   * A newer offer replaces the current transfer. While a snapshot is being loaded, all offers are refused.
+   */
+  #offered(from: MemberId, offer: SnapshotOffer): void {
+    const { store, clock } = this.#deps;
+    const before = this.#incoming;
+    if (before !== undefined && before.received === before.offer.sizeBytes) {
+      this.#refuse(from, offer.transfer, 'another snapshot is being loaded');
+      return;
+    }
+    // A delayed offer of an earlier leader must not end the transfer of the current one.
+    if (!this.#isNewer(offer)) {
+      this.#refuse(from, offer.transfer, 'this peer already has its entries');
+      return;
+    }
+    if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
+    let path: string;
+    try {
+      path = store.draftPath(offer.mark);
+    } catch (error) {
+      // Without a directory, the draft is a file in memory, which needs a descriptor. The leader offers again.
+      this.#refuse(from, offer.transfer, messageOf(error));
+      return;
+    }
+    const file = store.io.open(path, 'w');
+    file.catch(() => {});
+    this.#incoming = {
+      from,
+      offer,
+      path,
+      file,
+      received: 0,
+      written: 0,
+      work: Promise.resolve(),
+      heardAtMs: clock.now(),
+      installing: false,
+      ended: false,
+    };
+    this.#acknowledge(this.#incoming, 'going');
+  }
+
+  /** Whether the snapshot is newer than the applied entries. If not, the Raft core informs the leader. */
+  #isNewer({ term, mark }: SnapshotOffer): boolean {
+    const { host, machine, clock } = this.#deps;
+    if (term < host.raft.status().term) return false;
+    if (mark.index > machine.applied) return true;
+    host.raft.installSnapshot(clock.now(), mark);
+    return false;
+  }
+
+  /** Ends a transfer if its sender is silent, or if the log already contains the entries of the snapshot. */
+  #endStaleTransfer(): void {
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.received === incoming.offer.sizeBytes) return;
+    const { machine, clock } = this.#deps;
+    const silent = clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
+    if (!silent && incoming.offer.mark.index > machine.applied) return;
+    this.#reject(incoming, 'the transfer is stale');
+  }
+
+  #chunk(from: MemberId, chunk: SnapshotChunk): void {
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.from !== from || incoming.offer.transfer !== chunk.transfer) {
+      this.#refuse(from, chunk.transfer, 'the transfer has ended');
+      return;
+    }
+    if (chunk.offset !== incoming.received) {
+      this.#reject(incoming, `bytes from ${incoming.received} on are missing`);
+      return;
+    }
+    // A copy, because the buffer of the socket is reused.
+    const data = Buffer.from(chunk.data);
+    incoming.received += data.length;
+    incoming.heardAtMs = this.#deps.clock.now();
+    incoming.work = incoming.work.then(async () => {
+      if (incoming.ended) return;
+      await (await incoming.file).write(data);
+      incoming.written += data.length;
+      if (chunk.last) await this.#finish(incoming);
+      else this.#acknowledge(incoming, 'going');
+    });
+    this.#track(incoming.work);
+    incoming.work.catch((error) => this.#reject(incoming, String(error)));
+  }
+
+  /** All bytes are received. Makes them durable, then loads the snapshot and records its mark in the log. */
+  async #finish(incoming: IncomingTransfer): Promise<void> {
+    const { host, log, store, clock } = this.#deps;
+    const { mark } = incoming.offer;
+    const file = await incoming.file;
+    await file.sync();
+    await file.close();
+    // A snapshot that is being taken reads the keys that this one replaces.
+    await this.#taking?.catch(() => {});
+    if (incoming.ended || host.raft.installSnapshot(clock.now(), mark) === 'refused') {
+      this.#reject(incoming, 'the log already has its entries');
+      return;
+    }
+    incoming.installing = true;
+    const unchanging = host.holdApply();
+    try {
+      await unchanging;
+      await this.#install(incoming, mark);
+    } finally {
+      this.#incoming = undefined;
+      this.#guard(() => host.releaseApply());
+    }
+    log.compact(mark.index);
+    await store.keepOnly(mark);
+    this.#release();
+    this.#acknowledge(incoming, 'done');
+  }
+
+  /**
+   * A file that cannot be loaded changes nothing. After the load, the keys no longer fit the log, so there is no way
+   * back: a shortage is waited for, and any other error faults the store.
+   */
+  async #install({ path }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
+    const { host, log, store, machine, clock, fault } = this.#deps;
+    let state: SnapshotState;
+    try {
+      await log.drained();
+      state = await store.load(path, machine.id, mark);
+    } catch (error) {
+      this.#guard(() => host.raft.snapshotAbandoned(clock.now()));
+      if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message: messageOf(error) });
+      throw error;
+    }
+    try {
+      await store.publish(path, mark, async () => {
+        await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
+        return !this.#closed;
+      });
+      await log.setMark(mark);
+      this.#guard(() => {
+        machine.restore(mark, state);
+        host.snapshotLoaded(mark, state);
+      });
+    } catch (error) {
+      fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
+      throw error;
+    }
+  }
+
+  /** Frees snapshots in memory if none is being sent or received. */
+  #release(): void {
+    if (this.#outgoing.size === 0 && this.#incoming === undefined) this.#deps.store.release();
+  }
+
+  /** Ends a transfer and informs the sender. */
+  #reject(incoming: IncomingTransfer, reason: string): void {
+    this.#abandon(incoming);
+    this.#refuse(incoming.from, incoming.offer.transfer, reason);
+  }
+
+  #abandon(incoming: IncomingTransfer): void {
+    if (incoming.ended) return;
+    incoming.ended = true;
+    if (this.#incoming === incoming) this.#incoming = undefined;
+    const remove = async () => {
+      await (await incoming.file).close().catch(() => {});
+      await this.#deps.store.remove(incoming.path);
+    };
+    incoming.work = incoming.work.then(remove, remove).catch(() => {});
+    this.#track(incoming.work);
+  }
+
+  #acknowledge({ from, offer, written }: IncomingTransfer, state: SnapshotAck['state']): void {
+    const { transfer } = offer;
+    const ack = { transfer, offset: written, creditBytes: CREDIT_BYTES, state, reason: '' };
+    this.#reply(from, encodeSnapshotAck(this.#deps.shard, ack));
+  }
+
+  #refuse(to: MemberId, transfer: number, reason: string): void {
+    const ack = { transfer, offset: 0, creditBytes: 0, state: 'refused' as const, reason };
+    this.#reply(to, encodeSnapshotAck(this.#deps.shard, ack));
+  }
+
+  #reply(to: MemberId, frame: Uint8Array): void {
+    const { transport } = this.#deps;
+    if (transport.snapshot(to, frame) || !transport.isUp(to)) this.#unsentReplies.delete(to);
+    else this.#unsentReplies.set(to, frame);
+  }
+
+  /**
+   * A failed snapshot does not fault the store, because the log is still complete. The disk may have space
+   * for the log but not for a snapshot.
+   */
+  #runReporting(work: Promise<void>): void {
+    this.#track(work);
+    work.catch((error: unknown) => {
+      if (this.#closed) return;
+      const code = codeOf(error);
+      const message = `a snapshot of shard ${this.#deps.shard}: ${messageOf(error)}`;
+      if (code === 'FAULTED') this.#deps.fault({ code, message });
+      else {
+        this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
+        this.#deps.failed({ code: 'IO', message: `${message}; the next try is in ${RETRY_MS / 1000} s` });
+      }
+    });
+  }
+
+  #guard(work: () => void): void {
+    if (!this.#closed) this.#deps.guard(work);
+  }
+}
+
+/** Returns undefined if a newer snapshot has replaced the file. */
+async function openIfExists(io: SnapshotIo, path: string): Promise<OpenFile | undefined> {
+  try {
+    return await io.open(path, 'r');
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,221 @@
+/**
+ * Requests about the members, on the thread with the sockets. The leader of shard 0 changes the members. The
+ * leaders of all shards report their voters, so that each process knows which peer may stop.
+ */
+import { HoldfastError } from '../../errors.js';
+import type { RespPort } from '../../events.js';
+import { FrameKind } from '../../net/frame.js';
+import { decodeJson, encodeJson } from '../../net/json-body.js';
+import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId, Milliseconds } from '../../raft/types.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import { readMembers } from '../members/founding.js';
+import type { MemberReply, MemberRequest } from '../members/member-changes.js';
+import type { HostStatus, PeerInfo, ShardId, ShardReport } from '../protocol.js';
+import type { Network } from '../transport.js';
+import { readRespPort } from './resp-ports.js';
+import { failureOf } from './shard-worker.js';
+
+/** A report that is older than this does not count. Leaders report twice a second. */
+const REPORT_MS_MAX = 2_000;
+/** The range of the time that the leader may take to reply. After it, the caller repeats its request. */
+const REPLY_MS = { min: 1_000, max: 8_000 } as const;
+
+/** Dependencies of {@link MemberService}. */
+export interface MemberServiceDeps {
+  readonly shardCount: number;
+  readonly network: Pick<Network, 'send' | 'members'>;
+  /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
+  readonly leader: () => MemberId | 'self';
+  /** Handles a request on the leader of shard 0. */
+  readonly change: (request: MemberRequest) => MemberReply;
+  /** Makes this process the only voter of a new cluster. */
+  readonly recover: () => MemberReply;
+  /** Returns the known processes. */
+  readonly peers: () => readonly PeerInfo[];
+  readonly now: () => Milliseconds;
+}
+
+/** Passes requests about the members to the leader of shard 0, and collects the reports of all leaders. */
+export class MemberService {
+  readonly #deps: MemberServiceDeps;
+  readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
+  readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
+  #lastId = 0;
+  #replyMs: Milliseconds = REPLY_MS.min;
+  /** When the last request was sent. */
+  #askedAtMs: Milliseconds = 0;
+
+  constructor(deps: MemberServiceDeps) {
+    this.#deps = deps;
+  }
+
+  /** Requests a change from the leader. Rejects with `ERR` if it can never be made. */
+  async request(request: MemberRequest): Promise<MemberReply> {
+    if (request.action === 'stop') return this.#canStop(request.name);
+    if (request.action === 'recover') return this.#deps.recover();
+    const reply = await this.#ask(request);
+    if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
+    return reply.version === undefined ? this.#isComplete(reply.revision) : this.#hasVersion(reply.version);
+  }
+
+  async #ask(request: MemberRequest): Promise<MemberReply> {
+    const { leader, network } = this.#deps;
+    const to = leader();
+    if (to === 'self') return this.#deps.change(request);
+    const id = ++this.#lastId;
+    const frame = encodeJson(FrameKind.memberRequest, { id, request });
+    if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
+    this.#askedAtMs = this.#deps.now();
+    const reply = await new Promise<unknown>((resolve) => {
+      const timer = setTimeout(() => resolve(noLeader), this.#replyMs);
+      const end = (received: unknown): void => {
+        clearTimeout(timer);
+        resolve(received);
+      };
+      this.#pending.set(id, { to, end });
+    }).finally(() => this.#pending.delete(id));
+    const { code, message } = reply as { code?: unknown; message?: unknown };
+    if (code !== undefined) throw new HoldfastError(String(code), String(message));
+    return reply as MemberReply;
+  }
+
+  /** Handles a request of another process. */
+  requested(from: MemberId, body: Buffer): void {
+    const { id, request } = decodeJson(body) as { id: number; request: MemberRequest };
+    let reply: unknown;
+    try {
+      reply = this.#deps.leader() === 'self' ? this.#deps.change(request) : noLeader;
+    } catch (error) {
+      reply = failureOf(error);
+    }
+    this.#deps.network.send(from, 'control', encodeJson(FrameKind.memberReply, { id, reply }));
+  }
+
+  /** Handles the reply to {@link request}. */
+  replied(body: Buffer): void {
+    const { id, reply } = decodeJson(body) as { id: number; reply: unknown };
+    const pending = this.#pending.get(id);
+    // A reply without a waiting request was too late, and the next one would be as well (rule E13).
+    const tookMs = pending === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
+    this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
+    pending?.end(reply);
+  }
+
+  /** A process is no longer connected, so it will not reply. */
+  down(peer: MemberId): void {
+    for (const { to, end } of this.#pending.values()) if (to === peer) end(noLeader);
+  }
+
+  /** Forgets the reports of the previous cluster after a recovery. Their terms can be higher than the new ones. */
+  clearReports(): void {
+    this.#reports.clear();
+  }
+
+  /** Handles the report of a leader. */
+  reported(shards: readonly ShardReport[]): void {
+    const atMs = this.#deps.now();
+    for (const report of shards) {
+      if ((this.#reports.get(report.shard)?.term ?? 0) <= report.term)
+        this.#reports.set(report.shard, { ...report, atMs });
+    }
+  }
+
+  /** Returns the voters of each shard, or the reason why they are unknown. */
+  #voters(): readonly ShardReport[] | string {
+    const { shardCount, now } = this.#deps;
+    const shards = Array.from({ length: shardCount }, (_, shard) => this.#reports.get(shard));
+    const missing = shards.findIndex((report) => report === undefined || now() - report.atMs > REPORT_MS_MAX);
+    if (missing >= 0) return `shard ${missing} has no leader`;
+    const changing = shards.findIndex((report) => report?.current.length === 0);
+    return changing < 0
+      ? shards.filter((report) => report !== undefined)
+      : `shard ${changing} still changes its members`;
+  }
+
+  /** Whether all shards have a leader, and a majority of their voters is connected to this process. */
+  isServing(): boolean {
+    const shards = this.#voters();
+    if (typeof shards === 'string') return false;
+    const up = this.#deps.peers().filter((peer) => peer.up);
+    const isUp = (id: MemberId) => up.some((peer) => peer.id === id);
+    return shards.every(({ voters, current }) => current.filter(isUp).length >= majority(voters.length));
+  }
+
+  /** Whether this process and all shards have the members that the leader of shard 0 has committed, or newer ones. */
+  #isComplete(revision = 0): MemberReply {
+    const { members } = this.#deps.network;
+    const shards = this.#voters();
+    if (typeof shards === 'string') return waiting(shards);
+    if (members === undefined || revisionOf(members) < revision)
+      return waiting('this peer has not caught up');
+    const late = shards.find((report) => {
+      return report.revision < revision || votersOf(members).some((id) => !report.voters.includes(id));
+    });
+    return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
+  }
+
+  /** Whether all shards use this cluster version. */
+  #hasVersion(version: number): MemberReply {
+    const shards = this.#voters();
+    if (typeof shards === 'string') return waiting(shards);
+    const late = shards.find((report) => report.version.current < version);
+    return late === undefined ? { done: true, version } : waiting(`shard ${late.shard} does not use it yet`);
+  }
+
+  /** Whether each shard keeps a majority if this peer stops. */
+  #canStop(name: string): MemberReply {
+    const peers = this.#deps.peers();
+    if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
+    // A store without peers has no other process to wait for.
+    if (peers.length === 1) return { done: true };
+    const shards = this.#voters();
+    if (typeof shards === 'string') return waiting(shards);
+    // The report of a leader can be older than the end of another process.
+    const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
+    // A starting process knows outdated ids, so an unknown voter may be the peer that stops.
+    const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
+    for (const { shard, voters, ...report } of shards) {
+      const needed = majority(voters.length);
+      const current = report.current.filter(isUp);
+      if (voters.every(isOther) || current.filter(isOther).length >= needed) continue;
+      const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
+      const names = absent.map((peer) => peer.name).join(', ');
+      if (names === '') return waiting(`shard ${shard} needs ${needed} of its ${voters.length} members`);
+      const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
+      return waiting(`${names} must ${steps} with shard ${shard} first`);
+    }
+    return { done: true };
+  }
+}
+
+const waiting = (reason: string): MemberReply => ({ done: false, reason });
+const noLeader = waiting('shard 0 has no leader');
+
+/** What a process reports about itself to all connected ones. */
+export interface Report {
+  /** The cluster that it belongs to now. It may have joined or founded one after the handshake. */
+  readonly clusterId: string;
+  /** How many other members it reaches. */
+  readonly reach: number;
+  /** The shards that it leads. */
+  readonly shards: readonly ShardReport[];
+  /** Its port for Redis clients. */
+  readonly resp: RespPort | undefined;
+  /** The newest members that it knows. Only in the first report of a connection, and after a change. */
+  readonly members?: Configuration | undefined;
+}
+
+/** Returns what the leader of a shard reports. */
+export function shardReportOf(status: HostStatus): ShardReport {
+  const { shard, term, voters, current, matches, revision, version } = status;
+  return { shard, term, voters, current, matches, revision, version: { current: version.current } };
+}
+
+/** Decodes a report. Throws `PROTOCOL` if it is malformed. */
+export function decodeReport(body: Buffer): Report {
+  const report = decodeJson(body) as Report;
+  const members = report.members && { ...report.members, members: readMembers(report.members.members) };
+  return { ...report, members, resp: readRespPort(report.resp) };
+}

@@ -1,0 +1,151 @@
+/** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
+
+import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
+import { encodeTime, newestTime } from '../entry-payload.js';
+import { firstConfiguration } from '../members/founding.js';
+import { MemberChanges } from '../members/member-changes.js';
+import { VersionChanges } from '../members/version-changes.js';
+import type { Failure, FromWorker, ShardId, WorkerSetup } from '../protocol.js';
+import { GroupClock } from '../shard/group-clock.js';
+import { Session } from '../shard/session.js';
+import { ShardHost } from '../shard/shard-host.js';
+import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
+import { SnapshotStore } from '../snapshot/snapshot-store.js';
+import { Snapshots } from '../snapshot/snapshots.js';
+import { TimedRaft, timedIo } from '../timings.js';
+import { type Network, ShardTransport } from '../transport.js';
+import type { Alarm } from './alarm.js';
+import type { Platform } from './platform.js';
+import { offerMark, type WitnessDeps, WitnessSnapshots } from './witness.js';
+
+/** Dependencies of {@link openShard}. */
+export interface ShardDeps {
+  readonly setup: WorkerSetup;
+  readonly shard: ShardId;
+  /** The id of the native replica. */
+  readonly replica: number;
+  readonly disk: WorkerSetup['shards'][number]['disk'];
+  readonly founding: FoundingRecord;
+  /** The id of this process. */
+  readonly self: MemberId;
+  /** Rule E5: whether this incarnation ran before. */
+  readonly restarted: boolean;
+  /** Rule D3: whether the system has not restarted since the last run. */
+  readonly isSameBoot: boolean;
+  /** Rule P2: whether the logs may lack their last second. */
+  readonly incomplete: boolean;
+  readonly network: Network;
+  readonly platform: Platform;
+  readonly alarm: Alarm;
+  readonly post: (message: FromWorker) => void;
+  readonly fault: (failure: Failure) => void;
+  readonly guard: (work: () => void) => void;
+}
+
+/** An open shard. */
+export interface OpenedShard {
+  readonly host: ShardHost;
+  readonly snapshots: Snapshots | WitnessSnapshots;
+  readonly members: MemberChanges;
+  readonly versions: VersionChanges;
+  /** Ends transfers and closes the log. The host must be stopped. */
+  close(): Promise<void>;
+}
+
+/** The content of the storage of a shard. */
+interface Recovered {
+  readonly log: ShardLog;
+  readonly hardState: HardState;
+  readonly mark: SnapshotMark;
+  readonly entries: readonly Entry[];
+}
+
+/**
+ * Opens a shard. Rejects with `CORRUPT`, `FOREIGN` or `IO` if its directory cannot be used. In this case no
+ * file is changed.
+ */
+export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
+  const { setup, shard, founding, platform, post, fault, guard } = deps;
+  const { clock } = platform;
+  const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
+  const { log, hardState, mark, entries } = await recover(deps, dir);
+  const timings = setup.timings?.[shard];
+  const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
+  const isWitness = setup.role === 'witness';
+  const machine = isWitness ? platform.witness(deps.replica) : platform.machine(deps.replica);
+  machine.hashBy(founding.hashSecret);
+  const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
+  if (state !== undefined) machine.restore(mark, state);
+  const groupClock = new GroupClock(clock);
+  const time = newestTime(entries) ?? state?.time;
+  if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
+  const options = {
+    id: deps.self,
+    configuration: state?.configuration ?? firstConfiguration(founding),
+    timers: founding.timers,
+    limits: platform.raft.limits,
+    random: () => clock.random32() / 2 ** 32,
+    time: (): Uint8Array => encodeTime(raft.version, groupClock.read()),
+    now: clock.now(),
+    ...{ hardState, snapshot: mark, entries, isWitness, restarted: deps.restarted },
+    ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
+  };
+  const raft = new TimedRaft(options, platform.raft.rules, timings?.commit);
+  const transport = new ShardTransport(shard, deps.network);
+  const host = new ShardHost({
+    ...{ shard, raft, machine, log, transport, clock, groupClock },
+    session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
+    ...{ post, guard, alarm: deps.alarm, failFast: setup.failFast ?? false },
+    freshness: setup.freshness,
+    timeoutMs: setup.timeoutMs,
+    sendSnapshot: (to) =>
+      transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
+  });
+  const { members, versions } = newChanges(deps, host, groupClock);
+  const parts: WitnessDeps = {
+    ...{ shard, self: deps.self, host, machine, log, store, transport, clock, fault, guard },
+    logBytesMax: setup.snapshotLogBytes,
+    isOutdated: (mark) => versions.hasRisenSince(mark.index),
+    failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
+  };
+  const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
+  return {
+    host,
+    snapshots,
+    members,
+    versions,
+    close: async () => {
+      await host.holdApply();
+      await snapshots.close();
+      await log.close();
+    },
+  };
+}
+
+function newChanges(
+  deps: ShardDeps,
+  host: ShardHost,
+  groupClock: GroupClock,
+): Pick<OpenedShard, 'members' | 'versions'> {
+  const { shard, network, setup } = deps;
+  const { clock, versions } = deps.platform;
+  const { replaceAfterMs, rollbackWindowMs } = setup;
+  const self = { ...setup.self, id: deps.self, role: setup.role, runId: setup.runId };
+  const shared = { self, shard, host, clock, network };
+  return {
+    members: new MemberChanges({ ...shared, replaceAfterMs, peers: setup.peers }),
+    versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
+  };
+}
+
+async function recover(deps: ShardDeps, dir: string | undefined): Promise<Recovered> {
+  const { disk, shard, founding, fault } = deps;
+  if (dir === undefined || disk === undefined) {
+    const nothing = { index: 0, term: 0 };
+    return { log: new MemoryLog(), hardState: { term: 0, vote: 0 }, mark: nothing, entries: [] };
+  }
+  const options = { port: disk, dir, shard, clusterId: founding.logId, versions: deps.platform.versions };
+  const { log, recovered } = await DiskLog.open(options, ({ code, message }) => fault({ code, message }));
+  return { log, ...recovered };
+}

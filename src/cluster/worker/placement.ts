@@ -1,0 +1,91 @@
+/**
+ * Decides which shards this peer should transfer (rules G5 and G7). A leader transfers a shard to a peer that
+ * reaches more members, so that a single failed connection does not exclude a member. Otherwise it transfers
+ * a shard to a peer that leads at least two fewer. The caller makes the transfers, and passes the time of the
+ * lease clock.
+ */
+import type { MemberId, Milliseconds } from '../../raft/types.js';
+import type { HostStatus, ShardId } from '../protocol.js';
+
+/** A connection must have lasted this long before its peer receives a shard for balance. */
+const SETTLED_MS = 10_000;
+/** Time between two transfers for balance. */
+const BALANCE_EVERY_MS = 5_000;
+/** A peer that restarts connects to one member before the next: a shard moves only if the difference lasts this long. */
+const DETOUR_AFTER_MS = 1_500;
+
+/** A shard to transfer, and the member that should lead it. */
+export interface Move {
+  readonly shard: ShardId;
+  readonly to: MemberId;
+}
+
+/** The view of one process. */
+export class Placement {
+  /** Connected members, and since when. */
+  readonly #up = new Map<MemberId, Milliseconds>();
+  /** How many members each connected member reaches, as it reported. */
+  readonly #reach = new Map<MemberId, number>();
+  /** Since when another member has reached more members than this one. */
+  #detourSinceMs: Milliseconds | undefined;
+  #balancedAtMs = 0;
+
+  /** How many other members this process reaches. */
+  get reach(): number {
+    return this.#up.size;
+  }
+
+  /** A member is connected. */
+  up(peer: MemberId, nowMs: Milliseconds): void {
+    this.#up.set(peer, nowMs);
+  }
+
+  /** A member is no longer connected. */
+  down(peer: MemberId): void {
+    this.#up.delete(peer);
+    this.#reach.delete(peer);
+  }
+
+  /** A connected member reports how many others it reaches. A witness or a closing member reports 0. */
+  reported(peer: MemberId, reach: number): void {
+    if (this.#up.has(peer)) this.#reach.set(peer, reach);
+  }
+
+  /** The shards to transfer now, given the status of all shards. */
+  moves(self: MemberId, shards: readonly HostStatus[], nowMs: Milliseconds): readonly Move[] {
+    const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
+    const isVoter = (peer: MemberId) => led.every(({ voters }) => voters.includes(peer));
+    const [best] = [...this.#reach]
+      .filter(([peer]) => isVoter(peer))
+      .sort(([, left], [, right]) => right - left);
+    if (best === undefined || best[1] <= this.reach) {
+      this.#detourSinceMs = undefined;
+      return this.#balance(self, led, shards, nowMs);
+    }
+    this.#detourSinceMs ??= nowMs;
+    if (nowMs - this.#detourSinceMs < DETOUR_AFTER_MS) return [];
+    return led.map(({ shard }) => ({ shard, to: best[0] }));
+  }
+
+  #balance(
+    self: MemberId,
+    led: readonly HostStatus[],
+    shards: readonly HostStatus[],
+    nowMs: Milliseconds,
+  ): readonly Move[] {
+    // Shard 0 stays, because Sentinel clients reconnect when its leader changes.
+    const last = led.toSorted((a, b) => a.shard - b.shard).at(-1);
+    if (last === undefined || nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
+    const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
+    const target = [...this.#up]
+      .filter(([peer, sinceMs]) => {
+        const isSettled = nowMs - sinceMs >= SETTLED_MS && this.#reach.get(peer) === this.reach;
+        return isSettled && last.voters.includes(peer);
+      })
+      .map(([peer]) => ({ peer, leads: leads(peer) }))
+      .sort((a, b) => a.leads - b.leads)[0];
+    if (target === undefined || target.leads > leads(self) - 2) return [];
+    this.#balancedAtMs = nowMs;
+    return [{ shard: last.shard, to: target.peer }];
+  }
+}

@@ -1,0 +1,80 @@
+/** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
+import { open, rename, rm } from 'node:fs/promises';
+import type { VersionRange } from '../../log/entry-version.js';
+import { native } from '../../native/addon.js';
+import { openPrivate } from '../../private-files.js';
+import { Rules } from '../../raft/rules.js';
+import type { Limits } from '../../raft/types.js';
+import { loadFile, saveSnapshot } from '../../rdb/index.js';
+import { type Clock, processClock } from '../clock.js';
+import { Replica } from '../shard/state-machine.js';
+import { WitnessReplica } from './witness.js';
+
+/** An open snapshot file. */
+export interface OpenFile {
+  stat(): Promise<{ readonly size: number }>;
+  read(
+    buffer: Buffer,
+    offset: number,
+    length: number,
+    position: number,
+  ): Promise<{ readonly buffer: Buffer; readonly bytesRead: number }>;
+  write(data: Uint8Array): Promise<unknown>;
+  sync(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** The operations of snapshots that take time. */
+export interface SnapshotIo {
+  open(path: string, flags: 'r' | 'w'): Promise<OpenFile>;
+  rename(from: string, to: string): Promise<void>;
+  /** Does nothing if the file does not exist. */
+  remove(path: string): Promise<void>;
+  /** Makes names in the directory durable. */
+  syncDirectory(path: string): Promise<void>;
+  /** Writes the keys of a keyspace to a file. */
+  readonly save: typeof saveSnapshot;
+  /** Replaces the keys of a keyspace by those of a file. */
+  load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
+}
+
+/** See the comment at the top of the file. */
+export interface Platform {
+  readonly clock: Clock;
+  readonly io: SnapshotIo;
+  /** The cluster versions of this release. */
+  readonly versions: VersionRange;
+  /** Decisions and limits of the Raft core. */
+  readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
+  /** Returns the state machine of a native replica. */
+  machine(replica: number): Replica;
+  /** The same on a witness. */
+  witness(replica: number): Replica;
+}
+
+/** The file system of this machine. */
+export const systemIo: SnapshotIo = {
+  open: openPrivate,
+  rename,
+  remove: (path) => rm(path, { force: true }),
+  syncDirectory: async (path) => {
+    const directory = await open(path, 'r');
+    try {
+      await directory.sync();
+    } finally {
+      await directory.close();
+    }
+  },
+  save: saveSnapshot,
+  load: loadFile,
+};
+
+/** This process. */
+export const processPlatform: Platform = {
+  clock: processClock,
+  io: systemIo,
+  versions: native.clusterVersions,
+  raft: { rules: new Rules(), limits: {} },
+  machine: (replica) => new Replica(replica),
+  witness: (replica) => new WitnessReplica(replica),
+};

@@ -1,0 +1,53 @@
+/** The ports for Redis clients that the processes have reported. They are not in the log, because a restart can change them. */
+import type { RespPort } from '../../events.js';
+import { parseAddress } from '../../net/address.js';
+import type { MemberId } from '../../raft/types.js';
+import type { PeerInfo } from '../protocol.js';
+
+type Process = Pick<PeerInfo, 'id' | 'name'>;
+
+/** Reads the port in a report. Returns `undefined` if it is missing or invalid. */
+export function readRespPort(value: unknown): RespPort | undefined {
+  try {
+    const { address, isTls } = value as RespPort;
+    parseAddress(address);
+    return { address, isTls: isTls === true };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The view of one process. */
+export class RespPorts {
+  readonly #open = new Map<MemberId, RespPort>();
+  /** By name. Remains when a member is disconnected. */
+  readonly #last = new Map<string, RespPort>();
+
+  /** Returns the port of this process, or of a connected one. */
+  of(id: MemberId): RespPort | undefined {
+    return this.#open.get(id);
+  }
+
+  /** Records the port of a process. Returns whether it has changed. */
+  set({ id, name }: Process, resp: RespPort | undefined): boolean {
+    const before = this.#open.get(id);
+    if (resp === undefined) return this.#open.delete(id);
+    this.#open.set(id, resp);
+    this.#last.set(name, resp);
+    return before?.address !== resp.address || before.isTls !== resp.isTls;
+  }
+
+  /** A process is no longer connected. */
+  down({ id, name }: Process, isMember: boolean): void {
+    this.#open.delete(id);
+    if (!isMember) this.#last.delete(name);
+  }
+
+  /** Returns `peers` with their ports. */
+  addTo(peers: readonly PeerInfo[]): PeerInfo[] {
+    return peers.map((peer) => {
+      const resp = peer.up ? this.#open.get(peer.id) : this.#last.get(peer.name);
+      return resp === undefined ? peer : { ...peer, resp };
+    });
+  }
+}

@@ -1,0 +1,337 @@
+/**
+ * The shards of one worker thread. Opens them when the cluster exists, calls their ticks, and passes on
+ * messages from the application, the peers and the disk.
+ */
+
+import { HoldfastError } from '../../errors.js';
+import { isError } from '../../kinds.js';
+import { FrameKind } from '../../net/frame.js';
+import { type Configuration, copiesOf, electorateOf, type Member } from '../../raft/configuration.js';
+import { LostCommitError } from '../../raft/invariant.js';
+import type { MemberId, Message } from '../../raft/types.js';
+import { decodeDigestReport } from '../comparison.js';
+import { decodeProposal } from '../entry-payload.js';
+import { heirOf } from '../followers.js';
+import type { MemberReply, MemberRequest } from '../members/member-changes.js';
+import { LOST_COMMIT } from '../members/repair.js';
+import type {
+  Failure,
+  Founded,
+  FromWorker,
+  HostStatus,
+  ShardId,
+  ShardReport,
+  ToShard,
+  WorkerSetup,
+} from '../protocol.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import { Snapshots } from '../snapshot/snapshots.js';
+import type { Network } from '../transport.js';
+import { Alarm } from './alarm.js';
+import { type OpenedShard, openShard } from './open-shard.js';
+import type { Move } from './placement.js';
+import { type Platform, processPlatform } from './platform.js';
+
+/** If the two clocks diverge by this time between two ticks, the system was suspended. */
+const SUSPENDED_MS = 500;
+/** How often {@link ShardWorker.drain} checks whether it is done. */
+const DRAIN_POLL_MS = 5;
+
+/** The shards of one worker. */
+export class ShardWorker {
+  readonly alarm: Alarm;
+  readonly #setup: WorkerSetup;
+  readonly #network: Network;
+  readonly #post: (message: FromWorker) => void;
+  readonly #reports = new Map<ShardId, ShardReport>();
+  readonly #shards = new Map<ShardId, OpenedShard>();
+  readonly #onFault: (failure: Failure) => void;
+  /** Messages that arrived before all shards were open. Undefined afterwards. */
+  #earlyMessages: (() => void)[] | undefined = [];
+  #starting: Promise<void> = Promise.resolve();
+  #stopping = false;
+  #faulted = false;
+  /**
+   * The difference between the lease clock, which includes suspensions, and the clock that stops during them.
+   */
+  #clockGapMs: number;
+  readonly #platform: Platform;
+
+  /** @param onFault - Called once, after the application's thread was informed. */
+  constructor(
+    setup: WorkerSetup,
+    network: Network,
+    post: (message: FromWorker) => void,
+    onFault: (failure: Failure) => void = () => {},
+    platform: Platform = processPlatform,
+  ) {
+    this.#setup = setup;
+    this.#network = network;
+    this.#post = post;
+    this.#onFault = onFault;
+    this.#platform = platform;
+    this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
+    this.#clockGapMs = this.#clockGap().most;
+  }
+
+  /** The cluster exists: opens the shards. Called once. An error faults the store. */
+  begin(founded: Founded): Promise<void> {
+    this.#starting = this.#begin(founded).catch((error) => this.fault(failureOf(error)));
+    return this.#starting;
+  }
+
+  async #begin({ founding, self, restarted, isSameBoot, incomplete }: Founded): Promise<void> {
+    const { shards } = this.#setup;
+    for (const { shard, replica, disk } of shards) {
+      if (this.#stopping) return;
+      const opened = await openShard({
+        ...{ shard, replica, disk, founding, self, restarted, isSameBoot, incomplete },
+        setup: this.#setup,
+        network: this.#network,
+        platform: this.#platform,
+        post: this.#post,
+        alarm: this.alarm,
+        fault: (failure) => this.fault(failure),
+        guard: (work) => this.#guard(work),
+      });
+      this.#shards.set(shard, opened);
+    }
+    if (this.#stopping || this.#faulted) return;
+    for (const { host } of this.#shards.values()) {
+      const voters = electorateOf(host.raft.members.configuration);
+      for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
+      for (const id of this.#network.connected.keys()) host.peerUp(id);
+    }
+    if (!restarted) this.#distributeLeaders(founding.members, self);
+    const early = this.#earlyMessages ?? [];
+    this.#earlyMessages = undefined;
+    for (const deliver of early) deliver();
+    this.alarm.start();
+  }
+
+  /**
+   * Handles a message of the application. Both threads number the requests, so none may be skipped. Clients
+   * that restore can send requests before the shards have read their logs.
+   */
+  application(message: ToShard): void {
+    if (this.#earlyMessages !== undefined) {
+      this.#earlyMessages.push(() => this.application(message));
+      return;
+    }
+    const host = this.host(message.shard);
+    if (host === undefined) return;
+    this.#guard(() => {
+      if (message.type === 'requests') host.requests(message.count, message.requests);
+      else if (message.type === 'withdraw') host.withdraw(message.ids);
+      else if (message.type === 'barrier') host.barrier();
+      else if (message.type === 'compact') this.#snapshotsOf(message.shard)?.request();
+      else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
+    });
+  }
+
+  /** Handles a Raft message. */
+  message(shard: ShardId, message: Message): void {
+    if (message.type !== 'heartbeat' && message.type !== 'heartbeatReply') this.alarm.changed();
+    this.#try(() => this.host(shard)?.message(message));
+  }
+
+  /**
+   * Handles another frame of a shard. Before the shards are open, only snapshot offers are kept. Other frames
+   * are soon sent again, but a leader waits long for the reply to an offer.
+   */
+  frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void {
+    if (this.#earlyMessages !== undefined) {
+      const own = Buffer.from(body);
+      if (kind === FrameKind.snapshotOffer)
+        this.#earlyMessages.push(() => this.frame(from, kind, shard, own));
+      return;
+    }
+    this.#guard(() => {
+      const opened = this.#shards.get(shard);
+      if (opened === undefined) return;
+      if (kind === FrameKind.proposeReply) opened.host.refused(from);
+      else if (kind === FrameKind.propose) opened.host.proposal(from, decodeProposal(body) ?? []);
+      else if (kind === FrameKind.digest) this.#compared(opened.host, from, body);
+      else opened.snapshots.frame(from, kind, body);
+    });
+  }
+
+  /** The connections to a peer are established. */
+  up(peer: MemberId): void {
+    this.#guard(() => {
+      for (const { host } of this.#shards.values()) host.peerUp(peer);
+    });
+  }
+
+  /** The connections to a peer are closed. */
+  down(peer: MemberId): void {
+    this.#guard(() => {
+      for (const { host, snapshots } of this.#shards.values()) {
+        snapshots.peerDown(peer);
+        host.peerDown(peer);
+      }
+    });
+  }
+
+  /** Transfers a shard if this peer still leads it. */
+  transfer({ shard, to }: Move): void {
+    this.#guard(() => this.host(shard)?.transfer(to));
+  }
+
+  /** Changes the members, the cluster version or the leader, if this thread leads shard 0. */
+  change(request: MemberRequest): MemberReply {
+    const first = this.#shards.get(0);
+    if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+    this.alarm.changed();
+    if (request.action === 'transfer') {
+      const to = first.host.raft.members.configuration.members.find(({ name }) => name === request.name);
+      if (to !== undefined && first.host.transfer(to.id)) return { done: true };
+      return { done: false, reason: `${request.name} cannot take over now` };
+    }
+    if (request.action === 'recover') throw new HoldfastError('ERR', 'only the survivor itself can recover');
+    return request.action === 'upgrade'
+      ? first.versions.upgrade(request.without)
+      : first.members.request(request);
+  }
+
+  /** Makes this process the only voter of all shards. It has ended all contact with the previous cluster. */
+  recover(configuration: Configuration): void {
+    this.#reports.clear();
+    this.#guard(() => {
+      for (const { members } of this.#shards.values()) members.recover(configuration);
+    });
+  }
+
+  /** Returns the state of all shards. */
+  status(): readonly HostStatus[] {
+    return [...this.#shards.values()].map(({ host, members, versions }) => {
+      const status = { ...host.status(), ...members.status() };
+      const report = this.#reports.get(status.shard);
+      // A process that closes while it loads a snapshot need not wait until its own log shows its departure.
+      if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
+      const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
+      const matches = report?.term === status.term ? report.matches : own;
+      const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
+      return { ...status, version: versions.status(), matches, isCompacting, snapshots: statistics?.counts };
+    });
+  }
+
+  /** Returns `undefined` for a witness, which has no data to save. */
+  #snapshotsOf(shard: ShardId): Snapshots | undefined {
+    const snapshots = this.#shards.get(shard)?.snapshots;
+    return snapshots instanceof Snapshots ? snapshots : undefined;
+  }
+
+  /** Another peer has reported the shards that it leads. */
+  reported(reports: readonly ShardReport[]): void {
+    for (const report of reports) if (this.#shards.has(report.shard)) this.#reports.set(report.shard, report);
+  }
+
+  /** Transfers the leadership of all shards, and waits for pending requests. The caller sets a time limit. */
+  async drain(): Promise<void> {
+    const hosts = [...this.#shards.values()].map(({ host }) => host);
+    const over = () => this.#faulted || this.#stopping;
+    const busy = () =>
+      !over() && hosts.some((host) => host.hasPending || (host.leads && heirOf(host.raft) !== undefined));
+    while (busy()) {
+      for (const host of hosts) if (host.leads) host.transfer(undefined);
+      await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
+    }
+  }
+
+  /**
+   * Stops all shards, including those that are being opened. Returns whether the logs contain everything that
+   * was acknowledged.
+   */
+  async stop(): Promise<boolean> {
+    this.#stopping = true;
+    await this.#starting;
+    this.alarm.stop();
+    for (const { host } of this.#shards.values()) host.stop();
+    await Promise.all([...this.#shards.values()].map((opened) => opened.close()));
+    return !this.#faulted;
+  }
+
+  /** An invariant is broken or the disk failed. Revokes the leases, then informs the application's thread. */
+  fault(failure: Failure): void {
+    if (this.#faulted) return;
+    this.#faulted = true;
+    this.alarm.stop();
+    for (const { host } of this.#shards.values()) host.stop();
+    this.#post({ type: 'fault', failure });
+    this.#onFault(failure);
+  }
+
+  #tick(maintains: boolean): void {
+    const wasSuspended = this.#wasSuspended();
+    const now = this.#platform.clock.now();
+    for (const { host, snapshots, members, versions } of this.#shards.values()) {
+      if (wasSuspended) host.stepDown('the host was suspended');
+      if (maintains) for (const part of [snapshots, members, versions]) part.tick();
+      const { wakeAt } = host;
+      if (maintains || now >= wakeAt) host.tick();
+      else this.alarm.set(wakeAt);
+    }
+  }
+
+  /** Whether the system was suspended since the last tick (rule E10). */
+  #wasSuspended(): boolean {
+    const { least, most } = this.#clockGap();
+    const suspended = least - this.#clockGapMs > SUSPENDED_MS;
+    this.#clockGapMs = most;
+    return suspended;
+  }
+
+  /** Returns a range, because a starved thread can stop between two readings. That is no suspension. */
+  #clockGap(): { readonly least: number; readonly most: number } {
+    const { clock } = this.#platform;
+    const [before, now, after] = [clock.awake(), clock.now(), clock.awake()];
+    return { least: now - after, most: now - before };
+  }
+
+  /** Distributes the leaders of a new cluster over its members. */
+  #distributeLeaders(members: readonly Member[], self: MemberId): void {
+    const copies = copiesOf({ members });
+    for (const [shard, { host }] of this.#shards) {
+      if (copies[shard % copies.length] === self) host.campaign();
+    }
+  }
+
+  #compared(host: ShardHost, from: MemberId, body: Buffer): void {
+    const report = decodeDigestReport(body);
+    if (report !== undefined) host.compared(from, report);
+  }
+
+  /** Returns the host of a shard, or undefined before it is open. */
+  host(shard: ShardId): ShardHost | undefined {
+    return this.#shards.get(shard)?.host;
+  }
+
+  #guard(work: () => void): void {
+    this.alarm.changed();
+    this.#try(work);
+  }
+
+  #try(work: () => void): void {
+    if (this.#faulted) return;
+    try {
+      work();
+    } catch (error) {
+      // A peer that sends malformed data loses its connection. Other errors are defects of this process.
+      if (error instanceof HoldfastError && error.code === 'PROTOCOL') throw error;
+      this.fault(failureOf(error));
+    }
+  }
+}
+
+/** Codes of native errors, which are not instances of `HoldfastError`. */
+const NATIVE_CODES: ReadonlySet<unknown> = new Set(['CLOSED', 'CORRUPT', 'FAULTED', 'VERSION']);
+
+/** Converts an error so that it can be sent to another thread. */
+export function failureOf(error: unknown): Failure {
+  if (error instanceof HoldfastError) return { code: error.code, message: error.message };
+  if (error instanceof LostCommitError) return { code: 'LOST_STATE', message: LOST_COMMIT };
+  if (!isError(error)) return { code: 'FAULTED', message: `a broken invariant: ${String(error)}` };
+  const code = 'code' in error && NATIVE_CODES.has(error.code) ? String(error.code) : 'FAULTED';
+  return { code, message: code === 'FAULTED' ? `a broken invariant: ${error.message}` : error.message };
+}

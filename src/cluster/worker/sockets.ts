@@ -1,0 +1,473 @@
+/**
+ * The worker with the sockets: connections to the other peers, and frames for the threads that have the
+ * shards.
+ */
+import type { MessagePort } from 'node:worker_threads';
+import { type HoldfastError, protocolError } from '../../errors.js';
+import type { RespPort } from '../../events.js';
+import { limits } from '../../limits.js';
+import type { FoundingRecord } from '../../log/identity.js';
+import { native } from '../../native/addon.js';
+import { type Frame, FrameKind } from '../../net/frame.js';
+import { zeroId } from '../../net/handshake.js';
+import { decodeJson, encodeJson } from '../../net/json-body.js';
+import { Link } from '../../net/link.js';
+import { decodeHeartbeatReplies, decodeHeartbeats, decodeMessage } from '../../net/message-codec.js';
+import type { PeerConnection } from '../../net/peer-link.js';
+import type { TlsMaterial } from '../../net/tls.js';
+import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
+import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
+import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
+import { readFounding } from '../members/founding.js';
+import { KnownMembers } from '../members/known-members.js';
+import type { MemberReply, MemberRequest } from '../members/member-changes.js';
+import type { Membership } from '../members/membership.js';
+import { memberOf } from '../members/witness-members.js';
+import type {
+  FromData,
+  HostStatus,
+  PeerInfo,
+  ShardId,
+  ShardReport,
+  SocketsSetup,
+  ToData,
+  WorkerSetup,
+} from '../protocol.js';
+import type { ConnectedPeer, Network } from '../transport.js';
+import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
+import { type Move, Placement } from './placement.js';
+import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
+import { RespPorts } from './resp-ports.js';
+import { SubscriberCounts } from './subscriber-counts.js';
+
+/** Handles messages and events on the thread with the sockets. */
+export interface SocketsOwner {
+  message(shard: ShardId, message: Message): void;
+  /** Another frame of a shard. */
+  frame(from: MemberId, kind: FrameKind, shard: ShardId, body: Buffer): void;
+  up(peer: ConnectedPeer): void;
+  down(peer: ConnectedPeer): void;
+  refused(name: string | undefined, error: HoldfastError): void;
+  /** The known processes have changed. */
+  peers(peers: readonly PeerInfo[]): void;
+  /** The members or the cluster version have changed. Stores them for the next start. */
+  members(configuration: Configuration): void;
+  /** Changes the members. Called if this thread leads shard 0. */
+  change(request: MemberRequest): MemberReply;
+  /** Makes this process the only voter of a new cluster. */
+  recover(): MemberReply;
+  /** Returns the state of this thread's shards. */
+  status(): readonly HostStatus[];
+  /** Another peer has reported the shards that it leads. */
+  reported(shards: readonly ShardReport[]): void;
+  /** Transfers one of this thread's shards. */
+  transfer(move: Move): void;
+  /** An event of a client that restores or backs up. */
+  data(message: FromData): void;
+  /** The founding record could not be stored. */
+  failed(error: unknown): void;
+}
+
+/** How often members exchange the number of members that they reach, and shards are transferred. */
+const PLACEMENT_EVERY_MS = 500;
+
+/** The connections to other peers, and the ports to the other threads. */
+export class Sockets implements Network {
+  readonly #membership: Membership;
+  readonly #owner: SocketsOwner;
+  readonly #link: Link | undefined;
+  readonly #relays: SocketsSetup['relays'];
+  readonly #relayOf = new Map<ShardId, MessagePort>();
+  readonly #relayed = new Map<MessagePort, readonly HostStatus[]>();
+  readonly connected = new Map<MemberId, ConnectedPeer>();
+  readonly #placement = new Placement();
+  readonly #respPorts = new RespPorts();
+  readonly #subscribers: SubscriberCounts;
+  readonly #self: Member;
+  readonly known: KnownMembers;
+  readonly service: MemberService;
+  #announced = '';
+  #leaving = false;
+  /** What all connected processes have received. */
+  #reportedReach: number | undefined;
+  #placementTimer: NodeJS.Timeout | undefined;
+  #foundingTimer: NodeJS.Timeout | undefined;
+
+  constructor(
+    setup: WorkerSetup,
+    sockets: SocketsSetup,
+    { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
+    owner: SocketsOwner,
+  ) {
+    this.#self = memberOf(self, setup.role);
+    this.known = new KnownMembers(this.#self, setup.peers, members);
+    this.#membership = membership;
+    this.service = new MemberService({
+      shardCount: setup.shardCount,
+      network: this,
+      leader: () => this.#leader(),
+      change: (request) => owner.change(request),
+      recover: () => owner.recover(),
+      peers: () => this.#infos(),
+      now: () => native.boottimeMs(),
+    });
+    this.#owner = owner;
+    this.#subscribers = new SubscriberCounts(
+      setup.shards.map(({ replica }) => replica),
+      this,
+    );
+    this.#relays = sockets.relays;
+    for (const { port, shards } of sockets.relays) {
+      for (const shard of shards) this.#relayOf.set(shard, port);
+      port.on('message', (message: FromRelay) => this.#fromRelay(port, message));
+    }
+    const isAlone =
+      sockets.listen === undefined && this.known.targets().every(({ address }) => address === '');
+    this.#link = isAlone ? undefined : this.#newLink(setup, sockets);
+  }
+
+  /** Listens and connects to the peers. Rejects with `IO` if the process cannot listen on its address. */
+  async start(): Promise<void> {
+    await this.#link?.start();
+    this.announce();
+    this.#placementTimer = setInterval(() => {
+      this.#transferShards();
+      this.#membership.admit();
+      this.#subscribers.send();
+    }, PLACEMENT_EVERY_MS);
+  }
+
+  /** Allows this process to found a cluster after `delayMs`. */
+  foundAfter(delayMs: number): void {
+    this.#foundingTimer = setTimeout(() => this.#guardFounding(() => this.#membership.start()), delayMs);
+  }
+
+  /** Closes all connections. */
+  async close(): Promise<void> {
+    clearInterval(this.#placementTimer);
+    clearTimeout(this.#foundingTimer);
+    this.#membership.stop();
+    this.#subscribers.close();
+    for (const { port } of this.#relays) port.close();
+    await this.#link?.close();
+  }
+
+  setTls(tls: TlsMaterial): void {
+    this.#link?.setTls(tls);
+  }
+
+  /** Reports the port of this process for Redis clients. */
+  setResp(resp: RespPort | undefined): void {
+    this.#respPorts.set(this.#self, resp);
+    this.#reportNews();
+    this.announce();
+  }
+
+  isUp(peer: MemberId): boolean {
+    return this.connected.has(peer);
+  }
+
+  get members(): Configuration | undefined {
+    return this.known.committed;
+  }
+
+  /** Shard 0 has committed these members: connects to them, and informs the other threads. */
+  setMembers(members: Configuration): void {
+    if (members === this.known.committed) return;
+    this.known.committed = members;
+    this.#toRelays({ type: 'members', members });
+    this.#membership.setVersion(versionOf(members));
+    this.#owner.members(members);
+    this.membersChanged();
+  }
+
+  expectMembers(members: Configuration): void {
+    if (members === this.known.expected) return;
+    this.known.expected = members;
+    this.#link?.setPeers(this.known.targets());
+  }
+
+  /** This process continues as the only voter of a new cluster. The caller informs the shards of this thread. */
+  recovered(founding: FoundingRecord, members: Configuration): void {
+    this.#membership.refound(founding);
+    this.service.clearReports();
+    this.#relayed.clear();
+    this.known.founded(members.members);
+    this.#toRelays({ type: 'recover', members });
+    this.setMembers(members);
+  }
+
+  /** Connects to the known members, and reports them. The others accept messages of a new member only after this report. */
+  membersChanged(): void {
+    this.#link?.setPeers(this.known.targets());
+    this.#reportNews();
+    this.announce();
+  }
+
+  /** Reports the known processes if something has changed. */
+  announce(): void {
+    const peers = this.#infos();
+    const text = JSON.stringify(peers);
+    if (text !== this.#announced) this.#owner.peers(peers);
+    this.#announced = text;
+  }
+
+  /** Returns the members and the other running processes. */
+  #infos(): PeerInfo[] {
+    const marked = (process: Member, clusterId: string | undefined) =>
+      clusterId === zeroId ? { ...process, isEmpty: true as const } : process;
+    const others = [...this.connected.values()].map((peer) => {
+      return marked(memberOf(peer, peer.role), this.#membership.helloOf(peer.id)?.clusterId);
+    });
+    const processes = [marked(this.#self, this.#membership.clusterId), ...others];
+    const errorOf = (name: string) => this.#link?.statistics().get(name)?.lastError;
+    return this.#respPorts.addTo(this.known.describe(processes, errorOf));
+  }
+
+  /** Returns the leader of shard 0. The host of this shard is on this thread. */
+  #leader(): MemberId | 'self' {
+    const leader = this.#owner.status().find(({ shard }) => shard === 0)?.leader ?? 0;
+    return leader === this.#self.id ? 'self' : leader;
+  }
+
+  hasCapacity(to: MemberId, connection: PeerConnection, bytesMax?: number): boolean {
+    return this.#link?.hasCapacity(to, connection, bytesMax) ?? false;
+  }
+
+  send(to: MemberId, connection: PeerConnection, frame: Uint8Array): boolean {
+    return this.#link?.send(to, connection, frame) ?? false;
+  }
+
+  sendHeartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): boolean {
+    return this.#link?.sendHeartbeat(shard, message) ?? false;
+  }
+
+  /** This process will close soon. It reports that it reaches no member, so no shard is transferred to it. */
+  leave(): void {
+    this.#leaving = true;
+    this.#report();
+  }
+
+  /** Sends a complete report to all connected processes. */
+  #reportNews(): void {
+    this.#reportedReach = undefined;
+    this.#report();
+  }
+
+  /** The report of a leader expires. That of another process is sent only when it changes. */
+  #report(statuses = this.statuses()): void {
+    const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
+    const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
+    if (led.length === 0 && reach === this.#reportedReach) return;
+    const frame = encodeJson(FrameKind.report, {
+      clusterId: this.#membership.clusterId,
+      reach,
+      shards: led,
+      resp: this.#respPorts.of(this.#self.id),
+      members: this.#reportedReach === undefined ? this.known.newest : undefined,
+    } satisfies Report);
+    this.#reportedReach = reach;
+    for (const peer of this.connected.keys())
+      if (!this.send(peer, 'control', frame)) this.#reportedReach = undefined;
+    this.service.reported(led);
+  }
+
+  #transferShards(): void {
+    const statuses = this.statuses();
+    this.#report(statuses);
+    // Only the errors of connection attempts change without an event.
+    if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
+    if (this.#leaving) return;
+    for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
+      const relay = this.#relayOf.get(move.shard);
+      if (relay === undefined) this.#owner.transfer(move);
+      else relay.postMessage({ type: 'transfer', ...move } satisfies ToRelay);
+    }
+  }
+
+  /** Returns the state of all shards. That of other threads can be a quarter of a second old. */
+  statuses(): HostStatus[] {
+    return [...this.#owner.status(), ...[...this.#relayed.values()].flat()];
+  }
+
+  /** Sends the founding record. */
+  sendFounding(to: MemberId, founding: FoundingRecord): void {
+    this.#link?.send(to, 'control', encodeJson(FrameKind.founding, founding));
+    // The receiver drops the members that it has heard before, because they could be those of another cluster.
+    this.#reportNews();
+  }
+
+  /** Closes the connections to a process, with this reason. */
+  disconnect(id: MemberId, error: HoldfastError): void {
+    this.#link?.disconnect(id, error);
+  }
+
+  /** Sends a frame to a client that restores or backs up, if it is still connected. */
+  sendData({ client, frame, answers, last }: ToData): void {
+    this.#link?.data?.send(client, frame, answers);
+    if (last) this.#link?.data?.disconnect(client);
+  }
+
+  #newLink(setup: WorkerSetup, sockets: SocketsSetup): Link {
+    return new Link({
+      peers: this.known.targets(),
+      backlog: setup.backlog,
+      listen: sockets.listen,
+      tls: sockets.tls,
+      ...(sockets.secret === undefined ? {} : { secret: sockets.secret }),
+      limits: {
+        linkStallMs: Math.max(limits.linkStallMs, 3 * setup.timers.heartbeatMs),
+        ...(sockets.relays.length > 0 && { linkHeartbeatGatherMs: limits.linkHeartbeatGatherThreadsMs }),
+      },
+      random: Math.random,
+      hello: () => this.#membership.hello(),
+      checkPeer: (hello) => this.#membership.checkPeer(hello),
+      onFrame: (from, frame) => this.#receive(from, frame),
+      onUp: (id, { name, address, role, ...hello }, slot) => {
+        this.#connect({ id, runId: hello.runId, name, address, role, slot, newest: hello.versions.newest });
+        this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
+        this.announce();
+      },
+      onDown: (peer) => this.#disconnect(peer),
+      onRefused: (name, error) => this.#owner.refused(name, error),
+      status: (request) => this.#reply(request, setup),
+      data: {
+        opened: (client) => this.#owner.data({ type: 'data', client, event: 'opened' }),
+        frame: (client, { kind, body }) =>
+          this.#owner.data({ type: 'data', client, event: 'frame', kind, body: ownBytes(body) }),
+        closed: (client) => this.#owner.data({ type: 'data', client, event: 'closed' }),
+      },
+    });
+  }
+
+  #connect(peer: ConnectedPeer): void {
+    this.connected.set(peer.id, peer);
+    if (peer.role !== 'replica') this.#placement.up(peer.id, native.boottimeMs());
+    this.announce();
+    this.#toRelays({ type: 'up', peer });
+    this.#owner.up(peer);
+    this.#subscribers.up(peer);
+    // The new process needs the members to find the leaders, and the port before it replies to its first Redis client.
+    this.#reportNews();
+  }
+
+  #disconnect(id: MemberId): void {
+    const peer = this.connected.get(id);
+    if (peer === undefined) return;
+    this.connected.delete(id);
+    this.#placement.down(id);
+    this.#subscribers.down(id);
+    this.#respPorts.down(peer, this.known.members?.some(({ name }) => name === peer.name) ?? false);
+    this.known.down(id);
+    this.service.down(id);
+    this.#toRelays({ type: 'down', peer: id });
+    this.#owner.down(peer);
+    this.#guardFounding(() => this.#membership.down(id));
+    this.announce();
+  }
+
+  /** Replies to the command-line tool. */
+  #reply(request: unknown, { shardCount }: WorkerSetup): unknown {
+    const { members } = (request ?? {}) as { members?: MemberRequest };
+    if (members !== undefined) return this.service.request(members);
+    const shards = this.statuses().sort((a, b) => a.shard - b.shard);
+    const { name, isWitness } = this.#self;
+    return { name, isWitness, peers: this.#infos(), shardCount, shards };
+  }
+
+  #receive(from: MemberId, frame: Frame): void {
+    if (frame.kind === FrameKind.report) this.#reported(from, decodeReport(frame.body));
+    else if (frame.kind === FrameKind.subscribers) this.#subscribers.received(from, frame.body);
+    else if (frame.kind === FrameKind.founding) this.#founding(from, readFounding(decodeJson(frame.body)));
+    else if (this.#membership.sharesCluster(from)) this.#receiveWithinCluster(from, frame);
+  }
+
+  #receiveWithinCluster(from: MemberId, frame: Frame): void {
+    switch (frame.kind) {
+      case FrameKind.heartbeats:
+        for (const { shard, message } of decodeHeartbeats(frame.body))
+          this.#heartbeat(shard, sentBy(from, message));
+        break;
+      case FrameKind.heartbeatReplies:
+        for (const { shard, message } of decodeHeartbeatReplies(frame.body))
+          this.#heartbeat(shard, sentBy(from, message));
+        break;
+      case FrameKind.memberRequest:
+        this.service.requested(from, frame.body);
+        break;
+      case FrameKind.memberReply:
+        this.service.replied(frame.body);
+        break;
+      default:
+        this.#frame(from, frame);
+    }
+  }
+
+  #reported(from: MemberId, { clusterId, reach, shards, resp, members }: Report): void {
+    const membership = this.#membership;
+    const before = membership.helloOf(from)?.clusterId;
+    membership.stated(from, clusterId);
+    const sender = this.connected.get(from);
+    if (sender === undefined) return;
+    const hasNewPort = this.#respPorts.set(sender, resp);
+    this.#placement.reported(from, reach);
+    // A process without a cluster ignores the members of one that has ended, of which only a replica is left.
+    const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
+    const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
+    if (members !== undefined && isRelevant) {
+      this.known.heard(from, members);
+      this.#link?.setPeers(this.known.targets());
+    }
+    if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
+    if (!membership.sharesCluster(from)) return;
+    this.service.reported(shards);
+    this.#owner.reported(shards);
+    this.#toRelays({ type: 'reports', shards });
+    membership.admit();
+  }
+
+  #heartbeat(shard: ShardId, message: Heartbeat | HeartbeatReply): void {
+    const relay = this.#relayOf.get(shard);
+    if (relay === undefined) this.#owner.message(shard, message);
+    else relay.postMessage({ type: 'heartbeat', shard, message } satisfies ToRelay);
+  }
+
+  #frame(from: MemberId, { kind, shard, body }: Frame): void {
+    const relay = this.#relayOf.get(shard);
+    if (relay !== undefined) {
+      const own = ownBytes(body);
+      relay.postMessage({ type: 'frame', from, kind, shard, body: own } satisfies ToRelay, [own.buffer]);
+    } else if (kind === FrameKind.message) this.#owner.message(shard, sentBy(from, decodeMessage(body)));
+    else this.#owner.frame(from, kind, shard, body);
+  }
+
+  #founding(from: MemberId, founding: FoundingRecord): void {
+    this.#guardFounding(() => this.#membership.received(from, founding));
+  }
+
+  /** What may store a founding record, and fail. */
+  #guardFounding(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#owner.failed(error);
+    }
+  }
+
+  #fromRelay(port: MessagePort, message: FromRelay): void {
+    if (message.type === 'send')
+      this.#link?.pass(message.to, message.connection, message.frame, message.slot);
+    else if (message.type === 'heartbeat') this.sendHeartbeat(message.shard, message.message);
+    else this.#relayed.set(port, message.shards);
+  }
+
+  #toRelays(message: ToRelay): void {
+    for (const { port } of this.#relays) port.postMessage(message);
+  }
+}
+
+/** Returns the message if `from`, the connected member, is its sender (rule I3). Throws a `PROTOCOL` error otherwise. */
+export function sentBy<T extends Message>(from: MemberId, message: T): T {
+  if (message.from === from) return message;
+  throw protocolError(`member ${from} sent a message of member ${message.from}`);
+}
