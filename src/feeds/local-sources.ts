@@ -1,8 +1,8 @@
 /** Messages and changes from the memory of this process. */
 import { HoldfastError } from '../errors.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
-import { decodeReplies, decodeReply } from '../native/reply.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
+import { decodeReplies, decodeReply } from '../resp-codec/reply.js';
 import { setImmediate } from '../timers.js';
 import {
   endOfPage,

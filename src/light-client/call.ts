@@ -2,8 +2,8 @@
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import type { ReplyValue } from '../native/addon.js';
-import { decodeReply } from '../native/reply.js';
-import { thrownBy } from '../resp/encode.js';
+import { thrownBy } from '../resp-codec/encode.js';
+import { decodeReply } from '../resp-codec/reply.js';
 import { clearTimeout } from '../timers.js';
 import type { Connection } from './connection.js';
 

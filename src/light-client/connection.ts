@@ -5,16 +5,16 @@ import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
-import { decodeReply } from '../native/reply.js';
 import { parseAddress } from '../net/address.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { thrownBy } from '../resp/encode.js';
 import { GOODBYE } from '../resp/waits.js';
+import { thrownBy } from '../resp-codec/encode.js';
+import { decodeReply } from '../resp-codec/reply.js';
+import { ReplySplitter } from '../resp-codec/reply-splitter.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Call } from './call.js';
 import type { ConnectOptions } from './options.js';
-import { ReplySplitter } from './reply-splitter.js';
 import { encodeCommand } from './request.js';
 
 /** The first byte of the line with the id of a wait. */

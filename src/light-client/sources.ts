@@ -12,7 +12,7 @@ import {
 } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { decodeReply } from '../native/reply.js';
+import { decodeReply } from '../resp-codec/reply.js';
 import { clearInterval, setInterval } from '../timers.js';
 import type { Call } from './call.js';
 import { LightClient, type LightClientEvents } from './client.js';

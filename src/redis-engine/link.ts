@@ -3,9 +3,9 @@ import type { Redis } from 'ioredis';
 import { HoldfastError } from '../errors.js';
 import { isError, messageOf } from '../kinds.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { errorOfLine, integer, tooLong } from '../native/reply.js';
 import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
 import { type ConnectLimits, openRedis } from '../rdb-tools/remote/redis-client.js';
+import { errorOfLine, integer, tooLong } from '../resp-codec/reply.js';
 import { clearTimeout, nextTick, setTimeout } from '../timers.js';
 
 /** Idle time before TCP probes, by which blocked calls and subscriptions notice a dead server. */

@@ -4,9 +4,9 @@ import type { AttemptRunner } from '../commands/blocked-clients.js';
 import type { EncodedExecutor, Request } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import type { Encoded, ReplyEncoding, ReplyValue } from '../native/addon.js';
-import { decodeReply } from '../native/reply.js';
+import * as encode from '../resp-codec/encode.js';
+import { decodeReply } from '../resp-codec/reply.js';
 import type { Client, UnblockKind } from './client.js';
-import * as encode from './encode.js';
 
 const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
 const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];

@@ -1,4 +1,6 @@
 /** `CLIENT`, which shows and manages the connections of this process. */
+
+import * as encode from '../resp-codec/encode.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from './client.js';
 import { describeClient, killClients, listClients } from './client-list.js';
 import {
@@ -9,7 +11,6 @@ import {
   SYNTAX_ERROR,
   wrongSubcommand,
 } from './command.js';
-import * as encode from './encode.js';
 import { pause, unpause } from './pause.js';
 import { onEveryThread } from './threads.js';
 import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';

@@ -1,7 +1,8 @@
 /** `CLIENT LIST` and `CLIENT KILL`, which select among the clients of both threads. */
+
+import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { excerpt, integerOf, nameOf, SYNTAX_ERROR } from './command.js';
-import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';
 
 /** Peers do not connect to the port for Redis clients, so `MASTER` selects no client. */

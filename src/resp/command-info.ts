@@ -1,5 +1,6 @@
 /** `COMMAND`, which returns the catalog in the formats of Redis. */
 import { native, type ReplyEncoding } from '../native/addon.js';
+import { array, bulk, error, integer, map, nil, record, set, status } from '../resp-codec/encode.js';
 import type { Client } from './client.js';
 import {
   type ConnectionCommand,
@@ -10,7 +11,6 @@ import {
   nameOf,
   SYNTAX_ERROR,
 } from './command.js';
-import { array, bulk, error, integer, map, nil, record, set, status } from './encode.js';
 import { CATALOG, COMMAND_LIST, type Description } from './reference/catalog.js';
 import { historyOf, sinceOf } from './reference/history.js';
 import { findKeys, type KeySpec, keyRange } from './reference/key-specs.js';

@@ -2,8 +2,8 @@
 import { mayBlock } from '../commands/blocking-request.js';
 import { factOf } from '../commands/table.js';
 import type { CommandFact } from '../native/addon.js';
+import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
-import * as encode from './encode.js';
 import { CATALOG, type Description } from './reference/catalog.js';
 
 /** Runs a command. A command may only wait for an event if it has a `signal`, which ends the wait. */

@@ -8,12 +8,12 @@ import { native } from '../native/addon.js';
 import type { SlowThresholds } from '../native/addon-activity.js';
 import { greatestLimit } from '../native/collection-limits.js';
 import { parseSize } from '../option-checks.js';
+import * as encode from '../resp-codec/encode.js';
 import type { CheckedRespOptions } from '../resp-options.js';
 import { ACL_SETTINGS } from './acl/settings.js';
 import type { Client, ServerContext, Settings } from './client.js';
 import { CLIENT_SETTINGS, withChanges } from './client-settings.js';
 import { integerOf } from './command.js';
-import * as encode from './encode.js';
 import { updateInboxLimits } from './inbox.js';
 import { activityId } from './statistics.js';
 

@@ -2,6 +2,7 @@
 
 import { factOf } from '../commands/table.js';
 import { limits } from '../limits.js';
+import * as encode from '../resp-codec/encode.js';
 import { ACL } from './acl/commands.js';
 import { auth } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
@@ -19,7 +20,6 @@ import {
 import { COMMAND } from './command-info.js';
 import { configGet, configRewrite, configSet } from './config.js';
 import { DEBUG, killScript, lolwut } from './debug.js';
-import * as encode from './encode.js';
 import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
 import { LATENCY, SLOWLOG } from './latency.js';

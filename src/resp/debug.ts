@@ -3,12 +3,12 @@ import { requestOf } from '../commands/client-api.js';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
 import { withoutTouch } from '../native/no-touch.js';
-import { decodeReply } from '../native/reply.js';
 import { digest } from '../rdb/index.js';
+import * as encode from '../resp-codec/encode.js';
+import { decodeReply } from '../resp-codec/reply.js';
 import { nextTurn, sleep } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from './command.js';
-import * as encode from './encode.js';
 import { REDIS_VERSION } from './info.js';
 
 const SLEEP_SECONDS_MAX = 86_400;

@@ -2,9 +2,10 @@
  * Refuses the script that follows `SCRIPT DEBUG YES`. There is no debugger, so that command fails. `redis-cli --ldb`
  * ignores the error and sends the script. Its user expects a trial on a copy of the data, but it would run for real.
  */
+
+import * as encode from '../resp-codec/encode.js';
 import type { Client } from './client.js';
 import { nameOf } from './command.js';
-import * as encode from './encode.js';
 import type { Gate } from './gates.js';
 
 const NOT_RUN = encode.error(

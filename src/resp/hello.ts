@@ -2,10 +2,10 @@
 
 import { REDACTED } from '../errors.js';
 import type { ReplyEncoding } from '../native/addon.js';
+import * as encode from '../resp-codec/encode.js';
 import { logIn } from './acl/gate.js';
 import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext } from './client.js';
 import { excerpt } from './command.js';
-import * as encode from './encode.js';
 import { REDIS_VERSION, roleOf } from './info.js';
 
 const PROTOCOLS: readonly ReplyEncoding[] = [0, 2, 3];

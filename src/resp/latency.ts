@@ -1,9 +1,9 @@
 /** `SLOWLOG` and `LATENCY`. The supervisor of each connection records the times. */
 import { native, type ReplyEncoding } from '../native/addon.js';
 import type { CommandStatistics } from '../native/addon-activity.js';
+import { array, bulk, error, integer, map, OK, record, verbatim } from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { type CommandTable, excerpt, integerOf, nameOf, wrongSubcommand } from './command.js';
-import { array, bulk, error, integer, map, OK, record, verbatim } from './encode.js';
 import { activityId, commandStatistics } from './statistics.js';
 
 /** The only event of the latency monitor. */

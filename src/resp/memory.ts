@@ -2,10 +2,10 @@
 import { totalmem } from 'node:os';
 import { native } from '../native/addon.js';
 import type { KeyspaceCounters } from '../native/addon-activity.js';
+import * as encode from '../resp-codec/encode.js';
 import { residentBytes } from '../shortage.js';
 import type { Client, ServerContext } from './client.js';
 import type { CommandTable } from './command.js';
-import * as encode from './encode.js';
 import { withDefaults } from './info-defaults.js';
 import { activityId, type Field, sum } from './statistics.js';
 

@@ -2,10 +2,10 @@
 import { threadId } from 'node:worker_threads';
 import { limits } from '../limits.js';
 import { native } from '../native/addon.js';
-import { decodeReplies } from '../native/reply.js';
+import * as encode from '../resp-codec/encode.js';
+import { decodeReplies } from '../resp-codec/reply.js';
 import { queueMicrotask } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
-import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';
 
 /** The rest of a longer request is omitted. */

@@ -1,9 +1,9 @@
 /** `CLIENT PAUSE`. It delays the Redis clients of this process, but not the methods of the store or other peers. */
 
+import * as encode from '../resp-codec/encode.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { nameOf, timeoutOf, wrongSubcommand } from './command.js';
-import * as encode from './encode.js';
 import { onEveryThread } from './threads.js';
 
 /** How often a paused client checks whether it is still connected. The end of its input does not end its wait. */

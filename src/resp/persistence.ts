@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
+import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { type CommandTable, nameOf, SYNTAX_ERROR } from './command.js';
-import * as encode from './encode.js';
 import { type Field, shardTotals, sum } from './statistics.js';
 
 const SHUTDOWN_OPTIONS = ['SAVE', 'NOSAVE', 'NOW', 'FORCE', 'ABORT'];

@@ -7,9 +7,9 @@ import type { EncodedExecutor } from '../commands/executor.js';
 import { mayPush } from '../commands/pushes.js';
 import { type CommandFact, type Encoded, native } from '../native/addon.js';
 import { PipelineState } from '../native/pipeline.js';
+import * as encode from '../resp-codec/encode.js';
 import type { Client } from './client.js';
 import { descriptionOf } from './command.js';
-import * as encode from './encode.js';
 
 /** Requests that were started together. */
 export interface Pipeline {

@@ -2,9 +2,9 @@
 import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { native } from '../native/addon.js';
 import { redisLabel } from '../rdb-tools/remote/redis-address.js';
+import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext, Settings } from './client.js';
 import { integerOf, nameOf } from './command.js';
-import * as encode from './encode.js';
 import type { Field } from './statistics.js';
 
 /** The functions of `Store.upstream`. */

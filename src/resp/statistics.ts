@@ -2,9 +2,9 @@
 import { native } from '../native/addon.js';
 import type { CommandStatistics, KeyspaceCounters } from '../native/addon-activity.js';
 import { Topic } from '../native/addon-subscriber.js';
+import { OK } from '../resp-codec/encode.js';
 import { eventLoopUsage } from '../timers.js';
 import type { ServerContext } from './client.js';
-import { OK } from './encode.js';
 
 /** A line of `INFO`. */
 export type Field = readonly [string, string | number];

@@ -3,9 +3,9 @@ import { Reader } from '../feeds/local-sources.js';
 import { TOO_MANY_SUBSCRIPTIONS } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import { Topic } from '../native/addon-subscriber.js';
+import * as encode from '../resp-codec/encode.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
-import * as encode from './encode.js';
 import { Inbox } from './inbox.js';
 import { withOwnEvents } from './topology/per-node.js';
 

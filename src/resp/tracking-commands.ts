@@ -1,10 +1,10 @@
 /** The subcommands of `CLIENT` for client-side caches. The errors are those of Redis. */
 
 import { TOO_MANY_SUBSCRIPTIONS } from '../feeds/sources.js';
+import * as encode from '../resp-codec/encode.js';
 import { prefixRefusal } from './acl/gate.js';
 import type { Client, ServerContext } from './client.js';
 import { integerOf, nameOf } from './command.js';
-import * as encode from './encode.js';
 import { redirect, Tracking, type TrackingOptions } from './tracking.js';
 
 const FLAGS = ['bcast', 'optin', 'optout', 'noloop'];

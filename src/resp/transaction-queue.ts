@@ -3,11 +3,11 @@ import { getHeapStatistics } from 'node:v8';
 import type { Request } from '../commands/executor.js';
 import { limits } from '../limits.js';
 import { type Encoded, native } from '../native/addon.js';
-import { splitArray } from '../native/reply.js';
+import { bytesOf, nilArray } from '../resp-codec/encode.js';
+import { splitArray } from '../resp-codec/reply.js';
 import type { Client, ServerContext } from './client.js';
 import { nameOf } from './command.js';
 import { type BoundCommand, databaseOf } from './connection-commands.js';
-import { bytesOf, nilArray } from './encode.js';
 
 const ARRAY = '*'.charCodeAt(0);
 

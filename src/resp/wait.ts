@@ -1,9 +1,9 @@
 /** `WAIT`. A majority already has each acknowledged write, so it only adds safety for larger numbers. */
 import type { StoreStatus } from '../engine/engine.js';
+import * as encode from '../resp-codec/encode.js';
 import { sleep } from '../timers.js';
 import type { Client, ServerContext } from './client.js';
 import { integerOf, NOT_INTEGER, timeoutOf } from './command.js';
-import * as encode from './encode.js';
 
 const POLL_MS_MAX = 100;
 

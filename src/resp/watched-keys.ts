@@ -2,7 +2,7 @@
 import type { EncodedExecutor, ReadStrategy, Request } from '../commands/executor.js';
 import { Watcher } from '../commands/watch.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
-import * as encode from './encode.js';
+import * as encode from '../resp-codec/encode.js';
 
 type Pending = Encoded | Promise<Encoded>;
 

@@ -7,8 +7,8 @@ import { protocolError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { excerpt, nameOf } from '../resp/command.js';
-import { array, bulk } from '../resp/encode.js';
-import { RequestParser } from '../resp/request-parser.js';
+import { array, bulk } from '../resp-codec/encode.js';
+import { RequestParser } from '../resp-codec/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
 import { type Argv, refusal, STAND_INS, translate } from './translate.js';
 

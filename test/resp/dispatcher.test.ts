@@ -5,15 +5,15 @@ import { BlockedClients } from '../../src/commands/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
 import { type Encoded, native } from '../../src/native/addon.js';
-import { decodeReply } from '../../src/native/reply.js';
 import { Users } from '../../src/resp/acl/users.js';
 import { Client, type StoreServices } from '../../src/resp/client.js';
 import { ClientLimits } from '../../src/resp/client-limits.js';
 import { sharedClientSettings } from '../../src/resp/client-settings.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
-import { failure, thrownBy } from '../../src/resp/encode.js';
 import { ReplicaOfSettings } from '../../src/resp/replicaof.js';
 import { SharedCounters } from '../../src/resp/shared-counters.js';
+import { failure, thrownBy } from '../../src/resp-codec/encode.js';
+import { decodeReply } from '../../src/resp-codec/reply.js';
 
 /** Records requests with their strategies, and replies when the test requests it. */
 class HeldExecutor implements EncodedExecutor {

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { HoldfastError, Keyspace } from 'holdfast';
 import { expect, onTestFinished, test } from 'vitest';
-import { array, bulk } from '../../dist/resp/encode.js';
+import { array, bulk } from '../../dist/resp-codec/encode.js';
 import { type RoutedRequest, release, type ShardAccess, ShardWriter } from '../../dist/upstream/shards.js';
 import { StreamDecoder } from '../../dist/upstream/stream.js';
 

@@ -5,7 +5,7 @@
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
-import { decodeReply } from '../../native/reply.js';
+import { decodeReply } from '../../resp-codec/reply.js';
 import { queueMicrotask } from '../../timers.js';
 import type { ShardReply } from '../callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from '../entry-payload.js';

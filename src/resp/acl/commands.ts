@@ -5,6 +5,7 @@ import { basename, dirname } from 'node:path';
 import { removeLeftFiles } from '../../cluster/app/data-service.js';
 import { REDACTED } from '../../errors.js';
 import { openPrivate } from '../../private-files.js';
+import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
@@ -16,7 +17,6 @@ import {
   wrongArity,
   wrongSubcommand,
 } from '../command.js';
-import { array, bulk, error, integer, nil, OK, record, set } from '../encode.js';
 import { CATALOG } from '../reference/catalog.js';
 import { describeDenial, disconnectDenied } from './gate.js';
 import { showLog } from './log.js';

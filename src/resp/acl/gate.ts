@@ -1,9 +1,9 @@
 /** Logs clients in, and refuses the requests that their users may not run. */
 import { REDACTED } from '../../errors.js';
 import type { Denial } from '../../native/addon-activity.js';
+import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { descriptionOf, excerpt, SYNTAX_ERROR } from '../command.js';
-import * as encode from '../encode.js';
 import type { Gate } from '../gates.js';
 import { onEveryThread } from '../threads.js';
 import { logDenial } from './log.js';

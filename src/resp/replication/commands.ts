@@ -1,6 +1,7 @@
 /** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
+import * as encode from '../../resp-codec/encode.js';
 import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import {
@@ -12,7 +13,6 @@ import {
   SYNTAX_ERROR,
   timeoutOf,
 } from '../command.js';
-import * as encode from '../encode.js';
 import { activityId } from '../statistics.js';
 import { catchUp, ReplicaLink, type ReplicaOptions, type WantedPosition } from './link.js';
 

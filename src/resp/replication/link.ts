@@ -9,9 +9,9 @@ import { native } from '../../native/addon.js';
 import type { NativeBacklogReader } from '../../native/addon-backlog.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { formatAddress, splitAddress } from '../../net/address.js';
+import * as encode from '../../resp-codec/encode.js';
 import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
-import * as encode from '../encode.js';
 import { activityId } from '../statistics.js';
 import { saveSnapshotFile } from './snapshot-file.js';
 

@@ -2,6 +2,7 @@
 import { firstSlotOf, SLOTS } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
+import { array, bulk, error, integer, OK, record, verbatim } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,
@@ -11,7 +12,6 @@ import {
   integerOf,
   NOT_INTEGER,
 } from '../command.js';
-import { array, bulk, error, integer, OK, record, verbatim } from '../encode.js';
 import { sum } from '../statistics.js';
 import { keysInSlot } from './per-node.js';
 import { confirmedTopology, type Node, presentTopology, type Topology, whyNoMaster } from './view.js';

@@ -10,12 +10,12 @@ import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';
-import { decodeReplies, decodeReply } from '../../native/reply.js';
+import * as encode from '../../resp-codec/encode.js';
+import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { ClientRequest } from '../blocked.js';
 import type { Client, ServerContext } from '../client.js';
 import { nameOf } from '../command.js';
-import * as encode from '../encode.js';
 import { whyNoMaster } from './view.js';
 
 const PER_NODE = ['dbsize', 'flushall', 'flushdb', 'function', 'keys', 'randomkey', 'scan'];

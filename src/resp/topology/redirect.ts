@@ -5,9 +5,9 @@
 import { shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
+import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { descriptionOf } from '../command.js';
-import * as encode from '../encode.js';
 import type { Gate } from '../gates.js';
 import type { Description } from '../reference/catalog.js';
 import { findKeys } from '../reference/key-specs.js';

@@ -1,9 +1,9 @@
 /** `SENTINEL`. Each member with a port is a sentinel, and the master is that of shard 0. */
 import type { ReplyEncoding } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
+import { array, bulk, error, map, nilArray, OK, status } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { type ConnectionCommand, family } from '../command.js';
-import { array, bulk, error, map, nilArray, OK, status } from '../encode.js';
 import {
   CONFIRM_MS,
   confirmedTopology,

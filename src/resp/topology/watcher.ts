@@ -1,8 +1,8 @@
 /** Keeps the topology of the port's thread up to date, and publishes its changes as Sentinel does. */
 import { native } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
+import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import * as encode from '../encode.js';
 import { masterNameOf, replicasOf, sentinelsOf } from './sentinel.js';
 import { type Node, type Topology, topologyOf } from './view.js';
 

@@ -5,7 +5,7 @@
  * that of RESP2.
  */
 import { HoldfastError } from '../errors.js';
-import type { ReplyValue } from './addon.js';
+import type { ReplyValue } from '../native/addon.js';
 
 const LINE_END_BYTES = 2;
 const CARRIAGE_RETURN = 0x0d;
