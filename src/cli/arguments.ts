@@ -9,7 +9,7 @@ import {
 } from '../native/collection-limits.js';
 import { parseAddress } from '../net/address.js';
 import { parseSize } from '../option-checks.js';
-import { isRedisAddress } from '../rdb-tools/remote/redis-address.js';
+import { isRedisAddress } from '../redis-client/redis-address.js';
 import { FileError } from './failure.js';
 
 /** An integer in a range. */

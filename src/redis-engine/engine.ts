@@ -8,7 +8,7 @@ import { HoldfastError } from '../errors.js';
 import type { Sources } from '../feeds/sources.js';
 import { noHandle, openWithin } from '../light-client/engine.js';
 import type { ConnectOptions } from '../light-client/options.js';
-import { parseRedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
+import { parseRedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { RedisExecutor } from './executor.js';
 import { isRepeatable, isTimeout, RedisServers } from './servers.js';
 import { RedisSubscription } from './subscription.js';

@@ -3,8 +3,8 @@ import type { Redis } from 'ioredis';
 import { HoldfastError } from '../errors.js';
 import { isError, messageOf } from '../kinds.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
-import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
-import { type ConnectLimits, openRedis } from '../rdb-tools/remote/redis-client.js';
+import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
+import { type ConnectLimits, openRedis } from '../redis-client/redis-client.js';
 import { errorOfLine, integer, tooLong } from '../resp-codec/reply.js';
 import { clearTimeout, nextTick, setTimeout } from '../timers.js';
 

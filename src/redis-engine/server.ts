@@ -1,7 +1,7 @@
 /** The connections to one Redis server. */
 import { HoldfastError } from '../errors.js';
-import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
-import type { ConnectLimits } from '../rdb-tools/remote/redis-client.js';
+import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
+import type { ConnectLimits } from '../redis-client/redis-client.js';
 import { RedisLink } from './link.js';
 
 /** A tenth of the default `maxclients` of Redis. */

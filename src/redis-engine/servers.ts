@@ -5,8 +5,8 @@
 import { backOff } from '../commands/backoff.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
-import { type RedisAddress, redisLabel, serverAt, serverOf } from '../rdb-tools/remote/redis-address.js';
-import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../rdb-tools/remote/redis-slots.js';
+import { type RedisAddress, redisLabel, serverAt, serverOf } from '../redis-client/redis-address.js';
+import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../redis-client/redis-slots.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { Exchange, RedisLink } from './link.js';
 import { RedisServer } from './server.js';

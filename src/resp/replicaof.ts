@@ -1,7 +1,7 @@
 /** `REPLICAOF`, its settings, and the replies of `INFO` and `ROLE` while the store follows a Redis server. */
 import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { native } from '../native/addon.js';
-import { redisLabel } from '../rdb-tools/remote/redis-address.js';
+import { redisLabel } from '../redis-client/redis-address.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext, Settings } from './client.js';
 import { integerOf, nameOf } from './command.js';

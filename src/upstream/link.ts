@@ -4,16 +4,9 @@ import { temporaryBackupPath } from '../cluster/app/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
-import type { ByteSource } from '../rdb-tools/remote/byte-source.js';
-import { type RedisAddress, redisLabel } from '../rdb-tools/remote/redis-address.js';
-import {
-  ask,
-  connectedTo,
-  introduce,
-  PASSING,
-  receiveFile,
-  statusLine,
-} from '../rdb-tools/remote/replica.js';
+import type { ByteSource } from '../redis-client/byte-source.js';
+import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
+import { ask, connectedTo, introduce, PASSING, receiveFile, statusLine } from '../redis-client/replica.js';
 import { shortageOf } from '../shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';

@@ -16,7 +16,7 @@ import {
   type RestoreReport,
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
-import { isRedisAddress } from '../../rdb-tools/remote/redis-address.js';
+import { isRedisAddress } from '../../redis-client/redis-address.js';
 import { shortageOf } from '../../shortage.js';
 import { readSecret, SECRET_VARIABLES } from '../arguments.js';
 import { type CredentialFlags, peerTlsOf, readTls } from '../credentials.js';

@@ -3,8 +3,8 @@ import type { FileHandle } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
 import { type BackupRequest, connectDataClient, type DataClient } from '../../net/data-client.js';
 import { writeAll } from '../../rdb/new-file.js';
+import { type Output, openForWriting } from '../../rdb/output.js';
 import { inspectRdb, type Report } from '../inspect.js';
-import { type Output, openForWriting } from './output.js';
 import type { PeerAccess } from './peer-target.js';
 
 /** Options of a backup from a peer. */

@@ -1,12 +1,12 @@
 /** Takes a backup of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
+import type { Output } from '../../rdb/output.js';
+import type { ReachOptions } from '../../redis-client/byte-source.js';
+import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
+import { mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
+import { ask, connectedTo, type DumpOptions, patiently, takeDump } from '../../redis-client/replica.js';
 import { inspectRdb, type Report } from '../inspect.js';
 import { joinFiles } from '../join.js';
-import type { ReachOptions } from './byte-source.js';
-import type { Output } from './output.js';
-import { type RedisAddress, redisLabel, serverAt } from './redis-address.js';
-import { mastersOf, type SlotRange, slotRanges } from './redis-slots.js';
-import { ask, connectedTo, type DumpOptions, patiently, takeDump } from './replica.js';
 
 /** Writes the backup to `output`. */
 export async function dumpRedis(

@@ -4,7 +4,7 @@
  */
 import { HoldfastError } from '../../errors.js';
 import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/restore-codec.js';
-import { type RedisAddress, redisLabel, serverAt, serverOf } from './redis-address.js';
+import { type RedisAddress, redisLabel, serverAt, serverOf } from '../../redis-client/redis-address.js';
 import {
   type ConnectLimits,
   codeOf,
@@ -12,9 +12,9 @@ import {
   failureOf,
   type RedisConnection,
   type Replied,
-} from './redis-client.js';
-import { RedisConnections } from './redis-connections.js';
-import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from './redis-slots.js';
+} from '../../redis-client/redis-client.js';
+import { RedisConnections } from '../../redis-client/redis-connections.js';
+import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
 import { commonFormat, formatOf } from './redis-version.js';
 import type { SlottedKey, Target, Verdict } from './target.js';
 

@@ -43,7 +43,7 @@ const mastersOf = ({ nodes }: Topology): Node[] => nodes.filter(({ shards }) => 
 /** Returns a number that grows with each election. */
 const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term }) => term));
 
-/** The metadata `holdfast` lets `rdb-tools/remote/redis-slots.ts` recognize that each node has all keys. */
+/** The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node has all keys. */
 const slots: Describe = (topology, { protocol }, { discovery }) => {
   const metadata = record({ holdfast: bulk(discovery?.isCluster ? 'redirecting' : 'forwarding') }, protocol);
   const replies = rangesOf(topology).map(({ first, last, master }) => {

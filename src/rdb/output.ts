@@ -1,9 +1,9 @@
 /** Creates the file of a backup atomically. */
 import { type FileHandle, rm } from 'node:fs/promises';
-import { HoldfastError } from '../../errors.js';
-import { messageOf } from '../../kinds.js';
-import { openPrivate } from '../../private-files.js';
-import { NewFile } from '../../rdb/new-file.js';
+import { HoldfastError } from '../errors.js';
+import { messageOf } from '../kinds.js';
+import { openPrivate } from '../private-files.js';
+import { NewFile } from './new-file.js';
 
 /** A temporary file next to its final path. */
 export class Output {

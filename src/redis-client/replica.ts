@@ -3,11 +3,11 @@
  * connection is closed after the last byte of the file. No offset is acknowledged, so the server does not
  * count this replica.
  */
-import { HoldfastError, protocolError, withoutArguments } from '../../errors.js';
-import { writeAll } from '../../rdb/new-file.js';
-import { sleep } from '../../timers.js';
+import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
+import { writeAll } from '../rdb/new-file.js';
+import { openForWriting } from '../rdb/output.js';
+import { sleep } from '../timers.js';
 import { ByteSource, type ReachOptions } from './byte-source.js';
-import { openForWriting } from './output.js';
 import { passwordWanted, type RedisAddress } from './redis-address.js';
 
 /** Options of a dump. */

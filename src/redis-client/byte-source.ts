@@ -1,10 +1,10 @@
 /** A connection to a Redis server that is read on demand: line by line, or in chunks. */
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { HoldfastError } from '../../errors.js';
-import { isError, messageOf } from '../../kinds.js';
-import { serverNameOf } from '../../net/tls.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
+import { HoldfastError } from '../errors.js';
+import { isError, messageOf } from '../kinds.js';
+import { serverNameOf } from '../net/tls.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import { type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Maximum length of a protocol line. */

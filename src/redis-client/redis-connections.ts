@@ -1,5 +1,5 @@
 /** The connections of a restore, one for each Redis server. */
-import { HoldfastError } from '../../errors.js';
+import { HoldfastError } from '../errors.js';
 import { type RedisAddress, serverAt } from './redis-address.js';
 import { type ConnectLimits, connectRedis, type RedisConnection } from './redis-client.js';
 

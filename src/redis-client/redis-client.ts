@@ -1,9 +1,9 @@
 /** Connects to Redis with the package `ioredis`, which is loaded on demand. */
 import type { Redis, RedisOptions } from 'ioredis';
-import { HoldfastError, withoutArguments } from '../../errors.js';
-import { isError, messageOf } from '../../kinds.js';
-import { serverNameOf } from '../../net/tls.js';
-import { sleep } from '../../timers.js';
+import { HoldfastError, withoutArguments } from '../errors.js';
+import { isError, messageOf } from '../kinds.js';
+import { serverNameOf } from '../net/tls.js';
+import { sleep } from '../timers.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
 /** A reply or an error. The message of a server error starts with its code. */

@@ -1,8 +1,8 @@
 /** Parses `redis://` and `rediss://` addresses. */
 import type { ConnectionOptions } from 'node:tls';
-import { HoldfastError } from '../../errors.js';
-import { formatAddress, splitAddress } from '../../net/address.js';
-import { type ClientTlsOptions, checkClientTls } from '../../net/tls-options.js';
+import { HoldfastError } from '../errors.js';
+import { formatAddress, splitAddress } from '../net/address.js';
+import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
 
 /** Address and credentials of a Redis server. */
 export interface RedisAddress {
