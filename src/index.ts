@@ -155,7 +155,7 @@ export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './net/tls
 export type { OpenOptions, StoreListeners } from './options.js';
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
-export type { RespAddress } from './resp/endpoint.js';
+export type { RespAddress } from './resp/server/endpoint.js';
 export type { RespOptions } from './resp-options.js';
 export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

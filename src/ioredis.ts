@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
 // The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
 // that moment would refuse all later clients.
-import './resp/endpoint.js';
+import './resp/server/endpoint.js';
 import type { Store } from './store.js';
 import { clearTimeout, setTimeout } from './timers.js';
 

@@ -29,8 +29,8 @@ import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { Settings, StoreServices } from './resp/client.js';
-import { settingsOf } from './resp/config.js';
-import type { Endpoint, RespAddress } from './resp/endpoint.js';
+import { settingsOf } from './resp/commands/config.js';
+import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
 import type { CheckedRespOptions, Discovery } from './resp-options.js';
 import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
@@ -378,7 +378,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   /** Loads the code for Redis clients only where it is needed. */
   async #withEndpoint<T>(use: (endpoint: Endpoint) => T): Promise<T> {
-    const { Endpoint } = await import('./resp/endpoint.js');
+    const { Endpoint } = await import('./resp/server/endpoint.js');
     if (this.isClosed) throw closed();
     this.#resp ??= new Endpoint(this.#engine, this.#services(), {
       startedAtMs: this.#startedAtMs,

@@ -8,7 +8,7 @@ import type { ReplyValue } from '../native/addon.js';
 import { parseAddress } from '../net/address.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { GOODBYE } from '../resp/waits.js';
+import { GOODBYE } from '../resp/connection/waits.js';
 import { thrownBy } from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
 import { ReplySplitter } from '../resp-codec/reply-splitter.js';

@@ -10,13 +10,13 @@ import type { User } from './acl/rules.js';
 import type { Users } from './acl/users.js';
 import type { ClientLimits } from './client-limits.js';
 import type { ClientSettings } from './client-settings.js';
-import type { Inbox } from './inbox.js';
-import type { ReplicaOfSettings, UpstreamServices } from './replicaof.js';
+import type { Inbox } from './commands/inbox.js';
+import type { ReplicaOfSettings, UpstreamServices } from './commands/replicaof.js';
+import type { Subscriptions } from './commands/subscriptions.js';
+import type { Tracking } from './commands/tracking.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { SharedValue } from './shared-value.js';
-import type { Subscriptions } from './subscriptions.js';
 import type { Topology } from './topology/view.js';
-import type { Tracking } from './tracking.js';
 
 /** How `CLIENT UNBLOCK` ends a wait: like a timeout, or with an error. */
 export type UnblockKind = 'TIMEOUT' | 'ERROR';

@@ -10,7 +10,7 @@ import type { StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';
 import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
-import type { UpstreamServices } from '../resp/replicaof.js';
+import type { UpstreamServices } from '../resp/commands/replicaof.js';
 import { queueMicrotask, timeoutSignal } from '../timers.js';
 import { type LinkStatus, UpstreamLink } from './link.js';
 import { release, type ShardAccess } from './shards.js';

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { open } from '../../dist/index.js';
 import { createRedis } from '../../dist/ioredis.js';
 import { native } from '../../dist/native/addon.js';
-import { COMMANDS } from '../../dist/resp/connection-commands.js';
+import { COMMANDS } from '../../dist/resp/commands/connection-commands.js';
 import { CATALOG } from '../../dist/resp/reference/catalog.js';
 import { Temporary } from '../rdb/temporary.js';
 import { ask, infoOf } from '../resp/ask.js';

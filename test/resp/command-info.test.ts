@@ -5,7 +5,7 @@ import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { native } from '../../src/native/addon.js';
-import { COMMANDS } from '../../src/resp/connection-commands.js';
+import { COMMANDS } from '../../src/resp/commands/connection-commands.js';
 import { CATALOG } from '../../src/resp/reference/catalog.js';
 import { keySpecsOf } from '../../src/resp/reference/key-specs.js';
 import { fewestArguments } from '../../src/resp/reference/syntax.js';

@@ -3,9 +3,9 @@ import { Duplex } from 'node:stream';
 import { expect, test } from 'vitest';
 import { limits } from '../../src/limits.js';
 import type { Encoded } from '../../src/native/addon.js';
-import { Connection } from '../../src/resp/connection.js';
-import type { Dispatched, Dispatcher } from '../../src/resp/dispatcher.js';
-import { Waits } from '../../src/resp/waits.js';
+import { Connection } from '../../src/resp/connection/connection.js';
+import type { Dispatched, Dispatcher } from '../../src/resp/connection/dispatcher.js';
+import { Waits } from '../../src/resp/connection/waits.js';
 
 const KB = 1_000;
 

@@ -4,7 +4,7 @@ import type { Denial } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { descriptionOf, excerpt, SYNTAX_ERROR } from '../command.js';
-import type { Gate } from '../gates.js';
+import type { Gate } from '../connection/gates.js';
 import { onEveryThread } from '../threads.js';
 import { logDenial } from './log.js';
 import type { Permissions } from './permissions.js';

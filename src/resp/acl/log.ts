@@ -6,8 +6,8 @@ import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import { array, bulk, double, error, integer, OK, record } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { describeClient } from '../client-list.js';
 import { integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
+import { describeClient } from '../commands/client-list.js';
 import { onEveryThread } from '../threads.js';
 
 /** An entry counts repetitions that follow each other within this time. */

@@ -13,7 +13,7 @@ import {
   SYNTAX_ERROR,
   timeoutOf,
 } from '../command.js';
-import { activityId } from '../statistics.js';
+import { activityId } from '../commands/statistics.js';
 import { catchUp, ReplicaLink, type ReplicaOptions, type WantedPosition } from './link.js';
 
 const POLL_MS_MAX = 100;

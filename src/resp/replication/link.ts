@@ -12,7 +12,7 @@ import { formatAddress, splitAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
-import { activityId } from '../statistics.js';
+import { activityId } from '../commands/statistics.js';
 import { saveSnapshotFile } from './snapshot-file.js';
 
 const TICK_MS = 1_000;

@@ -12,7 +12,7 @@ import {
   integerOf,
   NOT_INTEGER,
 } from '../command.js';
-import { sum } from '../statistics.js';
+import { sum } from '../commands/statistics.js';
 import { keysInSlot } from './per-node.js';
 import { confirmedTopology, type Node, presentTopology, type Topology, whyNoMaster } from './view.js';
 

@@ -13,9 +13,9 @@ import { type CommandFact, type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
-import type { ClientRequest } from '../blocked.js';
 import type { Client, ServerContext } from '../client.js';
 import { nameOf } from '../command.js';
+import type { ClientRequest } from '../connection/blocked.js';
 import { whyNoMaster } from './view.js';
 
 const PER_NODE = ['dbsize', 'flushall', 'flushdb', 'function', 'keys', 'randomkey', 'scan'];

@@ -8,7 +8,7 @@ import { formatNodeAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { descriptionOf } from '../command.js';
-import type { Gate } from '../gates.js';
+import type { Gate } from '../connection/gates.js';
 import type { Description } from '../reference/catalog.js';
 import { findKeys } from '../reference/key-specs.js';
 import { type Node, whyNoMaster } from './view.js';

@@ -1,0 +1,98 @@
+/** `CLIENT`, which shows and manages the connections of this process. */
+
+import * as encode from '../../resp-codec/encode.js';
+import { BAD_CLIENT_NAME, type Client, clientName, type ServerContext, type UnblockKind } from '../client.js';
+import {
+  type CommandTable,
+  integerOf,
+  NOT_INTEGER,
+  nameOf,
+  SYNTAX_ERROR,
+  wrongSubcommand,
+} from '../command.js';
+import { onEveryThread } from '../threads.js';
+import { describeClient, killClients, listClients } from './client-list.js';
+import { pause, unpause } from './pause.js';
+import { getRedirect, setCaching, setTracking, trackingInfo } from './tracking-commands.js';
+
+function setName([, , argument]: readonly Buffer[], client: Client): string {
+  const name = clientName(argument ?? Buffer.alloc(0));
+  if (name === undefined) return encode.error(BAD_CLIENT_NAME);
+  client.name = name;
+  return encode.OK;
+}
+
+function setInfo([, , attribute, value]: readonly Buffer[], client: Client): string {
+  const name = attribute?.toString('latin1').toLowerCase() ?? '';
+  const text = clientName(value ?? Buffer.alloc(0));
+  if (name !== 'lib-name' && name !== 'lib-ver') {
+    return encode.error(`ERR Unrecognized option '${name}'`);
+  }
+  if (text === undefined) {
+    return encode.error(`ERR ${name} cannot contain spaces, newlines or special characters.`);
+  }
+  if (name === 'lib-name') client.library = text;
+  else client.libraryVersion = text;
+  return encode.OK;
+}
+
+const unblockClient = onEveryThread('unblockClient', ({ clients }, id: number, kind: UnblockKind) => {
+  const waiting = clients.get(id)?.unblock;
+  waiting?.(kind);
+  return waiting !== undefined;
+});
+
+async function unblock(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
+  const [, , id, kind] = argv;
+  if (argv.length > 4) return wrongSubcommand(argv);
+  const how = kind === undefined ? 'TIMEOUT' : nameOf(kind);
+  if (how !== 'TIMEOUT' && how !== 'ERROR') {
+    return encode.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  }
+  const number = integerOf(id);
+  if (number === undefined) return encode.error(NOT_INTEGER);
+  const found = await unblockClient(server, Number(number), how);
+  return encode.integer(found.includes(true) ? 1 : 0);
+}
+
+/** The supervisor omits the replies, including this one. */
+function setReplies([, , argument]: readonly Buffer[], client: Client): string {
+  const mode = nameOf(argument);
+  if (mode !== 'ON' && mode !== 'OFF' && mode !== 'SKIP') return SYNTAX_ERROR;
+  if (mode !== 'SKIP' || client.replies !== 'OFF') client.replies = mode;
+  return encode.OK;
+}
+
+function setFlag([, , argument]: readonly Buffer[], client: Client, flag: 'noEvict' | 'noTouch'): string {
+  const mode = nameOf(argument);
+  if (mode !== 'ON' && mode !== 'OFF') return SYNTAX_ERROR;
+  client[flag] = mode === 'ON';
+  return encode.OK;
+}
+
+/** The subcommands of `CLIENT`. */
+export const CLIENT: CommandTable = {
+  ID: { arity: 2, run: (_, client) => encode.integer(client.id) },
+  GETNAME: {
+    arity: 2,
+    run: (_, { name, protocol }) => (name === '' ? encode.nil(protocol) : encode.bulk(name)),
+  },
+  SETNAME: { arity: 3, run: setName },
+  TRACKING: { arity: -3, run: setTracking },
+  CACHING: { arity: 3, run: setCaching },
+  GETREDIR: { arity: 2, run: getRedirect },
+  TRACKINGINFO: { arity: 2, run: trackingInfo },
+  SETINFO: { arity: 4, run: setInfo },
+  INFO: {
+    arity: 2,
+    run: (_, client, { nowMs }) => encode.verbatim(describeClient(client, nowMs()), client.protocol),
+  },
+  LIST: { arity: -2, run: listClients },
+  KILL: { arity: -3, run: killClients },
+  PAUSE: { arity: -3, run: pause },
+  UNPAUSE: { arity: 2, run: unpause },
+  REPLY: { arity: 3, run: setReplies },
+  'NO-EVICT': { arity: 3, run: (argv, client) => setFlag(argv, client, 'noEvict') },
+  'NO-TOUCH': { arity: 3, run: (argv, client) => setFlag(argv, client, 'noTouch') },
+  UNBLOCK: { arity: -3, run: unblock },
+};

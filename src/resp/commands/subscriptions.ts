@@ -1,0 +1,136 @@
+/** `SUBSCRIBE` and its relatives. `PUBLISH` and `PUBSUB` are commands of the store. */
+import { Reader } from '../../feeds/local-sources.js';
+import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
+import { limits } from '../../limits.js';
+import { Topic } from '../../native/addon-subscriber.js';
+import * as encode from '../../resp-codec/encode.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import type { Client, ServerContext } from '../client.js';
+import { withOwnEvents } from '../topology/per-node.js';
+import { Inbox } from './inbox.js';
+
+/** The first letter of the commands for each kind of subscription. */
+const PREFIXES = { channel: '', pattern: 'p', shardChannel: 's' } as const;
+type Kind = keyof typeof PREFIXES;
+
+/** The subscriptions of a client that has at least one. */
+export class Subscriptions {
+  /** The names, with one character for each byte. */
+  readonly names: Readonly<Record<Kind, Set<string>>> = {
+    channel: new Set(),
+    pattern: new Set(),
+    shardChannel: new Set(),
+  };
+  readonly inbox: Inbox;
+  readonly #client: Client;
+
+  constructor(client: Client, server: ServerContext) {
+    this.#client = client;
+    this.inbox = new Inbox(client, server, {
+      asPush: () => client.protocol !== 2,
+      onMessages: (messages) => client.deliver(withOwnEvents(messages, client, server)),
+    });
+  }
+
+  count(kind: Kind): number {
+    return this.names[kind].size;
+  }
+
+  closeIfEmpty(): void {
+    if (Object.values(this.names).every(({ size }) => size === 0)) this.close();
+  }
+
+  close(): void {
+    this.inbox.close();
+    this.#client.subscriptions = undefined;
+  }
+}
+
+/** For a light client this is an ordinary reply, so that its only pushes are messages. */
+function confirmation(
+  { protocol, subscriptions }: Client,
+  kind: Kind,
+  action: string,
+  name?: Buffer,
+): string {
+  const counted: Kind[] = kind === 'shardChannel' ? [kind] : ['channel', 'pattern'];
+  const count = counted.reduce((sum, other) => sum + (subscriptions?.count(other) ?? 0), 0);
+  const subject = name === undefined ? encode.nil(protocol) : encode.bulk(name);
+  return encode.push([encode.bulk(PREFIXES[kind] + action), subject, encode.integer(count)], protocol);
+}
+
+function subscribe(
+  kind: Kind,
+  [, ...names]: readonly Buffer[],
+  client: Client,
+  server: ServerContext,
+): string {
+  // A transaction can end after its connection.
+  if (!server.clients.has(client.id)) return '';
+  client.subscriptions ??= new Subscriptions(client, server);
+  const { subscriptions } = client;
+  const replies = names.map((name) => {
+    if (!subscriptions.inbox.subscriber.subscribe(Topic[kind], name))
+      return encode.error(TOO_MANY_SUBSCRIPTIONS);
+    subscriptions.names[kind].add(name.toString('latin1'));
+    return confirmation(client, kind, 'subscribe', name);
+  });
+  subscriptions.closeIfEmpty();
+  return replies.join('');
+}
+
+function unsubscribe(kind: Kind, [, ...given]: readonly Buffer[], client: Client): string {
+  const { subscriptions } = client;
+  const all = () => Array.from(subscriptions?.names[kind] ?? [], (name) => Buffer.from(name, 'latin1'));
+  const replies = (given.length > 0 ? given : all()).map((name) => {
+    subscriptions?.inbox.subscriber.unsubscribe(Topic[kind], name);
+    subscriptions?.names[kind].delete(name.toString('latin1'));
+    return confirmation(client, kind, 'unsubscribe', name);
+  });
+  // No message may follow the confirmation.
+  subscriptions?.inbox.flush();
+  subscriptions?.closeIfEmpty();
+  return replies.join('') || confirmation(client, kind, 'unsubscribe');
+}
+
+/** The commands that change subscriptions. */
+export const SUBSCRIPTION_COMMANDS = new Map([
+  ['SUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'channel') }],
+  ['PSUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'pattern') }],
+  ['SSUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'shardChannel') }],
+  ['UNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'channel') }],
+  ['PUNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'pattern') }],
+  ['SUNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'shardChannel') }],
+]);
+
+/**
+ * Returns the reply for a subscriber in RESP2, where other replies could be mistaken for messages. Returns
+ * `undefined` if the request runs as usual.
+ */
+export function subscriberReply(name: string, argv: readonly Buffer[]): string | undefined {
+  if (name === 'PING' && argv.length <= 2)
+    return encode.array([encode.bulk('pong'), encode.bulk(argv[1] ?? '')]);
+  if (SUBSCRIPTION_COMMANDS.has(name) || ['PING', 'QUIT', 'RESET'].includes(name)) return undefined;
+  const allowed = 'only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context';
+  return encode.error(`ERR Can't execute '${name.toLowerCase()}': ${allowed}`);
+}
+
+/** `HOLDFAST.CHANGES pattern [position]`, for light clients. Returns a page, after a short wait if it is empty. */
+export async function changesPage(
+  [, pattern = Buffer.alloc(0), after]: readonly Buffer[],
+  _: Client,
+  { keyspaces }: ServerContext,
+): Promise<string> {
+  const reader = new Reader(keyspaces);
+  const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
+  const read = () => reader.page(pattern, after?.toString('latin1')).toString('latin1');
+  try {
+    const page = read();
+    if (after === undefined || !page.startsWith('*1\r')) return page;
+    await reader.wait();
+    return read();
+  } finally {
+    clearTimeout(timer);
+    reader.close();
+  }
+}

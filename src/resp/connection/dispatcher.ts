@@ -1,0 +1,474 @@
+/**
+ * Runs the requests of a Redis client: commands of the connection, transactions, and commands of the store. Several requests
+ * can run at the same time, but they take effect in their order.
+ */
+
+import { mayBlock, parseBlocking } from '../../commands/blocking-request.js';
+import {
+  addressedArgv,
+  type EncodedExecutor,
+  type ReadStrategy,
+  type Request,
+} from '../../commands/executor.js';
+import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
+import { type HoldfastError, REDACTED, takesPassword } from '../../errors.js';
+import { limits } from '../../limits.js';
+import type { CommandFact, Encoded } from '../../native/addon.js';
+import * as encode from '../../resp-codec/encode.js';
+import { TRUSTED } from '../acl/users.js';
+import type { Client, ServerContext } from '../client.js';
+import { fitsArity, nameOf, storeCommandOf, wrongArity } from '../command.js';
+import { type BoundCommand, connectionCommand, databaseOf } from '../commands/connection-commands.js';
+import { SUBSCRIPTION_COMMANDS, subscriberReply } from '../commands/subscriptions.js';
+import { executeOnOwnShards, isPerNode } from '../topology/per-node.js';
+import { redirectionOf } from '../topology/redirect.js';
+import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
+import { noteDebugRequest } from './debugger-gate.js';
+import { GATES } from './gates.js';
+import { MessageBarrier } from './message-barrier.js';
+import { type Pipeline, Pipelines } from './pipeline.js';
+import { type Dispatched, Supervisor } from './supervisor.js';
+import { TransactionQueue } from './transaction-queue.js';
+import { GOODBYE, Waits } from './waits.js';
+import { WatchedKeys } from './watched-keys.js';
+
+const QUOTED_CHARACTERS_MAX = 128;
+
+export type { Dispatched };
+
+/** Commands that control transactions or the connection, with their arity as in the command table. */
+const CONTROLS: ReadonlyMap<string, number> = new Map([
+  ['MULTI', 1],
+  ['EXEC', 1],
+  ['DISCARD', 1],
+  ['WATCH', -2],
+  ['QUIT', -1],
+  ['RESET', 1],
+  ['HOLDFAST.BLOCK', -3],
+  ['HOLDFAST.DB', -3],
+  ['HOLDFAST.UNBLOCK', 2],
+]);
+
+/** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
+const HTTP_WORDS = ['POST', 'HOST:'];
+
+/** Commands of the server that must see the effects of all earlier requests, and of no later one. */
+const ORDERED = new Set([
+  'ACL',
+  'INFO',
+  'SLOWLOG',
+  'LATENCY',
+  'MEMORY',
+  'CONFIG',
+  'CLUSTER',
+  'SENTINEL',
+  'DEBUG',
+  'WAIT',
+  'HOLDFAST.WAITREPLICAS',
+  'PSYNC',
+  'SYNC',
+  'SAVE',
+  'BGSAVE',
+  'BGREWRITEAOF',
+  'SHUTDOWN',
+  ...SUBSCRIPTION_COMMANDS.keys(),
+]);
+/** Commands of the server that block the client. */
+const WAITING = ['wait', 'holdfast.waitreplicas', 'debug|sleep'];
+/**
+ * What a Redis replica may send after `PSYNC`. Other commands could write into its stream, or replace the user that
+ * is allowed to receive it. The stream has no place for an error, so they close the connection.
+ */
+const FROM_REPLICAS = ['REPLCONF', 'PING', 'PSYNC', 'SYNC'];
+const NOT_IN_TRANSACTIONS = ['SAVE', 'SHUTDOWN', 'PSYNC', 'SYNC', 'REPLCONF'];
+
+/** The dispatcher of a connection. */
+export class Dispatcher {
+  /** Blocking commands that do not block the connection. */
+  readonly waits = new Waits();
+  readonly #supervisor: Supervisor;
+  readonly #pipelines: Pipelines;
+  readonly #executor: EncodedExecutor;
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  readonly #watched: WatchedKeys;
+  readonly #messageBarrier: MessageBarrier;
+  #queue: TransactionQueue | undefined;
+  /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
+  #logRequests = 0;
+  #barrierReads = 0;
+  /** The estimated size of the replies to reads since no request was pending. */
+  #reservedBytes = 0;
+  #blocked: Blocked | undefined;
+  /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
+  #exclusive = false;
+  #ended = false;
+
+  constructor(executor: EncodedExecutor, client: Client, server: ServerContext) {
+    this.#executor = executor;
+    this.#watched = new WatchedKeys(executor);
+    this.#messageBarrier = new MessageBarrier(client, server);
+    this.#client = client;
+    this.#server = server;
+    this.#pipelines = new Pipelines(executor, client, (shard) => !redirectionOf(shard, client, server));
+    this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
+  }
+
+  /** Whether the client has ended the connection, for example with `QUIT`. */
+  get ended(): boolean {
+    return this.#ended;
+  }
+
+  /** Whether the client has yet to authenticate. */
+  get isAnonymous(): boolean {
+    return this.#client.user === undefined && this.#server.users.permissionsOf(this.#client) === undefined;
+  }
+
+  /** The last message to the client. */
+  get farewell(): string {
+    return this.#client.protocol === 0 ? GOODBYE : '';
+  }
+
+  /** Whether the client waits for a blocking command. No other request runs meanwhile. */
+  get blocked(): boolean {
+    return this.#blocked !== undefined;
+  }
+
+  /** Whether the next request waits for other clients: for a push to a key, or for the end of `CLIENT PAUSE`. */
+  get awaitsClients(): boolean {
+    return this.#blocked !== undefined || this.#client.isPaused;
+  }
+
+  /** Ends the waits and watches of a client that has disconnected. */
+  leave(): void {
+    this.#client.stopListening();
+    this.#watched.clear();
+    this.#queue?.release();
+    this.#blocked?.cancel();
+    this.waits.cancel();
+  }
+
+  /** Ends the waits of the client with an error. */
+  stopWaiting(error: HoldfastError): void {
+    this.#blocked?.stop(error);
+    this.waits.stop(error);
+  }
+
+  /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
+  readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
+    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#barrierReads > 0;
+    if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
+    if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
+      return undefined;
+    const pipeline = this.#pipelines.start(input, start, this.#logRequests);
+    if (pipeline?.replies instanceof Promise) {
+      this.#logRequests++;
+      void pipeline.replies.then(() => this.#logRequests--);
+    }
+    return pipeline;
+  };
+
+  /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
+  dispatch(argv: readonly Buffer[]): Dispatched {
+    if (this.#blocked !== undefined || this.#exclusive) return undefined;
+    if (this.#client.replica !== undefined && !FROM_REPLICAS.includes(nameOf(argv[0]))) {
+      this.#client.connection.destroy();
+      return '';
+    }
+    const reply = this.#dispatchChecked(argv);
+    if (this.#client.lastCommand === 'script|debug') noteDebugRequest(argv, this.#client);
+    return reply;
+  }
+
+  #dispatchChecked(argv: readonly Buffer[]): Dispatched {
+    const refusal = this.#refusalOf(argv);
+    if (refusal !== undefined)
+      return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, refusal));
+    const { tracking } = this.#client;
+    return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
+  }
+
+  /** Returns the error reply of the first gate that refuses a request. */
+  #refusalOf(argv: readonly Buffer[]): string | undefined {
+    for (const gate of GATES) {
+      if (gate.isOpen(this.#client, this.#server)) continue;
+      const name = nameOf(argv[0]);
+      if (HTTP_WORDS.includes(name)) return undefined;
+      const request = { name, argv, queued: this.#queue?.argvs ?? [] };
+      const refusal =
+        malformed(name, argv, this.#server) ?? gate.refusalOf(request, this.#client, this.#server);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  #dispatch(name: string, argv: readonly Buffer[]): Dispatched {
+    const { subscriptions, tracking, protocol } = this.#client;
+    if (this.#queue === undefined && this.#messageBarrier.defers(name)) return undefined;
+    // `tracking` has flushed the inboxes before it tracked the keys of this request. Another flush could send the
+    // invalidation of such a key before the reply, and the client would cache a value that is no longer tracked.
+    if (tracking === undefined) subscriptions?.inbox.flush();
+    const restricted =
+      subscriptions !== undefined && protocol === 2 ? subscriberReply(name, argv) : undefined;
+    if (restricted !== undefined) return restricted;
+    const controlArity = CONTROLS.get(name);
+    if (controlArity !== undefined) {
+      return fitsArity(controlArity, argv.length)
+        ? this.#control(name, argv)
+        : this.#refuseCommand(name, wrongArity(name));
+    }
+    if (HTTP_WORDS.includes(name)) {
+      this.#ended = true;
+      return '';
+    }
+    const own = connectionCommand(name, argv);
+    if (typeof own === 'string') return this.#refuse(own);
+    if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
+    if (own !== undefined) return this.#runOwn(name, argv, own);
+    const fact = storeCommandOf(name);
+    if (fact === undefined) return this.#refuse(unknownCommand(argv, this.#server));
+    if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
+    return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
+  }
+
+  #runOwn(name: string, argv: readonly Buffer[], own: BoundCommand): Dispatched {
+    if (this.#queue !== undefined) {
+      if (!NOT_IN_TRANSACTIONS.includes(name)) return this.#enqueue(this.#queue, argv, own);
+      return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
+    }
+    const isOrdered = ORDERED.has(name) || this.#client.lastCommand === 'client|tracking';
+    if (!isOrdered) return own(this.#client, this.#server);
+    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    if (WAITING.includes(this.#client.lastCommand)) {
+      return this.#waitFor(blockedCommand((signal) => own(this.#client, this.#server, signal)));
+    }
+    const reply = own(this.#client, this.#server);
+    if (!(reply instanceof Promise)) return reply;
+    this.#exclusive = true;
+    return reply.finally(() => {
+      this.#exclusive = false;
+    });
+  }
+
+  #control(name: string, argv: readonly Buffer[]): Dispatched {
+    switch (name) {
+      case 'MULTI':
+        if (this.#queue !== undefined) return encode.error('ERR MULTI calls can not be nested');
+        this.#setQueue(new TransactionQueue(this.#client, this.#server));
+        return encode.OK;
+      case 'EXEC':
+        return this.#exec();
+      case 'DISCARD':
+        if (this.#queue === undefined) return encode.error('ERR DISCARD without MULTI');
+        this.#setQueue(undefined);
+        return encode.OK;
+      case 'WATCH':
+        if (this.#queue !== undefined) return encode.error('ERR WATCH inside MULTI is not allowed');
+        return this.#run(true, () => this.#watched.add(argv.slice(1), this.#client.database));
+      case 'HOLDFAST.BLOCK':
+        return this.#startWait(argv);
+      case 'HOLDFAST.DB':
+        return this.#restoreIn(argv);
+      case 'HOLDFAST.UNBLOCK':
+        this.waits.unblock(String(argv[1]));
+        return encode.OK;
+      case 'QUIT':
+        this.#ended = true;
+        this.waits.cancel();
+        return encode.OK;
+      default:
+        this.#setQueue(undefined);
+        this.#client.reset();
+        this.waits.cancel();
+        if (this.#client.user !== TRUSTED) this.#client.user = undefined;
+        return encode.status('RESET');
+    }
+  }
+
+  #setQueue(queue: TransactionQueue | undefined): void {
+    if (queue === undefined) this.#watched.clear();
+    this.#queue?.release();
+    this.#queue = queue;
+    this.#client.queued = queue === undefined ? -1 : 0;
+  }
+
+  /** Returns the error reply. Inside MULTI, it also causes EXEC to fail. */
+  #refuse(reply: string): string {
+    if (this.#queue !== undefined) this.#queue.refused = true;
+    return reply;
+  }
+
+  /** Like `#refuse`, but a refused EXEC ends the transaction. */
+  #refuseCommand(name: string, error: string): string {
+    if (name !== 'EXEC') return this.#refuse(error);
+    this.#setQueue(undefined);
+    return error.replace(/^-(ERR |(?=NOAUTH|NOPERM))/, '-EXECABORT Transaction discarded because of: ');
+  }
+
+  #enqueue(
+    queue: TransactionQueue,
+    argv: readonly Buffer[],
+    step: Parameters<TransactionQueue['add']>[1],
+  ): string {
+    const refusal = queue.add(argv, step);
+    if (refusal !== undefined) return this.#refuse(encode.error(refusal));
+    this.#client.queued = queue.length;
+    return encode.status('QUEUED');
+  }
+
+  #exec(): Dispatched {
+    const queue = this.#queue;
+    if (queue === undefined) return encode.error('ERR EXEC without MULTI');
+    if (queue.refused) {
+      this.#setQueue(undefined);
+      return encode.error('EXECABORT Transaction discarded because of previous errors.');
+    }
+    const requests = queue.requests.map((request) => this.#withCaller(request));
+    const writes = queue.writes || this.#watched.any;
+    if (requests.length < queue.length) return this.#execMixed(queue, requests);
+    const { protocol } = this.#client;
+    return this.#run(writes, (strategy) => {
+      try {
+        return this.#watched.exec(requests, protocol, strategy);
+      } finally {
+        this.#setQueue(undefined);
+      }
+    });
+  }
+
+  /** Runs a transaction that contains commands of the connection. All earlier requests must have ended. */
+  #execMixed(queue: TransactionQueue, requests: readonly Request[]): Dispatched {
+    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    this.#exclusive = true;
+    const finish = async (): Promise<Encoded> => {
+      try {
+        const stored = this.#watched.exec(requests, 0, 'quickest');
+        return await queue.finish(await stored, this.#client, this.#server);
+      } catch (thrown) {
+        return encode.failure(thrown);
+      } finally {
+        this.#exclusive = false;
+        this.#setQueue(undefined);
+      }
+    };
+    return finish();
+  }
+
+  #execute(argv: readonly Buffer[], command: CommandFact, database = this.#client.database): Dispatched {
+    const { protocol } = this.#client;
+    const wait = parseBlocking({ argv, command });
+    if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
+    // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
+    if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
+    const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
+    if (!command.write && !this.#reserveReply(request)) return undefined;
+    if (this.#client.isClusterClient && isPerNode(command))
+      return this.#run(command.write, (strategy) =>
+        executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
+      );
+    return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
+  }
+
+  /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
+  #withCaller(request: Request): Request {
+    if (!RUNS_SCRIPT.test(request.command.name)) return request;
+    const { tracking, trace } = this.#client;
+    const client = `${tracking?.scriptInbox ?? 0} ${trace}`;
+    return withCaller(this.#server.users.restrict(request, this.#client), { client });
+  }
+
+  /** Returns whether a read may start. Pending reads run even if the client reads no replies. */
+  #reserveReply(request: Request): boolean {
+    if (this.#logRequests === 0 && this.#barrierReads === 0) this.#reservedBytes = 0;
+    else if (this.#reservedBytes >= limits.respPendingBytesMax) return false;
+    else this.#reservedBytes += this.#executor.handle.expectedBytes(addressedArgv(request));
+    return true;
+  }
+
+  /** Runs `RESTORE` in another database, for a light client that loads a file. */
+  #restoreIn([, index, ...argv]: readonly Buffer[]): Dispatched {
+    const [database, command] = [databaseOf(index), storeCommandOf(nameOf(argv[0]))];
+    if (command?.name !== 'restore' || this.#queue !== undefined)
+      return this.#refuse(unknownCommand(argv, this.#server));
+    return typeof database === 'string' ? database : this.#execute(argv, command, database);
+  }
+
+  /** Runs a blocking command. All earlier requests must have ended. */
+  #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
+    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
+    this.#client.hasTimeout = timeoutMs !== undefined;
+    return this.#waitFor(blocked);
+  }
+
+  #waitFor(blocked: Blocked): Promise<Encoded> {
+    this.#blocked = blocked;
+    this.#client.unblock = (kind) => blocked.unblock(kind);
+    return blocked.reply.finally(() => {
+      this.#blocked = undefined;
+      this.#client.unblock = undefined;
+      this.#client.hasTimeout = false;
+    });
+  }
+
+  /** Starts a blocking command that does not block the connection. All earlier requests must have ended. */
+  #startWait([, id, ...argv]: readonly Buffer[]): Dispatched {
+    if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
+    const command = storeCommandOf(nameOf(argv[0]));
+    if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.#server);
+    if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
+    this.waits.add(
+      String(id),
+      new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),
+    );
+    return encode.OK;
+  }
+
+  /**
+   * Starts a request of the store so that it cannot overtake earlier ones. A write waits until no read waits for a barrier.
+   * After pending writes, a read goes through the log. After reads that wait for a barrier, it waits for one, too.
+   */
+  #run(writes: boolean, start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>): Dispatched {
+    if (writes && this.#barrierReads > 0) return undefined;
+    const strategy = this.#logRequests > 0 ? 'log' : this.#barrierReads > 0 ? 'barrier' : 'quickest';
+    const reply = start(strategy);
+    return reply instanceof Promise ? this.#counted(reply, writes || strategy === 'log') : reply;
+  }
+
+  async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
+    const by = (n: number): void => {
+      if (logged) this.#logRequests += n;
+      else this.#barrierReads += n;
+    };
+    by(1);
+    try {
+      return await reply;
+    } catch (thrown) {
+      return encode.failure(thrown);
+    } finally {
+      by(-1);
+    }
+  }
+}
+
+/** Returns the error reply for an unknown command or a wrong number of arguments. */
+function malformed(name: string, argv: readonly Buffer[], server: ServerContext): string | undefined {
+  const own = connectionCommand(name, argv);
+  if (own !== undefined) return typeof own === 'string' ? own : undefined;
+  const arity = CONTROLS.get(name) ?? storeCommandOf(name)?.arity;
+  if (arity === undefined) return unknownCommand(argv, server);
+  return fitsArity(arity, argv.length) ? undefined : wrongArity(name);
+}
+
+function unknownCommand([name, ...args]: readonly Buffer[], { users }: ServerContext): string {
+  // Redis prints strings up to the first zero byte.
+  const text = (argument: Buffer | undefined): string =>
+    argument?.toString('utf8', 0, QUOTED_CHARACTERS_MAX).split('\0', 1)[0] ?? '';
+  let quoted = '';
+  for (const arg of args) {
+    if (quoted.length >= QUOTED_CHARACTERS_MAX) break;
+    quoted += `'${text(arg).slice(0, QUOTED_CHARACTERS_MAX - quoted.length)}' `;
+  }
+  if (users.hasPasswords || takesPassword(text(name))) quoted = REDACTED;
+  return encode.error(`ERR unknown command '${text(name)}', with args beginning with: ${quoted}`);
+}

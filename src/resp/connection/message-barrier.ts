@@ -1,0 +1,44 @@
+/**
+ * Delays a command that ends subscriptions until this peer has applied all acknowledged writes.
+ *
+ * A follower applies a `PUBLISH` after the leader has acknowledged it. If the subscriber sends `UNSUBSCRIBE` in between,
+ * it would lose a message that was published while it was subscribed. So the command waits for a read barrier.
+ *
+ * `SUBSCRIBE` does not wait. Some clients do not wait for its confirmation, and would miss the first messages. `PING`
+ * does not wait either, because clients take a late reply for a dead connection.
+ */
+import type { Client, ServerContext } from '../client.js';
+import { passesBarrier } from '../topology/view.js';
+
+const ENDS_SUBSCRIPTIONS = ['UNSUBSCRIBE', 'PUNSUBSCRIBE', 'SUNSUBSCRIBE', 'RESET', 'QUIT'];
+
+/** The barriers of one client. */
+export class MessageBarrier {
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  #isPending = false;
+  /** The time of the last input before the last barrier began. That barrier serves all requests up to this input. */
+  #coveredInputAtMs: number | undefined;
+
+  constructor(client: Client, server: ServerContext) {
+    this.#client = client;
+    this.#server = server;
+  }
+
+  /** Returns whether the command `name` has to wait. If so, the connection dispatches it again later. */
+  defers(name: string): boolean {
+    const { subscriptions, lastCommandAtMs, connection } = this.#client;
+    if (subscriptions === undefined || !ENDS_SUBSCRIPTIONS.includes(name)) return false;
+    if (this.#isPending || this.#coveredInputAtMs === lastCommandAtMs) return this.#isPending;
+    this.#coveredInputAtMs = lastCommandAtMs;
+    const barrier = passesBarrier(this.#server, 'DBSIZE', 'quickest');
+    if (typeof barrier === 'boolean') return false;
+    this.#isPending = true;
+    // The command also runs after a failed barrier, so that a client can leave a peer without a majority.
+    void barrier.then(() => {
+      this.#isPending = false;
+      connection.resume();
+    });
+    return true;
+  }
+}

@@ -1,0 +1,154 @@
+/**
+ * The Redis clients of a store, as seen by the application's thread. This thread serves the in-process clients. A
+ * worker serves the sockets, so that they and the application do not delay each other.
+ */
+import type { Duplex } from 'node:stream';
+import { Worker } from 'node:worker_threads';
+import type { Attachment, Engine } from '../../engine/engine.js';
+import { HoldfastError } from '../../errors.js';
+import { formatAddress } from '../../net/address.js';
+import type { TlsMaterial } from '../../net/tls.js';
+import type { CheckedRespOptions } from '../../resp-options.js';
+import type { StoreServices } from '../client.js';
+import { sharedClientSettings } from '../client-settings.js';
+import { SharedCounters } from '../shared-counters.js';
+import type { ValueMemory } from '../shared-value.js';
+import { MemorySocket } from './memory-socket.js';
+import { RespServer, type SharedSetup } from './server.js';
+import { ThreadLink } from './thread-link.js';
+
+/** The address for Redis clients. */
+export interface RespAddress {
+  /** Host name or IP address. */
+  readonly host: string;
+  /** The port, 1 to 65535. */
+  readonly port: number;
+}
+
+/** The `workerData` of the worker. */
+export interface RespWorkerSetup {
+  readonly shared: SharedSetup;
+  readonly attachment: Attachment;
+  readonly counters: SharedArrayBuffer;
+  readonly clientSettings: ValueMemory;
+}
+
+/** What the worker can call on the application's thread. */
+export interface ApplicationFunctions {
+  store(name: keyof StoreServices, args: readonly unknown[]): unknown;
+  task(name: string, args: readonly unknown[]): unknown;
+}
+
+/** What the application's thread can call on the worker. */
+export interface WorkerFunctions {
+  listen(addresses: CheckedRespOptions<TlsMaterial>): Promise<RespAddress | undefined>;
+  setTls(tls: TlsMaterial): void;
+  endPortClients(): void;
+  close(): Promise<void>;
+  task(name: string, args: readonly unknown[]): unknown;
+}
+
+/** The servers of both threads. */
+export class Endpoint {
+  /** The address of the port, if there is one. */
+  address: RespAddress | undefined;
+  readonly #engine: Engine;
+  readonly #store: StoreServices;
+  readonly #shared: SharedSetup;
+  readonly #counters = new SharedCounters();
+  readonly #clientSettings = sharedClientSettings();
+  readonly #server: RespServer;
+  #worker: Worker | undefined;
+  #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
+  #connections = 0;
+
+  constructor(engine: Engine, store: StoreServices, shared: SharedSetup) {
+    this.#engine = engine;
+    this.#store = store;
+    this.#shared = shared;
+    this.#server = new RespServer({
+      ...shared,
+      store,
+      counters: this.#counters,
+      clientSettings: this.#clientSettings,
+      executor: engine.encodedExecutor(),
+      status: () => engine.status(),
+      otherThread: async (name, args) => this.#link?.call('task', name, args),
+    });
+  }
+
+  /**
+   * Starts the worker. Port 0 selects a free port. `onFault` is called if the worker fails.
+   *
+   * @throws HoldfastError `IO` if an address cannot be used, for example because the port is in use.
+   */
+  async listen(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
+    const { maxClients, maxInputBytes } = addresses;
+    this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
+    const { keyspaces, shardPorts = [] } = this.#engine;
+    const attachment = { keyspaces, shardPorts, status: await this.#engine.status() };
+    const setup: RespWorkerSetup = {
+      attachment,
+      shared: this.#shared,
+      counters: this.#counters.memory,
+      clientSettings: this.#clientSettings.memory,
+    };
+    const worker = new Worker(new URL('./worker.js', import.meta.url), {
+      name: 'holdfast-resp',
+      workerData: setup,
+      transferList: [...shardPorts],
+      // Flags and preloaded modules of the application do not apply to this thread.
+      execArgv: [],
+    });
+    const link = new ThreadLink<ApplicationFunctions, WorkerFunctions>(worker, {
+      store: (name, args) => Reflect.apply(this.#store[name], this.#store, args),
+      task: (name, args) => this.#server.runTask(name, args),
+    });
+    worker.on('error', (cause) => {
+      const text = `the worker for Redis clients failed: ${cause.message}`;
+      const error = new HoldfastError('FAULTED', text, { cause });
+      link.refuse(error);
+      onFault(error);
+    });
+    worker.on('exit', () => link.refuse(new HoldfastError('CLOSED', 'the store is closed')));
+    this.#worker = worker;
+    this.#link = link;
+    const { tls } = addresses;
+    // The call fails if the worker has ended, which `onFault` reports.
+    if (tls !== undefined) tls.onChange = (material) => void link.call('setTls', material).catch(() => {});
+    this.address = await link.call('listen', { ...addresses, tls: tls?.current });
+    const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
+    if (port !== undefined && host !== '' && isShared)
+      this.#engine.announceResp?.({ address: formatAddress({ host, port }), isTls });
+  }
+
+  /** The numbers of connections of both threads. */
+  get counters(): SharedCounters {
+    return this.#counters;
+  }
+
+  /** Records the event `disk` for `INFO`. */
+  setDiskFull(isFull: boolean): void {
+    this.#counters.set('isDiskFull', Number(isFull));
+  }
+
+  /** Makes the Redis clients of the port look for another peer, because this one has lost the majority. */
+  endPortClients(): void {
+    this.#link?.call('endPortClients').catch(() => {});
+  }
+
+  /** Opens an in-process connection, and returns the end of the client. */
+  connect(): Duplex {
+    const [client, server] = MemorySocket.pair();
+    this.#server.accept(server, `in-process:${++this.#connections}`, 'in-process:0', 'in-process');
+    return client;
+  }
+
+  /** Closes all connections after their last reply, and stops the worker. Never rejects. */
+  async close(): Promise<void> {
+    // This peer can lead for a while longer, and no client may be sent to its closed port.
+    if (this.address !== undefined) this.#engine.announceResp?.(undefined);
+    await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);
+    await this.#worker?.terminate();
+  }
+}

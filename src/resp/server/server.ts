@@ -1,0 +1,173 @@
+/** The server for the Redis clients of one thread. It supports RESP2 and RESP3. */
+
+import type { Duplex } from 'node:stream';
+import type { EncodedExecutor } from '../../commands/executor.js';
+import type { StoreStatus } from '../../engine/engine.js';
+import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { native } from '../../native/addon.js';
+import * as encode from '../../resp-codec/encode.js';
+import type { Discovery } from '../../resp-options.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import { PROTECTED } from '../acl/gate.js';
+import type { AclSetup } from '../acl/setup.js';
+import { TRUSTED, Users } from '../acl/users.js';
+import { Client, type ServerContext, type Settings, type StoreServices } from '../client.js';
+import { ClientLimits } from '../client-limits.js';
+import { descriptorCeiling } from '../client-settings.js';
+import { ReplicaOfSettings } from '../commands/replicaof.js';
+import { activityId } from '../commands/statistics.js';
+import { Connection } from '../connection/connection.js';
+import { Dispatcher } from '../connection/dispatcher.js';
+import { descriptorOf, writeText } from '../connection/socket-io.js';
+import type { SharedCounters } from '../shared-counters.js';
+import { runTask } from '../threads.js';
+
+const TOO_MANY_CLIENTS = encode.error('ERR max number of clients reached');
+
+/** Where a client connects from. `path`: a Unix domain socket. */
+export type Origin = 'in-process' | 'path' | 'loopback' | 'network';
+
+/** Plain data that the servers of both threads receive. */
+export interface SharedSetup {
+  /** When the store was opened, by `native.boottimeMs()`. */
+  readonly startedAtMs: number;
+  /** The ids of the keyspaces, in the order of the shards. */
+  readonly keyspaces: readonly number[];
+  /** The settings that never change. */
+  readonly settings: Settings;
+  /** `undefined` if the store has only in-process clients. */
+  readonly acl: AclSetup | undefined;
+  readonly discovery: Discovery | undefined;
+}
+
+/** What the server needs of its store. */
+export interface RespDependencies extends SharedSetup {
+  readonly executor: EncodedExecutor;
+  status(): Promise<StoreStatus>;
+  readonly store: StoreServices;
+  readonly counters: SharedCounters;
+  readonly clientSettings: ServerContext['clientSettings'];
+  readonly otherThread: ServerContext['otherThread'];
+  readonly recentTopology?: ServerContext['recentTopology'];
+}
+
+/** Accepts connections of Redis clients. */
+export class RespServer {
+  readonly #dependencies: RespDependencies;
+  readonly #clients = new Map<number, Client>();
+  readonly #replicaOf = new ReplicaOfSettings();
+  readonly #connections = new Map<number, Connection>();
+  readonly #counters: SharedCounters;
+  readonly #users: Users;
+  readonly #limits: ClientLimits;
+
+  constructor(dependencies: RespDependencies) {
+    this.#dependencies = dependencies;
+    this.#counters = dependencies.counters;
+    this.#users = new Users(dependencies.acl);
+    this.#limits = new ClientLimits({ ...dependencies, clients: this.#clients });
+  }
+
+  /** Runs a task of `onEveryThread` for the other thread. */
+  runTask(name: string, args: readonly unknown[]): unknown {
+    return runTask(this.context(), name, args);
+  }
+
+  /** Accepts no further requests. Closes the connections after their last reply, but after `respCloseMs` at the latest. */
+  async close(): Promise<void> {
+    const closed = new HoldfastError('CLOSED', 'the store is closed');
+    const connections = [...this.#connections.values()];
+    let timer: NodeJS.Timeout | undefined;
+    const timeout = new Promise((resolve) => {
+      timer = setTimeout(resolve, limits.respCloseMs);
+    });
+    await Promise.race([Promise.all(connections.map((connection) => connection.finish(closed))), timeout]);
+    clearTimeout(timer);
+    for (const connection of this.#connections.values()) connection.destroy();
+  }
+
+  /**
+   * Closes a new socket if it has one of the file descriptors that are left for the store and the application. Returns
+   * whether it did. The socket is closed in the same turn, before a TLS handshake: otherwise a burst of refused clients
+   * would still take all descriptors.
+   */
+  refuseWithoutDescriptors(socket: Duplex, remote: string): boolean {
+    if (descriptorOf(socket) < descriptorCeiling()) return false;
+    writeText(
+      socket.on('error', () => {}),
+      TOO_MANY_CLIENTS,
+    );
+    socket.destroy();
+    this.#counters.add('connectionsRejected', 1);
+    const reason = `most of the ${native.descriptorLimit()} file descriptors of the process are in use`;
+    this.#limits.report(remote, 'BUSY', `${reason}; close unused connections, or raise ulimit -n`);
+    return true;
+  }
+
+  /** Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. */
+  accept(socket: Duplex, remote: string, local: string, origin: Origin): void {
+    const counters = this.#counters;
+    const refusal = this.#refusalOf(remote, origin);
+    if (refusal !== undefined) {
+      counters.add('connectionsRejected', 1);
+      socket.on('error', () => socket.destroy());
+      socket.end(refusal, () => socket.destroy());
+      return;
+    }
+    counters.add('connectedClients', 1);
+    counters.add('connectionsReceived', 1);
+    const id = counters.add('lastClientId', 1);
+    const client = new Client(id, remote, local, native.boottimeMs());
+    client.isRemote = origin === 'network';
+    client.isInProcess = origin === 'in-process';
+    if (origin === 'in-process') client.user = TRUSTED;
+    else this.#users.permissionsOf(client);
+    client.usesPort = origin === 'loopback' || origin === 'network';
+    client.isClusterClient = client.usesPort && this.#dependencies.discovery?.isCluster === true;
+    const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.context());
+    const events = {
+      onInput: (bytes: number) => {
+        client.lastCommandAtMs = native.boottimeMs();
+        native.recordTraffic(activityId(this.#dependencies), bytes, 0);
+      },
+      onOutput: (bytes: number) => native.recordTraffic(activityId(this.#dependencies), 0, bytes),
+      checkInput: () => this.#limits.checkInput(client),
+      checkPush: () => this.#limits.checkPush(client),
+      onClosed: () => {
+        this.#connections.delete(id);
+        this.#clients.delete(id);
+        counters.add('connectedClients', -1);
+        this.#limits.clientsChanged();
+      },
+    };
+    this.#clients.set(id, client);
+    const connection = new Connection(socket, dispatcher, events);
+    client.connection = connection;
+    this.#connections.set(id, connection);
+    this.#limits.clientsChanged();
+  }
+
+  /** Returns the error reply for a client that may not connect. A full port must not lock out the application itself. */
+  #refusalOf(remote: string, origin: Origin): string | undefined {
+    if (origin === 'network' && this.#users.isProtected) return PROTECTED;
+    const { maxClients } = this.#dependencies.clientSettings.get();
+    if (origin === 'in-process' || this.#counters.get('connectedClients') < maxClients) return undefined;
+    const advice = 'close unused connections, or raise resp.maxClients (maxclients)';
+    this.#limits.report(remote, 'BUSY', `the limit of ${maxClients} clients is reached; ${advice}`);
+    return TOO_MANY_CLIENTS;
+  }
+
+  /** Returns what commands read from the server. */
+  context(): ServerContext {
+    return {
+      ...this.#dependencies,
+      nowMs: () => native.boottimeMs(),
+      clients: this.#clients,
+      clientLimits: this.#limits,
+      users: this.#users,
+      replicaOf: this.#replicaOf,
+      port: this.#counters.get('port'),
+    };
+  }
+}
