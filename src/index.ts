@@ -11,7 +11,17 @@ export type { BackupOptions } from './backups/schedule.js';
 export type { ClusterMetrics, ShardMetrics } from './cluster/app/metrics.js';
 export type { VersionStatus } from './cluster/members/version-changes.js';
 export type { SnapshotCounts } from './cluster/snapshot/snapshot-statistics.js';
-export { AsyncCommands } from './commands/async.js';
+export { AsyncCommands } from './commands/api/async.js';
+export type { Lock, LockOptions } from './commands/api/lock.js';
+export type { CommandTrace } from './commands/api/meter.js';
+export type {
+  OptimisticTransaction,
+  TransactionBody,
+  TransactionOptions,
+} from './commands/api/optimistic.js';
+export { ReadOnlyCommands, SyncCommands } from './commands/api/sync.js';
+export type { Commands, ReadCommands, ScanIterators, WriteCommands } from './commands/api/table.js';
+export { Transaction, TransactionError } from './commands/api/transaction.js';
 export type {
   Bit,
   BitcountRange,
@@ -25,7 +35,7 @@ export type {
   BitOperation,
   BitposRange,
   BitUnit,
-} from './commands/bitmaps.js';
+} from './commands/families/bitmaps.js';
 export type {
   BlmpopOptions,
   BlockingCommands,
@@ -35,7 +45,7 @@ export type {
   WaitOptions,
   XreadBlockingOptions,
   XreadgroupBlockingOptions,
-} from './commands/blocking.js';
+} from './commands/families/blocking.js';
 export type {
   GeoaddOptions,
   GeoFrom,
@@ -48,22 +58,24 @@ export type {
   GeosearchOptions,
   GeosearchstoreOptions,
   GeoUnit,
-} from './commands/geo.js';
-export type { FieldValue, HrandfieldOptions, HscanOptions } from './commands/hashes.js';
-export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/keys.js';
-export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/lists.js';
-export type { Lock, LockOptions } from './commands/lock.js';
-export type { CommandTrace } from './commands/meter.js';
-export type { OptimisticTransaction, TransactionBody, TransactionOptions } from './commands/optimistic.js';
-export type { Cursor, ScanOptions } from './commands/scan.js';
-export type { FunctionInfo, FunctionListOptions, LibraryInfo, ScriptOptions } from './commands/scripts.js';
-export type { SintercardOptions } from './commands/sets.js';
+} from './commands/families/geo.js';
+export type { FieldValue, HrandfieldOptions, HscanOptions } from './commands/families/hashes.js';
+export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/families/keys.js';
+export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/families/lists.js';
+export type { Cursor, ScanOptions } from './commands/families/scan.js';
+export type {
+  FunctionInfo,
+  FunctionListOptions,
+  LibraryInfo,
+  ScriptOptions,
+} from './commands/families/scripts.js';
+export type { SintercardOptions } from './commands/families/sets.js';
 export type {
   ZdiffOptions,
   ZintercardOptions,
   ZunionOptions,
   ZunionstoreOptions,
-} from './commands/sorted-set-algebra.js';
+} from './commands/families/sorted-set-algebra.js';
 export type {
   PoppedMembers,
   RankedScore,
@@ -78,8 +90,8 @@ export type {
   ZrangeOptions,
   ZrangestoreOptions,
   ZrankOptions,
-} from './commands/sorted-sets.js';
-export type { Sorted, SortOptions, SortRoOptions } from './commands/sorting.js';
+} from './commands/families/sorted-sets.js';
+export type { Sorted, SortOptions, SortRoOptions } from './commands/families/sorting.js';
 export type {
   Autoclaimed,
   ConsumerInfo,
@@ -92,7 +104,7 @@ export type {
   XgroupCreateOptions,
   XgroupSetIdOptions,
   XreadgroupOptions,
-} from './commands/stream-groups.js';
+} from './commands/families/stream-groups.js';
 export type {
   StreamEntries,
   StreamEntry,
@@ -102,7 +114,7 @@ export type {
   XrangeOptions,
   XreadOptions,
   XsetidOptions,
-} from './commands/streams.js';
+} from './commands/families/streams.js';
 export type {
   CompareAndSetOptions,
   ExpiryOptions,
@@ -111,10 +123,7 @@ export type {
   LcsMatches,
   LcsOptions,
   SetOptions,
-} from './commands/strings.js';
-export { ReadOnlyCommands, SyncCommands } from './commands/sync.js';
-export type { Commands, ReadCommands, ScanIterators, WriteCommands } from './commands/table.js';
-export { Transaction, TransactionError } from './commands/transaction.js';
+} from './commands/families/strings.js';
 export type {
   Async,
   Bulk,

@@ -1,9 +1,9 @@
 /** A keyspace that belongs to this process, without a log. */
 
+import { SyncCommands } from './commands/api/sync.js';
 import type { OneOrMore } from './commands/arguments.js';
-import { BlockedClients } from './commands/blocked-clients.js';
+import { BlockedClients } from './commands/blocking/blocked-clients.js';
 import { checkNames, checkPath } from './commands/options.js';
-import { SyncCommands } from './commands/sync.js';
 import type { Flag } from './commands/variants.js';
 import { HoldfastError } from './errors.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';

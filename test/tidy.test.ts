@@ -42,7 +42,7 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/raft/log.ts', "import { HoldfastError } from '../errors.js';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
-      file('src/commands/table.ts', "import type { Store } from '../store.js';"),
+      file('src/commands/api/table.ts', "import type { Store } from '../store.js';"),
       file('src/store.ts', "const { main } = await import('./cli/main.js');"),
       file('src/novelty/new.ts', ''),
     ],
@@ -109,7 +109,7 @@ const RULES: readonly Rule[] = [
     name: 'library code uses no timer that a test runner replaces',
     check: replaceableTimers,
     broken: [
-      file('src/commands/lock.ts', 'const now = Date.now();'),
+      file('src/commands/api/lock.ts', 'const now = Date.now();'),
       file('src/store.ts', 'process.nextTick(flush);'),
       file('src/store.ts', 'AbortSignal.timeout(5)'),
       file('src/store.ts', 'globalThis.setTimeout(flush, 5)'),

@@ -15,7 +15,7 @@ import type {
   ReplyEncoding,
   ReplyValue,
 } from '../native/addon.js';
-import type { AttemptRunner, BlockedClients, WaitEnd } from './blocked-clients.js';
+import type { AttemptRunner, BlockedClients, WaitEnd } from './blocking/blocked-clients.js';
 import type { Bulk } from './variants.js';
 
 /** Lets the caller cancel a request that has not yet left this process. */

@@ -3,7 +3,7 @@
  * with promises, strings or Buffers, and queued in a transaction. The result of each method is `Reply<F, T>`,
  * where `F` is the variant.
  */
-import type { Transaction } from './transaction.js';
+import type { Transaction } from './api/transaction.js';
 
 /** A value: a string, or a Buffer in the `bytes` variants. */
 export type Bulk = string | Buffer;

@@ -1,7 +1,7 @@
 /** A store without a log. */
 
 import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
-import { BlockedClients } from '../commands/blocked-clients.js';
+import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';

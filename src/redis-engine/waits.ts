@@ -1,8 +1,9 @@
 /** Blocking commands. Each one waits on a connection of its own. */
-import { unwatchAbort, watchAbort } from '../commands/abort-watch.js';
+
 import { backOff } from '../commands/backoff.js';
-import type { AttemptRunner, WaitEnd } from '../commands/blocked-clients.js';
-import { parseBlocking } from '../commands/blocking-request.js';
+import { unwatchAbort, watchAbort } from '../commands/blocking/abort-watch.js';
+import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
+import { parseBlocking } from '../commands/blocking/blocking-request.js';
 import { requestOf } from '../commands/client-api.js';
 import type { BlockingExecutor, Request } from '../commands/executor.js';
 import type { HoldfastError } from '../errors.js';

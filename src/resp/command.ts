@@ -1,6 +1,7 @@
 /** What the commands of the connection and the server have in common. */
-import { mayBlock } from '../commands/blocking-request.js';
-import { factOf } from '../commands/table.js';
+
+import { factOf } from '../commands/api/table.js';
+import { mayBlock } from '../commands/blocking/blocking-request.js';
 import type { CommandFact } from '../native/addon.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';

@@ -2,7 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from 'holdfast';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { type AttemptRunner, BlockedClients, valueRunner } from '../../dist/commands/blocked-clients.js';
+import {
+  type AttemptRunner,
+  BlockedClients,
+  valueRunner,
+} from '../../dist/commands/blocking/blocked-clients.js';
 import { requestOf } from '../../dist/commands/client-api.js';
 import type { Attempt, Request } from '../../dist/commands/executor.js';
 import { type Argument, native, type ReplyValue } from '../../dist/native/addon.js';

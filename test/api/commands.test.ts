@@ -11,7 +11,7 @@ import {
   TransactionError,
 } from 'holdfast';
 import { describe } from 'vitest';
-import { Meter } from '../../src/commands/meter.js';
+import { Meter } from '../../src/commands/api/meter.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { describeBlocking } from './suite/blocking.js';
 import { describeCommands } from './suite/index.js';

@@ -1,7 +1,7 @@
 /** Which way the requests of one connection go while others of it are under way, and what failures look like to a client. */
 
 import { describe, expect, test } from 'vitest';
-import { BlockedClients } from '../../src/commands/blocked-clients.js';
+import { BlockedClients } from '../../src/commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
 import { type Encoded, native } from '../../src/native/addon.js';

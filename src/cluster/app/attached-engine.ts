@@ -1,6 +1,6 @@
 /** A store as seen by the worker for Redis clients. No call passes through the application's thread. */
 import type { MessagePort } from 'node:worker_threads';
-import { BlockedClients } from '../../commands/blocked-clients.js';
+import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
 import type { Attachment, StoreStatus } from '../../engine/engine.js';
 import { memoryEncodedExecutor } from '../../engine/memory-engine.js';

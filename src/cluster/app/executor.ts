@@ -2,7 +2,7 @@
  * Runs the commands of a replicated store, for the client API and for Redis clients. Writes go through the log of their
  * shard. Reads are linearizable: they use the memory of this process if it holds the lease, or after a read barrier.
  */
-import type { BlockedClients } from '../../commands/blocked-clients.js';
+import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
   addressedArgv,
   copyArgv,

@@ -2,7 +2,7 @@
 
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
-import { BlockedClients } from '../../commands/blocked-clients.js';
+import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
 import { type Engine, StoreReads, type StoreStatus, type Why } from '../../engine/engine.js';

@@ -1,7 +1,8 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
+
+import { factOf } from '../../commands/api/table.js';
 import type { Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
-import { factOf } from '../../commands/table.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import { carriedRequest, descriptionOf, excerpt, nameOf } from '../command.js';

@@ -1,6 +1,6 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
 
-import { factOf } from '../../commands/table.js';
+import { factOf } from '../../commands/api/table.js';
 import { limits } from '../../limits.js';
 import * as encode from '../../resp-codec/encode.js';
 import { ACL } from '../acl/commands.js';

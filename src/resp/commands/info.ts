@@ -3,8 +3,8 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { hostname, machine, release, type } from 'node:os';
-import { parseBlocking } from '../../commands/blocking-request.js';
-import { keyId } from '../../commands/watch.js';
+import { keyId } from '../../commands/api/watch.js';
+import { parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { native } from '../../native/addon.js';
 import { array, bulk, integer } from '../../resp-codec/encode.js';

@@ -2,8 +2,9 @@
  * Invalidates the cache of a client after `CLIENT TRACKING ON`. Keys are tracked before they are read, so that no
  * concurrent change is missed. An invalidation follows the replies of all earlier reads.
  */
+
+import { factOf } from '../../commands/api/table.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
-import { factOf } from '../../commands/table.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';

@@ -1,6 +1,6 @@
 /** Blocking commands of Redis clients. */
 
-import type { AttemptRunner } from '../../commands/blocked-clients.js';
+import type { AttemptRunner } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, Request } from '../../commands/executor.js';
 import { HoldfastError } from '../../errors.js';
 import type { Encoded, ReplyEncoding, ReplyValue } from '../../native/addon.js';

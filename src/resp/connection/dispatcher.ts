@@ -3,7 +3,7 @@
  * can run at the same time, but they take effect in their order.
  */
 
-import { mayBlock, parseBlocking } from '../../commands/blocking-request.js';
+import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
 import {
   addressedArgv,
   type EncodedExecutor,

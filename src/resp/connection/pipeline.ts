@@ -2,9 +2,9 @@
  * The fast path for requests of Redis clients. Without a log, one native call parses and runs consecutive
  * requests. With a log, they become one batch with one promise. The dispatcher runs all other requests one by one.
  */
-import { mayBlock } from '../../commands/blocking-request.js';
+import { mayBlock } from '../../commands/blocking/blocking-request.js';
+import { mayPush } from '../../commands/blocking/pushes.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import { mayPush } from '../../commands/pushes.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';

@@ -1,7 +1,7 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
+import { factOf } from '../../commands/api/table.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
-import { factOf } from '../../commands/table.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { withoutTouch } from '../../native/no-touch.js';
 import * as encode from '../../resp-codec/encode.js';

@@ -1,6 +1,7 @@
 /** `WATCH` and `UNWATCH` of a connection. */
+
+import { Watcher } from '../../commands/api/watch.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
-import { Watcher } from '../../commands/watch.js';
 import type { Encoded, ReplyEncoding } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 

@@ -5,7 +5,7 @@
  * A command of the native table has its arity, flags, categories and keys from its row. The commands of connections
  * have no row. Their syntax determines the arity and the keys, and their traits follow the summary in parentheses.
  */
-import { factOf } from '../../commands/table.js';
+import { factOf } from '../../commands/api/table.js';
 import type { CommandFact } from '../../native/addon.js';
 import { DATA_COMMANDS } from './data-commands.js';
 import { isMovable, type KeySpec, keySpecsOf, rowKeySpecs } from './key-specs.js';

@@ -1,0 +1,154 @@
+/** The client API with promises. */
+
+import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
+import { type AttemptRunner, valueRunner } from '../blocking/blocked-clients.js';
+import { failureOf } from '../call-error.js';
+import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
+import type { Definition } from '../definition.js';
+import type { Executor } from '../executor.js';
+import {
+  type BlockingCommands,
+  type BlockingDefinition,
+  installBlocking,
+  WAIT,
+} from '../families/blocking.js';
+import type { FieldValue } from '../families/hashes.js';
+import type { KeyScanOptions } from '../families/keys.js';
+import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
+import type { ScoredMember } from '../families/sorted-sets.js';
+import { checkNames } from '../options.js';
+import type { Async, Bulk } from '../variants.js';
+import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
+import { Lock, type LockOptions } from './lock.js';
+import { METER, type Meter } from './meter.js';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
+import { type Commands, reads, type ScanIterators, writes } from './table.js';
+import { Transaction } from './transaction.js';
+
+// `install` below adds the methods that the interface declares.
+export interface AsyncCommands<B extends Bulk>
+  extends Commands<Async<B>>,
+    ScanIterators<Async<B>>,
+    BlockingCommands<B> {}
+
+/** All commands, with promises. Misuse throws at once, every other error rejects. */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
+export class AsyncCommands<B extends Bulk> {
+  /** @internal */
+  readonly [HANDLE]: NativeHandle<Bulk>;
+  /** @internal */
+  readonly [METER]: Meter;
+  readonly #executor: Executor;
+  readonly #bytes: boolean;
+  readonly #runner: AttemptRunner<ReplyValue>;
+
+  /** @internal */
+  constructor(executor: Executor, bytes: boolean, meter: Meter) {
+    this[HANDLE] = executor.reads;
+    this[METER] = meter;
+    this.#executor = meter.around(executor);
+    this.#bytes = bytes;
+    // The attempts of a blocking command are not calls of their own.
+    this.#runner = valueRunner(executor.reads, bytes, (request) => executor.execute(request));
+  }
+
+  /**
+   * Runs any command by its name and its arguments. Integers above 2^53 are returned as bigint. A blocking
+   * command waits, at most for the timeout among its arguments.
+   *
+   * @throws TypeError at once, if an argument has a wrong type. Errors of the command reject.
+   */
+  call(name: Bytes, ...argv: Argument[]): Promise<ReplyValue> {
+    return this.#execute(argvOf(name, argv));
+  }
+
+  /** Starts a transaction. Its methods queue commands, and `await exec()` runs them atomically. */
+  multi(): Transaction<B, 'promised', []> {
+    return new Transaction((requests) => this.#executor.transaction(requests), this.#bytes);
+  }
+
+  /**
+   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
+   * again. Resolves to its result. If `body` throws, nothing is written. All keys must belong to one shard.
+   *
+   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @example
+   * await store.transaction(async (tx) => {
+   *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
+   * });
+   */
+  transaction<T>(body: TransactionBody<B, T>, options?: TransactionOptions): Promise<T> {
+    return transact(this.#executor, this.#bytes, body, options);
+  }
+
+  /**
+   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
+   * callers have no order.
+   *
+   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   */
+  lock(name: string, options: LockOptions): Promise<Lock> {
+    return Lock.acquire(this.#executor, name, options);
+  }
+
+  /** Iterates over the keys with `SCAN`. */
+  scanIterator(options?: KeyScanOptions): AsyncGenerator<B, void, undefined> {
+    const pages = scanFrom(reads.scan, FIRST_PAGE, options);
+    return this.#each(pages, ({ keys }) => keys as B[]);
+  }
+
+  /** Iterates over the fields and values of a hash with `HSCAN`. */
+  hscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<FieldValue<B>, void, undefined> {
+    checkNames('hscanIterator', options ?? {}, Object.keys(SCAN_OPTIONS));
+    const pages = scanFrom(reads.hscan, key, FIRST_PAGE, options);
+    return this.#each(pages, (page) => ('entries' in page ? page.entries : []) as FieldValue<B>[]);
+  }
+
+  /** Iterates over the members of a set with `SSCAN`. */
+  sscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<B, void, undefined> {
+    const pages = scanFrom(reads.sscan, key, FIRST_PAGE, options);
+    return this.#each(pages, ({ members }) => members as B[]);
+  }
+
+  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
+  zscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<ScoredMember<B>, void, undefined> {
+    const pages = scanFrom(reads.zscan, key, FIRST_PAGE, options);
+    return this.#each(pages, ({ members }) => members as ScoredMember<B>[]);
+  }
+
+  async *#each<Page extends { cursor: string }, T>(
+    pages: Definition<[cursor: string], Page>,
+    itemsOf: (page: Page) => readonly T[],
+  ): AsyncGenerator<T, void, undefined> {
+    let cursor = FIRST_PAGE;
+    do {
+      const page = await this[RUN](pages, [cursor]);
+      yield* itemsOf(page);
+      cursor = page.cursor;
+    } while (cursor !== FIRST_PAGE);
+  }
+
+  /** @internal */
+  [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R> {
+    const request = encodeRequest(definition, args);
+    return this.#executor
+      .execute(request)
+      .then((reply) => definition.shape(reply, args, this.#bytes), failureOf(request));
+  }
+
+  /** @internal */
+  [WAIT]<A extends readonly unknown[], R>(definition: BlockingDefinition<A, R>, args: A): Promise<R | null> {
+    const end = definition.waits(...args);
+    const request = encodeRequest(definition, args);
+    const reply = this.#executor.blockedClients.wait(request, this.#runner, end);
+    return reply.then((value) => definition.shape(value, args, this.#bytes), failureOf(request));
+  }
+
+  async #execute(argv: readonly Argument[]): Promise<ReplyValue> {
+    const request = requestOf(argv);
+    return this.#executor.blockedClients.wait(request, this.#runner).catch(failureOf(request));
+  }
+}
+
+install(AsyncCommands.prototype satisfies AsyncFastPathApi, { ...reads, ...writes }, fastAsyncReads);
+installBlocking(AsyncCommands.prototype);

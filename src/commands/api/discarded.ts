@@ -1,0 +1,52 @@
+/**
+ * Finds out why a transaction was discarded before its first command. Native code returns only the error of
+ * `EXEC`, which does not name the command that caused it.
+ */
+import { HoldfastError } from '../../errors.js';
+import { native } from '../../native/addon.js';
+import { failureOf, subjectOf } from '../call-error.js';
+import type { Request } from '../executor.js';
+
+/** Returns the rejection handler of a transaction. If a command was refused, its error names the first such command. */
+export function failureOfAll(requests: readonly Request[]): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof HoldfastError && error.code === 'EXECABORT') throwCause(error, requests);
+    return failureOf(requests)(error);
+  };
+}
+
+function throwCause(error: HoldfastError, requests: readonly Request[]): void {
+  const [, shortage] = error.message.split(' because of: ');
+  const refusalOf = shortage === undefined ? malformed : outOf(shortage);
+  for (const [i, request] of requests.entries()) {
+    const cause = refusalOf(request);
+    if (cause === undefined) continue;
+    const place = `command ${i + 1} of ${requests.length} in the transaction`;
+    throw new HoldfastError(cause.code, `${place} was refused, and none was run: ${cause.message}`, {
+      cause,
+      ...subjectOf(request),
+    });
+  }
+}
+
+/** The error for an invalid request. It does not depend on the content of the keyspace. */
+function malformed({ argv }: Request): HoldfastError | undefined {
+  try {
+    native.slotsOf(argv);
+    return undefined;
+  } catch (error) {
+    if (error instanceof HoldfastError) return error;
+    throw error;
+  }
+}
+
+/**
+ * Returns a function that returns the `OOM` error for a request that may need memory. The command table has a
+ * single row for `XGROUP`, although only `CREATE` and `CREATECONSUMER` need memory.
+ */
+function outOf(shortage: string): (request: Request) => HoldfastError | undefined {
+  return ({ argv, command }) => {
+    const grows = command.grows || (command.name === 'xgroup' && /^create/i.test(String(argv[1])));
+    return grows ? new HoldfastError('OOM', shortage) : undefined;
+  };
+}

@@ -1,0 +1,318 @@
+/**
+ * Fast paths: methods that call a native function for a single command, without a request object. Calls with
+ * options or several keys use the definition of the method instead.
+ *
+ * The native functions check their arguments. They return `undefined` if this process may not read the key
+ * now.
+ */
+
+import { isUint8Array } from 'node:util/types';
+import { HoldfastError } from '../../errors.js';
+import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
+import { listed, recorded, scored } from '../../native/elements.js';
+import * as check from '../arguments.js';
+import { failureOf } from '../call-error.js';
+import { encodeRequest, RUN } from '../client-api.js';
+import type { Definition } from '../definition.js';
+import { hashReads, hashWrites } from '../families/hashes.js';
+import { keyReads, keyWrites } from '../families/keys.js';
+import { listReads, listWrites } from '../families/lists.js';
+import { setReads, setWrites } from '../families/sets.js';
+import {
+  isScoredMember,
+  type ScoreBound,
+  type ScoredMember,
+  sortedSetReads,
+  sortedSetWrites,
+  type ZrangeOptions,
+} from '../families/sorted-sets.js';
+import { stringReads, stringWrites } from '../families/strings.js';
+import type { Bulk, Fields, Sync } from '../variants.js';
+import { isTraced, METER, type Meter } from './meter.js';
+import type { ReadCommands, WriteCommands } from './table.js';
+
+/** The native keyspace handle. A symbol, so that it is not part of the public API. */
+export const HANDLE = Symbol('handle');
+/** The method that throws if this process may not read the key now. */
+export const REFUSE = Symbol('refuse');
+
+/** What fast paths need from the synchronous client API. */
+export interface FastPathApi {
+  readonly [HANDLE]: NativeHandle<Bulk>;
+  [REFUSE](key: Argument | undefined): never;
+  [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): R;
+}
+
+/** Fast paths for some methods of `S`. */
+type FastPaths<S> = {
+  readonly [Name in keyof S]?: S[Name] extends (...args: infer A) => infer R
+    ? (this: FastPathApi, ...args: A) => R
+    : never;
+};
+
+function isBytes(value: unknown): value is string | Uint8Array {
+  return typeof value === 'string' || isUint8Array(value);
+}
+
+function isArgument(value: unknown): value is Argument {
+  return isBytes(value) || typeof value === 'number' || typeof value === 'bigint';
+}
+
+/** Whether `seconds` can be converted to milliseconds exactly. */
+function isMillisecondsExact(seconds: number): boolean {
+  return Number.isSafeInteger(seconds) && Number.isSafeInteger(seconds * 1000);
+}
+
+function isIndex(value: unknown): value is number {
+  return Number.isSafeInteger(value);
+}
+
+/** Whether the only options are `rev` and `withScores`. */
+function isPlain(options: ZrangeOptions): boolean {
+  if (typeof options !== 'object' || options === null) return false;
+  for (const name in options) {
+    if (name !== 'rev' && name !== 'withScores') return false;
+    if (typeof options[name] !== 'boolean') return false;
+  }
+  return true;
+}
+
+/**
+ * Returns members by rank. Returns `undefined` for other ranges, or if this process may not read the key now.
+ */
+function ranked(
+  handle: NativeHandle<Bulk>,
+  key: Bytes,
+  start: ScoreBound,
+  stop: ScoreBound,
+  options: ZrangeOptions | undefined,
+): Bulk[] | ScoredMember<Bulk>[] | undefined {
+  if (!isIndex(start) || !isIndex(stop)) return undefined;
+  if (options === undefined) return listed<Bulk>(handle.zrange(key, start, stop));
+  if (!isPlain(options)) return undefined;
+  if (options.withScores !== true) {
+    const read = options.rev === true ? handle.zrevrange : handle.zrange;
+    return listed<Bulk>(read(key, start, stop));
+  }
+  const read = options.rev === true ? handle.zrevrangeScored : handle.zrangeScored;
+  const members = read(key, start, stop);
+  return members === undefined ? undefined : scored<Bulk>(members);
+}
+
+/** Returns all fields of a hash, or `undefined` if this process may not read the key now. */
+function fieldsOf(handle: NativeHandle<Bulk>, key: Bytes): Fields<Bulk> | undefined {
+  const fields = handle.hgetall(key);
+  return typeof fields === 'string' || Array.isArray(fields) ? recorded(fields) : fields;
+}
+
+/** Fast paths for reads. */
+export const fastReads = {
+  get(key) {
+    const value = this[HANDLE].get(key);
+    return value === undefined ? this[REFUSE](key) : value;
+  },
+  strlen(key) {
+    return this[HANDLE].strlen(key) ?? this[REFUSE](key);
+  },
+  exists(keys) {
+    if (!isBytes(keys)) return this[RUN](keyReads.exists, [keys]);
+    return this[HANDLE].exists(keys) ?? this[REFUSE](keys);
+  },
+  pttl(key) {
+    return this[HANDLE].pttl(key) ?? this[REFUSE](key);
+  },
+  hget(key, field) {
+    const value = this[HANDLE].hget(key, field);
+    return value === undefined ? this[REFUSE](key) : value;
+  },
+  hexists(key, field) {
+    return (this[HANDLE].hexists(key, field) ?? this[REFUSE](key)) === 1;
+  },
+  hlen(key) {
+    return this[HANDLE].hlen(key) ?? this[REFUSE](key);
+  },
+  hgetall(key) {
+    return fieldsOf(this[HANDLE], key) ?? this[REFUSE](key);
+  },
+  llen(key) {
+    return this[HANDLE].llen(key) ?? this[REFUSE](key);
+  },
+  lrange(key, start, stop) {
+    if (!isIndex(start) || !isIndex(stop)) return this[RUN](listReads.lrange, [key, start, stop]);
+    return listed<Bulk>(this[HANDLE].lrange(key, start, stop)) ?? this[REFUSE](key);
+  },
+  sismember(key, member) {
+    return (this[HANDLE].sismember(key, member) ?? this[REFUSE](key)) === 1;
+  },
+  scard(key) {
+    return this[HANDLE].scard(key) ?? this[REFUSE](key);
+  },
+  smembers(key) {
+    return listed<Bulk>(this[HANDLE].smembers(key)) ?? this[REFUSE](key);
+  },
+  zscore(key, member) {
+    const score = this[HANDLE].zscore(key, member);
+    return score === undefined ? this[REFUSE](key) : score;
+  },
+  zrank(key, member, options) {
+    if (options !== undefined) return this[RUN](sortedSetReads.zrank, [key, member, options]);
+    const rank = this[HANDLE].zrank(key, member);
+    return rank === undefined ? this[REFUSE](key) : rank;
+  },
+  zcard(key) {
+    return this[HANDLE].zcard(key) ?? this[REFUSE](key);
+  },
+  zrange(key, start, stop, options) {
+    const answer = ranked(this[HANDLE], key, start, stop, options);
+    return answer ?? this[RUN](sortedSetReads.zrange, [key, start, stop, options]);
+  },
+} satisfies FastPaths<ReadCommands<Sync<Bulk>>>;
+
+/** Fast paths for writes. */
+export const fastWrites = {
+  set(key, value, options) {
+    if (options !== undefined) return this[RUN](stringWrites.set, [key, value, options]);
+    this[HANDLE].set(key, value);
+    return true;
+  },
+  incr(key) {
+    return Number(this[HANDLE].incrby(key, 1));
+  },
+  decr(key) {
+    return Number(this[HANDLE].incrby(key, -1));
+  },
+  incrby(key, by) {
+    if (!Number.isSafeInteger(by)) return this[RUN](stringWrites.incrby, [key, by]);
+    return Number(this[HANDLE].incrby(key, Number(by)));
+  },
+  decrby(key, by) {
+    if (!Number.isSafeInteger(by)) return this[RUN](stringWrites.decrby, [key, by]);
+    return Number(this[HANDLE].incrby(key, -Number(by)));
+  },
+  del(keys) {
+    return isBytes(keys) ? this[HANDLE].del(keys) : this[RUN](keyWrites.del, [keys]);
+  },
+  expire(key, seconds, condition) {
+    if (condition !== undefined || !isMillisecondsExact(seconds)) {
+      return this[RUN](keyWrites.expire, [key, seconds, condition]);
+    }
+    return this[HANDLE].pexpire(key, seconds * 1000) === 1;
+  },
+  pexpire(key, milliseconds, condition) {
+    if (condition !== undefined || !Number.isSafeInteger(milliseconds)) {
+      return this[RUN](keyWrites.pexpire, [key, milliseconds, condition]);
+    }
+    return this[HANDLE].pexpire(key, milliseconds) === 1;
+  },
+  hset(key, first, value?) {
+    if (value === undefined || !isBytes(first)) return this[RUN](hashWrites.hset, [key, first, value]);
+    return this[HANDLE].hset(key, first, value);
+  },
+  hdel(key, fields) {
+    return isBytes(fields) ? this[HANDLE].hdel(key, fields) : this[RUN](hashWrites.hdel, [key, fields]);
+  },
+  lpush(key, values) {
+    return isArgument(values) ? this[HANDLE].lpush(key, values) : this[RUN](listWrites.lpush, [key, values]);
+  },
+  rpush(key, values) {
+    return isArgument(values) ? this[HANDLE].rpush(key, values) : this[RUN](listWrites.rpush, [key, values]);
+  },
+  lpop(key, count) {
+    return count === undefined ? this[HANDLE].lpop(key) : this[RUN](listWrites.lpop, [key, count]);
+  },
+  rpop(key, count) {
+    return count === undefined ? this[HANDLE].rpop(key) : this[RUN](listWrites.rpop, [key, count]);
+  },
+  sadd(key, members) {
+    return isArgument(members) ? this[HANDLE].sadd(key, members) : this[RUN](setWrites.sadd, [key, members]);
+  },
+  srem(key, members) {
+    return isArgument(members) ? this[HANDLE].srem(key, members) : this[RUN](setWrites.srem, [key, members]);
+  },
+  zadd(key, first, second?) {
+    if (typeof first === 'number' && isBytes(second)) return addScored(this, key, first, second);
+    if (second === undefined && typeof first === 'object' && first !== null && isScoredMember(first)) {
+      return addScored(this, key, first.score, first.member);
+    }
+    return this[RUN](sortedSetWrites.zadd, [key, first, second]);
+  },
+  zincrby(key, by, member, options) {
+    if (options !== undefined) return this[RUN](sortedSetWrites.zincrby, [key, by, member, options]);
+    check.score(by, 'by');
+    return this[HANDLE].zincrby(key, by, member);
+  },
+  zrem(key, members) {
+    return isBytes(members)
+      ? this[HANDLE].zrem(key, members)
+      : this[RUN](sortedSetWrites.zrem, [key, members]);
+  },
+} satisfies FastPaths<WriteCommands<Sync<Bulk>>>;
+
+function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): number {
+  check.score(score, 'score');
+  return api[HANDLE].zadd(key, score, member);
+}
+
+/** What fast paths need from the client API with promises. */
+export interface AsyncFastPathApi {
+  readonly [METER]: Meter;
+  /** Its functions return `undefined` if a read cannot run on the memory of this process now. */
+  readonly [HANDLE]: NativeHandle<Bulk>;
+  [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R>;
+}
+
+/** Returns a method that reads from memory if possible, and otherwise runs the command's definition. */
+function readAtOnce<A extends readonly unknown[], R>(
+  command: string,
+  definition: Definition<A, R>,
+  read: (handle: NativeHandle<Bulk>, ...args: A) => R | undefined,
+): (this: AsyncFastPathApi, ...args: A) => Promise<R> {
+  return function (...args) {
+    if (isTraced()) return this[RUN](definition, args);
+    const counts = this[METER].of(command);
+    const startedAtMs = counts.start();
+    try {
+      const answer = read(this[HANDLE], ...args);
+      if (answer === undefined) return this[RUN](definition, args);
+      counts.end(startedAtMs);
+      return Promise.resolve(answer);
+    } catch (error) {
+      // Other errors report invalid arguments, and are thrown at once.
+      if (!(error instanceof HoldfastError)) throw error;
+      this[METER].fail(counts, error, startedAtMs);
+      // Encoding throws for invalid arguments. A promise that was rejected before would then have no handler.
+      const request = encodeRequest(definition, args);
+      return Promise.reject(error).catch(failureOf(request));
+    }
+  };
+}
+
+const isOne = (count: number | undefined): boolean | undefined =>
+  count === undefined ? undefined : count === 1;
+
+/** Fast paths for reads with promises. */
+export const fastAsyncReads = {
+  get: readAtOnce('get', stringReads.get, (handle, key) => handle.get(key)),
+  strlen: readAtOnce('strlen', stringReads.strlen, (handle, key) => handle.strlen(key)),
+  hget: readAtOnce('hget', hashReads.hget, (handle, key, field) => handle.hget(key, field)),
+  hexists: readAtOnce('hexists', hashReads.hexists, (handle, key, field) =>
+    isOne(handle.hexists(key, field)),
+  ),
+  hlen: readAtOnce('hlen', hashReads.hlen, (handle, key) => handle.hlen(key)),
+  hgetall: readAtOnce('hgetall', hashReads.hgetall, fieldsOf),
+  llen: readAtOnce('llen', listReads.llen, (handle, key) => handle.llen(key)),
+  sismember: readAtOnce('sismember', setReads.sismember, (handle, key, member) =>
+    isOne(handle.sismember(key, member)),
+  ),
+  lrange: readAtOnce('lrange', listReads.lrange, (handle, key, start, stop) =>
+    isIndex(start) && isIndex(stop) ? listed<Bulk>(handle.lrange(key, start, stop)) : undefined,
+  ),
+  scard: readAtOnce('scard', setReads.scard, (handle, key) => handle.scard(key)),
+  smembers: readAtOnce('smembers', setReads.smembers, (handle, key) => listed<Bulk>(handle.smembers(key))),
+  zscore: readAtOnce('zscore', sortedSetReads.zscore, (handle, key, member) => handle.zscore(key, member)),
+  zrank: readAtOnce('zrank', sortedSetReads.zrank, (handle, key, member, options) =>
+    options === undefined ? handle.zrank(key, member) : undefined,
+  ),
+  zcard: readAtOnce('zcard', sortedSetReads.zcard, (handle, key) => handle.zcard(key)),
+  zrange: readAtOnce('zrange', sortedSetReads.zrange, ranked),
+};

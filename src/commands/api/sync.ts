@@ -1,0 +1,206 @@
+/** The synchronous client API: methods call a native keyspace handle. */
+import type { HoldfastError } from '../../errors.js';
+import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
+import { bytes } from '../arguments.js';
+import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.js';
+import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
+import type { Definition } from '../definition.js';
+import type { Request, RequestRunner } from '../executor.js';
+import {
+  type BlockingCommands,
+  type BlockingDefinition,
+  installBlocking,
+  WAIT,
+} from '../families/blocking.js';
+import type { FieldValue } from '../families/hashes.js';
+import type { KeyScanOptions } from '../families/keys.js';
+import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
+import type { ScoredMember } from '../families/sorted-sets.js';
+import { checkNames } from '../options.js';
+import type { Bulk, Sync } from '../variants.js';
+import { type FastPathApi, fastReads, fastWrites, HANDLE, REFUSE } from './fast-path.js';
+import { Lock, type LockOptions } from './lock.js';
+import { type TransactionBody, type TransactionOptions, transact } from './optimistic.js';
+import { type ReadCommands, reads, type ScanIterators, type WriteCommands, writes } from './table.js';
+import { Transaction } from './transaction.js';
+
+/**
+ * Up to this number, the arguments of a command are passed as arguments of the native function. That is faster
+ * than an array.
+ */
+const ARGUMENTS_MAX = 16;
+
+/** The keyspace of a synchronous client API. */
+export interface Backend<B extends Bulk> {
+  /** The native functions. */
+  readonly handle: NativeHandle<B>;
+  /** Whether the handle returns Buffers. */
+  readonly bytes: boolean;
+  /**
+   * Returns the error to throw if a native function has returned `undefined`, because this process may not
+   * read the key now.
+   */
+  refusal(key: Argument | undefined): HoldfastError;
+}
+
+// `install` below adds the methods that the interface declares.
+export interface ReadOnlyCommands<B extends Bulk> extends ReadCommands<Sync<B>>, ScanIterators<Sync<B>> {}
+
+/** The commands that read, run synchronously on the memory of this process. */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
+export class ReadOnlyCommands<B extends Bulk> {
+  /** @internal */
+  readonly [HANDLE]: NativeHandle<B>;
+  readonly #backend: Backend<B>;
+
+  /** @internal */
+  constructor(backend: Backend<B>) {
+    this[HANDLE] = backend.handle;
+    this.#backend = backend;
+  }
+
+  /**
+   * Runs any command that only reads by its name and its arguments. Integers above 2^53 are returned as
+   * bigint.
+   *
+   * @throws TypeError for a command that writes.
+   * @throws HoldfastError if the command fails.
+   */
+  call(name: Bytes, ...argv: Argument[]): ReplyValue {
+    const request = requestOf(argvOf(name, argv));
+    if (request.command.write) throw new TypeError(`${String(name)} writes, but this object is read-only`);
+    return this[HANDLE].call(request.argv) ?? this[REFUSE](argv[0]);
+  }
+
+  /** Iterates over the keys with `SCAN`. */
+  scanIterator(options?: KeyScanOptions): Generator<B, void, undefined> {
+    const pages = scanFrom(reads.scan, FIRST_PAGE, options);
+    return this.#each(pages, ({ keys }) => keys as B[]);
+  }
+
+  /** Iterates over the fields and values of a hash with `HSCAN`. */
+  hscanIterator(key: Bytes, options?: ScanOptions): Generator<FieldValue<B>, void, undefined> {
+    checkNames('hscanIterator', options ?? {}, Object.keys(SCAN_OPTIONS));
+    const pages = scanFrom(reads.hscan, key, FIRST_PAGE, options);
+    return this.#each(pages, (page) => ('entries' in page ? page.entries : []) as FieldValue<B>[]);
+  }
+
+  /** Iterates over the members of a set with `SSCAN`. */
+  sscanIterator(key: Bytes, options?: ScanOptions): Generator<B, void, undefined> {
+    const pages = scanFrom(reads.sscan, key, FIRST_PAGE, options);
+    return this.#each(pages, ({ members }) => members as B[]);
+  }
+
+  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
+  zscanIterator(key: Bytes, options?: ScanOptions): Generator<ScoredMember<B>, void, undefined> {
+    const pages = scanFrom(reads.zscan, key, FIRST_PAGE, options);
+    return this.#each(pages, ({ members }) => members as ScoredMember<B>[]);
+  }
+
+  *#each<Page extends { cursor: string }, T>(
+    pages: Definition<[cursor: string], Page>,
+    itemsOf: (page: Page) => readonly T[],
+  ): Generator<T, void, undefined> {
+    let cursor = FIRST_PAGE;
+    do {
+      const page = this[RUN](pages, [cursor]);
+      yield* itemsOf(page);
+      cursor = page.cursor;
+    } while (cursor !== FIRST_PAGE);
+  }
+
+  /** @internal */
+  [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): R {
+    const argv = definition.encode(...args);
+    const reply = argv.length > ARGUMENTS_MAX ? this[HANDLE].call(argv) : this[HANDLE].call(...argv);
+    return definition.shape(reply === undefined ? this[REFUSE](argv[1]) : reply, args, this.#backend.bytes);
+  }
+
+  /** @internal */
+  [REFUSE](key: Argument | undefined): never {
+    throw this.#backend.refusal(key);
+  }
+}
+
+install(ReadOnlyCommands.prototype satisfies FastPathApi, reads, fastReads);
+
+/** A keyspace that also accepts writes and blocking commands. */
+export interface WritableBackend<B extends Bulk> extends Backend<B> {
+  /** The callers that are blocked by commands such as `BLPOP`. */
+  readonly blockedClients: BlockedClients;
+}
+
+// `install` below adds the methods that the interface declares.
+export interface SyncCommands<B extends Bulk> extends WriteCommands<Sync<B>>, BlockingCommands<B> {}
+
+/** All commands, run synchronously on the memory of this process. Blocking commands return promises. */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
+export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
+  readonly #bytes: boolean;
+  readonly #blockedClients: BlockedClients;
+  readonly #runner: RequestRunner = {
+    execute: async ({ argv }) => this[HANDLE].call(argv) ?? null,
+    transaction: async (requests) => this.#runTogether(requests),
+  };
+
+  /** @internal */
+  constructor(backend: WritableBackend<B>) {
+    super(backend);
+    this.#bytes = backend.bytes;
+    this.#blockedClients = backend.blockedClients;
+  }
+
+  /**
+   * Runs any command by its name and its arguments. Integers above 2^53 are returned as bigint. Blocking
+   * commands do not wait, as in a transaction: they return `null`. Use their methods to wait.
+   *
+   * @throws HoldfastError if the command fails.
+   */
+  override call(name: Bytes, ...argv: Argument[]): ReplyValue {
+    return this[HANDLE].call([bytes(name, 'name'), ...argv]) ?? null;
+  }
+
+  /** Starts a transaction. Its methods queue commands, and `exec()` runs them atomically. */
+  multi(): Transaction<B, 'now', []> {
+    return new Transaction((requests) => this.#runTogether(requests), this.#bytes);
+  }
+
+  /**
+   * Calls `body`, then runs its writes atomically if no key that it has read has changed. Otherwise calls it
+   * again. Resolves to its result. If `body` throws, nothing is written.
+   *
+   * @throws HoldfastError `CONFLICT` after the last attempt, and the errors of `multi().exec()`.
+   * @example
+   * await keyspace.transaction(async (tx) => {
+   *   if (Number(await tx.get('stock')) > 0) tx.decr('stock');
+   * });
+   */
+  transaction<T>(body: TransactionBody<B, T>, options?: TransactionOptions): Promise<T> {
+    return transact(this.#runner, this.#bytes, body, options);
+  }
+
+  /**
+   * Acquires a lock for `ttlMs` milliseconds, and waits while it is held. It is not reentrant, and waiting
+   * callers have no order.
+   *
+   * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   */
+  lock(name: string, options: LockOptions): Promise<Lock> {
+    return Lock.acquire(this.#runner, name, options);
+  }
+
+  #runTogether(requests: readonly Request[]): ReplyValue[] {
+    return this[HANDLE].transaction(requests.map(({ argv }) => argv)) ?? this[REFUSE](undefined);
+  }
+
+  /** @internal */
+  [WAIT]<A extends readonly unknown[], R>(definition: BlockingDefinition<A, R>, args: A): Promise<R | null> {
+    const request = encodeRequest(definition, args);
+    const runner = valueRunner(this[HANDLE], this.#bytes, ({ argv }) => this[HANDLE].call(argv) ?? null);
+    const reply = this.#blockedClients.wait(request, runner, definition.waits(...args));
+    return reply.then((value) => definition.shape(value, args, this.#bytes));
+  }
+}
+
+install(SyncCommands.prototype, writes, fastWrites);
+installBlocking(SyncCommands.prototype);

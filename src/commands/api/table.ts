@@ -1,0 +1,149 @@
+/** The complete client API, composed of the families of commands, and the native command table. */
+import { isUint8Array } from 'node:util/types';
+import { type Argument, type CommandFact, native } from '../../native/addon.js';
+import { type BitmapReads, type BitmapWrites, bitmapReads, bitmapWrites } from '../families/bitmaps.js';
+import { type GeoReads, type GeoWrites, geoReads, geoWrites } from '../families/geo.js';
+import {
+  type FieldValue,
+  type HashReads,
+  type HashWrites,
+  hashReads,
+  hashWrites,
+} from '../families/hashes.js';
+import {
+  type HyperloglogReads,
+  type HyperloglogWrites,
+  hyperloglogReads,
+  hyperloglogWrites,
+} from '../families/hyperloglogs.js';
+import { type KeyReads, type KeyScanOptions, type KeyWrites, keyReads, keyWrites } from '../families/keys.js';
+import { type ListReads, type ListWrites, listReads, listWrites } from '../families/lists.js';
+import { type PubsubWrites, pubsubWrites } from '../families/pubsub.js';
+import type { ScanOptions } from '../families/scan.js';
+import { type ScriptReads, type ScriptWrites, scriptReads, scriptWrites } from '../families/scripts.js';
+import { type SetReads, type SetWrites, setReads, setWrites } from '../families/sets.js';
+import {
+  type SortedSetAlgebraReads,
+  type SortedSetAlgebraWrites,
+  sortedSetAlgebraReads,
+  sortedSetAlgebraWrites,
+} from '../families/sorted-set-algebra.js';
+import {
+  type ScoredMember,
+  type SortedSetReads,
+  type SortedSetWrites,
+  sortedSetReads,
+  sortedSetWrites,
+} from '../families/sorted-sets.js';
+import { type SortReads, type SortWrites, sortReads, sortWrites } from '../families/sorting.js';
+import {
+  type StreamGroupReads,
+  type StreamGroupWrites,
+  streamGroupReads,
+  streamGroupWrites,
+} from '../families/stream-groups.js';
+import { type StreamReads, type StreamWrites, streamReads, streamWrites } from '../families/streams.js';
+import { type StringReads, type StringWrites, stringReads, stringWrites } from '../families/strings.js';
+import type { Iteration, Variant } from '../variants.js';
+
+/** All commands that read. */
+export interface ReadCommands<F extends Variant>
+  extends StringReads<F>,
+    BitmapReads<F>,
+    HyperloglogReads<F>,
+    GeoReads<F>,
+    HashReads<F>,
+    ListReads<F>,
+    SetReads<F>,
+    SortedSetReads<F>,
+    SortedSetAlgebraReads<F>,
+    SortReads<F>,
+    ScriptReads<F>,
+    StreamReads<F>,
+    StreamGroupReads<F>,
+    KeyReads<F> {}
+
+/** All commands that write. */
+export interface WriteCommands<F extends Variant>
+  extends StringWrites<F>,
+    BitmapWrites<F>,
+    HyperloglogWrites<F>,
+    GeoWrites<F>,
+    PubsubWrites<F>,
+    HashWrites<F>,
+    ListWrites<F>,
+    SetWrites<F>,
+    SortedSetWrites<F>,
+    SortedSetAlgebraWrites<F>,
+    SortWrites<F>,
+    ScriptWrites<F>,
+    StreamWrites<F>,
+    StreamGroupWrites<F>,
+    KeyWrites<F> {}
+
+/** All commands. */
+export interface Commands<F extends Variant> extends ReadCommands<F>, WriteCommands<F> {}
+
+/**
+ * Iterators over `SCAN` commands. An element that exists during the whole scan is returned at least once. An
+ * element that is added or removed meanwhile may be missing.
+ */
+export interface ScanIterators<F extends Variant> {
+  /** Iterates over the keys with `SCAN`. */
+  scanIterator(options?: KeyScanOptions): Iteration<F, F['bulk']>;
+  /** Iterates over the fields and values of a hash with `HSCAN`. */
+  hscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, FieldValue<F['bulk']>>;
+  /** Iterates over the members of a set with `SSCAN`. */
+  sscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, F['bulk']>;
+  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
+  zscanIterator(key: string | Uint8Array, options?: ScanOptions): Iteration<F, ScoredMember<F['bulk']>>;
+}
+
+/** The definitions of {@link ReadCommands}. */
+export const reads = {
+  ...stringReads,
+  ...bitmapReads,
+  ...hyperloglogReads,
+  ...geoReads,
+  ...hashReads,
+  ...listReads,
+  ...setReads,
+  ...sortedSetReads,
+  ...sortedSetAlgebraReads,
+  ...sortReads,
+  ...scriptReads,
+  ...streamReads,
+  ...streamGroupReads,
+  ...keyReads,
+};
+
+/** The definitions of {@link WriteCommands}. */
+export const writes = {
+  ...stringWrites,
+  ...bitmapWrites,
+  ...hyperloglogWrites,
+  ...geoWrites,
+  ...pubsubWrites,
+  ...hashWrites,
+  ...listWrites,
+  ...setWrites,
+  ...sortedSetWrites,
+  ...sortedSetAlgebraWrites,
+  ...sortWrites,
+  ...scriptWrites,
+  ...streamWrites,
+  ...streamGroupWrites,
+  ...keyWrites,
+};
+
+let facts: ReadonlyMap<string, CommandFact> | undefined;
+
+/**
+ * Returns the command's row in the native command table, or `undefined` if there is no such command. Ignores
+ * case.
+ */
+export function factOf(name: Argument): CommandFact | undefined {
+  facts ??= new Map(native.commandTable().map((fact) => [fact.name.toUpperCase(), fact]));
+  const text = isUint8Array(name) ? Buffer.from(name).toString('latin1') : String(name);
+  return facts.get(text) ?? facts.get(text.toUpperCase());
+}

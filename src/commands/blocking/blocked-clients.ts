@@ -1,0 +1,398 @@
+/**
+ * Clients that are blocked by commands such as `BLPOP`. A blocked client adds a waiter id for its keys, and then attempts
+ * its command. It repeats the attempt when native code reports that a key has changed. The wait ends with a reply, at the
+ * timeout, or when the signal is aborted.
+ *
+ * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
+ * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
+ * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored.
+ *
+ * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
+ * element, whichever attempt finds it: the two clients exchange their attempts.
+ */
+import { copyError, HoldfastError } from '../../errors.js';
+import {
+  type Argument,
+  type AttemptReason,
+  type NativeHandle,
+  native,
+  type ReplyValue,
+} from '../../native/addon.js';
+import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
+import { setImmediate } from '../../timers.js';
+import { requestOf } from '../client-api.js';
+import { Attempt, type Request } from '../executor.js';
+import { unwatchAbort, watchAbort } from './abort-watch.js';
+import { type BlockingRequest, parseBlocking, type RunArgv } from './blocking-request.js';
+import { LongTimer } from './long-timer.js';
+import { type Push, pushOf } from './pushes.js';
+
+/** Runs the attempts of blocked clients, and interprets their replies. `T` is the type of a reply. */
+export interface AttemptRunner<T> {
+  /** Any handle of the keyspaces. */
+  readonly handle: NativeHandle;
+  /** Identifies the format of the replies. Clients can exchange attempts only if their formats are equal. */
+  readonly format: string;
+  /** The database in which {@link run} runs requests. Default: 0. */
+  readonly database?: number;
+  /** The reply after the timeout. */
+  readonly nothing: T;
+  run(request: Request): T | Promise<T>;
+  /** Whether the attempt found nothing. */
+  isNothing(reply: T): boolean;
+  /** Returns the reply as a value. Throws if the reply is an error. */
+  valueOf(reply: T): ReplyValue;
+  /** Returns whether the client has disconnected. If so, its wait ends. */
+  hasGone?(): boolean;
+}
+
+/** Returns a runner for replies that are JavaScript values. */
+export function valueRunner(
+  handle: NativeHandle,
+  bytes: boolean,
+  run: (request: Request) => ReplyValue | Promise<ReplyValue>,
+): AttemptRunner<ReplyValue> {
+  return {
+    handle,
+    format: bytes ? 'bytes' : 'strings',
+    nothing: null,
+    run,
+    isNothing: (reply) => reply === null,
+    valueOf: (reply) => reply,
+  };
+}
+
+/** Returns the database and the bytes of a key as a string with one character for each byte. */
+function textOf(argument: Argument, database = 0): string {
+  const bytes =
+    typeof argument === 'object'
+      ? Buffer.from(argument.buffer, argument.byteOffset, argument.byteLength)
+      : undefined;
+  return `${database} ${(bytes ?? Buffer.from(String(argument))).toString('latin1')}`;
+}
+
+/** What ends a wait. */
+export interface WaitEnd {
+  /** Milliseconds. `undefined`: no timeout. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A blocked client with any type of reply, as {@link BlockedClients} needs it. */
+interface AnyBlockedClient {
+  readonly isAttempting: boolean;
+  /** Returns whether the client has disconnected. If so, its wait ends. */
+  hasGone(): boolean;
+  /** Sends an attempt directly after a push. Returns false if other clients come first. */
+  attemptAfterPush(): boolean;
+  stop(error: HoldfastError): void;
+}
+
+/** An attempt, and the client that receives its result. */
+class OwnedAttempt<T> extends Attempt {
+  client: BlockedClient<T>;
+
+  constructor(client: BlockedClient<T>) {
+    super();
+    this.client = client;
+  }
+}
+
+class BlockedClient<T> implements Waiter, AnyBlockedClient {
+  readonly promise: Promise<T>;
+  readonly #request: BlockingRequest;
+  readonly #runner: AttemptRunner<T>;
+  /** Whether an attempt can change the keyspace. */
+  readonly #writes: boolean;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onEnd: (client: AnyBlockedClient) => void;
+  /** Called after an attempt that may have moved an element to another key. */
+  readonly #onAttempt: (request: Request) => void;
+  #resolve: (reply: T) => void = () => {};
+  #reject: (error: unknown) => void = () => {};
+  /** The waiter id. `undefined` before the start and after the end. */
+  #id: number | undefined;
+  #timer: LongTimer | undefined;
+  /** The attempt in progress. */
+  #attempt: OwnedAttempt<T> | undefined;
+  /** Set if the client has to stop. Called if the attempt in progress finds nothing. */
+  #end: (() => void) | undefined;
+
+  constructor(
+    request: BlockingRequest,
+    runner: AttemptRunner<T>,
+    writes: boolean,
+    signal: AbortSignal | undefined,
+    onEnd: (client: AnyBlockedClient) => void,
+    onAttempt: (request: Request) => void,
+  ) {
+    this.#request = request;
+    this.#runner = runner;
+    this.#writes = writes;
+    this.#signal = signal;
+    this.#onEnd = onEnd;
+    this.#onAttempt = onAttempt;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+  }
+
+  /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
+  start(timeoutMs: number | undefined): void {
+    const { kind, keys, signature } = this.#request;
+    const { handle, format, database = 0 } = this.#runner;
+    this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
+    if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
+    if (timeoutMs !== undefined) {
+      this.#timer = new LongTimer(timeoutMs, () => this.#stop(() => this.#resolve(this.#runner.nothing)));
+    }
+    this.#try('first');
+  }
+
+  ready(): void {
+    if (this.#attempt === undefined && !this.hasGone()) this.#try('called');
+  }
+
+  get isAttempting(): boolean {
+    return this.#attempt !== undefined;
+  }
+
+  hasGone(): boolean {
+    return this.#runner.hasGone?.() ?? false;
+  }
+
+  attemptAfterPush(): boolean {
+    return this.#try('push');
+  }
+
+  failed(error: HoldfastError): void {
+    this.stop(error);
+  }
+
+  stop(error: HoldfastError): void {
+    this.#stop(() => this.#reject(error));
+  }
+
+  readonly #aborted = (): void => this.#stop(() => this.#reject(this.#signal?.reason));
+
+  /**
+   * Begins an attempt. Returns false if other clients come first. An error of an attempt after a push does not end the
+   * wait: the push can fail, or replace the key by a value of another type.
+   */
+  #try(reason: AttemptReason): boolean {
+    if (this.#id === undefined) return false;
+    const positions = native.beginAttempt(this.#id, reason);
+    if (positions.length === 0) {
+      this.#foundNothing();
+      return false;
+    }
+    const attempt = new OwnedAttempt<T>(this);
+    const afterPush = reason === 'push';
+    this.#attempt = attempt;
+    try {
+      const request = { ...this.#request.requestFor(positions), database: this.#runner.database, attempt };
+      const reply = this.#runner.run(request);
+      if (reply instanceof Promise) {
+        reply.then(
+          (value) => attempt.client.#replied(value, afterPush),
+          (error) => attempt.client.#attemptFailed(error, afterPush),
+        );
+      } else this.#replied(reply, afterPush);
+      // Without the check, two clients that move elements to each other's lists would repeat empty attempts forever.
+      if (reply instanceof Promise || !this.#runner.isNothing(reply)) this.#onAttempt(request);
+    } catch (error) {
+      this.#settle(() => this.#reject(error));
+    }
+    return true;
+  }
+
+  #replied(reply: T, afterPush: boolean): void {
+    this.#attempt = undefined;
+    if (this.#runner.isNothing(reply) || (afterPush && this.#isError(reply))) {
+      this.#foundNothing();
+      return;
+    }
+    const receiver = this.#receiverOf(reply);
+    const attempt = receiver.#attempt;
+    receiver.#attempt = undefined;
+    receiver.#settle(() => receiver.#resolve(reply));
+    if (receiver === this) return;
+    if (attempt === undefined) this.#foundNothing();
+    else this.#takeOver(attempt);
+  }
+
+  /** Returns the client that receives the reply: the first one with the same request. An error goes to this client. */
+  #receiverOf(reply: T): BlockedClient<T> {
+    if (this.#id === undefined || !this.#writes) return this;
+    // Its replies have the same type, because the signature contains the format.
+    const first = wakeUpSocket.get(native.attemptOwner(this.#id));
+    return first instanceof BlockedClient && first !== this && !this.#isError(reply) ? first : this;
+  }
+
+  #isError(reply: T): boolean {
+    try {
+      this.#runner.valueOf(reply);
+      return false;
+    } catch {
+      return true;
+    }
+  }
+
+  /** Continues with the attempt of another client. */
+  #takeOver(attempt: OwnedAttempt<T>): void {
+    this.#attempt = attempt;
+    attempt.client = this;
+    if (this.#end !== undefined) attempt.withdraw();
+  }
+
+  #foundNothing(): void {
+    if (this.#end !== undefined) this.#settle(this.#end);
+    else if (this.#id !== undefined && native.endAttempt(this.#id)) this.#tryLater();
+  }
+
+  /** Tries again in another turn of the event loop, so that a key with constant changes does not block the loop. */
+  #tryLater(): void {
+    setImmediate(() => this.ready());
+  }
+
+  #attemptFailed(error: unknown, afterPush: boolean): void {
+    this.#attempt = undefined;
+    if (afterPush && error instanceof HoldfastError && !error.mayTakeEffect) this.#foundNothing();
+    else if (!(error instanceof HoldfastError && error.code === 'WITHDRAWN'))
+      this.#settle(() => this.#reject(error));
+    else if (this.#end !== undefined) this.#settle(this.#end);
+    // Another client withdrew the attempt before this client took it over.
+    else this.#tryLater();
+  }
+
+  #stop(end: () => void): void {
+    if (this.#attempt === undefined || !this.#writes) {
+      this.#settle(end);
+      return;
+    }
+    this.#end ??= end;
+    this.#attempt.withdraw();
+  }
+
+  #settle(end: () => void): void {
+    if (this.#id === undefined) return;
+    const id = this.#id;
+    this.#id = undefined;
+    this.#timer?.clear();
+    if (this.#signal !== undefined) unwatchAbort(this.#signal, this.#aborted);
+    this.#onEnd(this);
+    wakeUpSocket.remove(id);
+    end();
+  }
+}
+
+/** The blocked clients of a keyspace or store in one thread. */
+export class BlockedClients {
+  readonly #clients = new Set<AnyBlockedClient>();
+  /** Clients that can remove elements, by key, in order of arrival. */
+  readonly #byKey = new Map<string, Set<AnyBlockedClient>>();
+  /** Greatest length of a key that was ever in {@link #byKey}. */
+  #keyBytesMax = 0;
+  /** Pushes that {@link #follow} has not processed yet. */
+  #pushes: Push[] = [];
+  #refusal: HoldfastError | undefined;
+
+  /** Whether {@link follow} has to see the pushes. */
+  get awaitPushes(): boolean {
+    return this.#byKey.size > 0;
+  }
+
+  /**
+   * Runs a request, and waits if its command blocks. `end` replaces the timeout in the request.
+   *
+   * Rejects with the error of the command, the reason of the signal, or the error passed to {@link refuse}.
+   */
+  async wait<T>(request: Request, runner: AttemptRunner<T>, end?: WaitEnd): Promise<T> {
+    end?.signal?.throwIfAborted();
+    const parsed = parseBlocking(request);
+    if (parsed === undefined) return runner.run(request);
+    const run: RunArgv = (argv) => {
+      const reply = runner.run(requestOf(argv));
+      return reply instanceof Promise ? reply.then(runner.valueOf) : runner.valueOf(reply);
+    };
+    // An `await` that is not needed would change the order in which clients are served.
+    const blocking = parsed.resolveIds === undefined ? parsed : await parsed.resolveIds(run);
+    end?.signal?.throwIfAborted();
+    if (this.#refusal !== undefined) throw copyError(this.#refusal);
+    const { timeoutMs, signal } = end ?? { timeoutMs: blocking.timeoutMs, signal: undefined };
+    const { write } = request.command;
+    const keys = write ? blocking.keys.map((key) => textOf(key, runner.database)) : [];
+    const onEnd = (ended: AnyBlockedClient): void => this.#remove(ended, keys);
+    const onAttempt = (attempted: Request): void => this.#follow([attempted]);
+    const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
+    this.#add(client, keys);
+    try {
+      client.start(timeoutMs);
+    } catch (error) {
+      this.#remove(client, keys);
+      throw error;
+    }
+    return client.promise;
+  }
+
+  /**
+   * Serves clients after writes that were just sent. Their attempts follow the writes in the log, before any later request
+   * of this process. Each executor calls this for its writes.
+   */
+  follow(requests: readonly Request[]): void {
+    if (this.#byKey.size === 0) return;
+    // A blocked client calls `onAttempt` for its own attempts.
+    this.#follow(requests.filter(({ attempt }) => attempt === undefined));
+  }
+
+  #follow(requests: readonly Request[]): void {
+    const isNested = this.#pushes.length > 0;
+    for (const request of requests) {
+      const push = pushOf(request);
+      if (push !== undefined) this.#pushes.push(push);
+    }
+    // An attempt such as BLMOVE is a push itself. The loop of the outer call serves it.
+    if (isNested) return;
+    for (const push of this.#pushes) this.#serve(push);
+    this.#pushes = [];
+  }
+
+  /** Starts at most one attempt for each new element. */
+  #serve({ database, keys, count }: Push): void {
+    let left = count;
+    for (const key of keys) {
+      if (typeof key === 'object' && key.length > this.#keyBytesMax) continue;
+      for (const client of this.#byKey.get(textOf(key, database)) ?? []) {
+        if (left === 0) return;
+        if (client.isAttempting || client.hasGone()) continue;
+        if (!client.attemptAfterPush()) break;
+        left--;
+      }
+    }
+  }
+
+  #add(client: AnyBlockedClient, keys: readonly string[]): void {
+    this.#clients.add(client);
+    for (const key of keys) {
+      const clients = this.#byKey.get(key) ?? new Set();
+      this.#byKey.set(key, clients.add(client));
+      this.#keyBytesMax = Math.max(this.#keyBytesMax, key.length);
+    }
+  }
+
+  #remove(client: AnyBlockedClient, keys: readonly string[]): void {
+    this.#clients.delete(client);
+    for (const key of keys) {
+      const clients = this.#byKey.get(key);
+      clients?.delete(client);
+      if (clients?.size === 0) this.#byKey.delete(key);
+    }
+  }
+
+  /** Ends every wait with a copy of `error`, and refuses new ones. Attempts in progress are completed first. */
+  refuse(error: HoldfastError): void {
+    this.#refusal = error;
+    for (const client of [...this.#clients]) client.stop(copyError(error));
+  }
+}

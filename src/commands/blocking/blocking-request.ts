@@ -1,0 +1,209 @@
+/**
+ * Parses blocking requests: their keys, their timeout, and the request to run when a key may have elements.
+ */
+import { isUint8Array } from 'node:util/types';
+import type { Argument, ReplyValue, WaiterKind } from '../../native/addon.js';
+import { copyArgv, type Request } from '../executor.js';
+
+/** Runs another command for the blocked client. */
+export type RunArgv = (argv: readonly Argument[]) => ReplyValue | Promise<ReplyValue>;
+
+/** A parsed blocking request. */
+export interface BlockingRequest {
+  readonly kind: WaiterKind;
+  /** The keys to wait for. */
+  readonly keys: readonly Argument[];
+  /**
+   * The command and its other arguments, without keys and timeout. Two blocked clients with the same keys and
+   * the same signature can exchange their replies.
+   */
+  readonly signature: string;
+  /** `undefined`: no timeout. */
+  readonly timeoutMs: number | undefined;
+  /** Returns the request for some of the keys, by their indexes in `keys`. */
+  requestFor(positions: readonly number[]): Request;
+  /**
+   * Replaces each `$` of `XREAD` by an id. It means the last entry at the time of the call, so later attempts
+   * need its id.
+   */
+  resolveIds?(run: RunArgv): Promise<BlockingRequest>;
+}
+
+/** Redis refuses timeouts from this number of milliseconds on. */
+const TIMEOUT_MS_MAX = 2 ** 63;
+const DECIMAL = /^\+?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+
+const text = (argument: Argument | undefined): string =>
+  isUint8Array(argument) ? Buffer.from(argument).toString('latin1') : String(argument ?? '');
+
+const isOneOf = (argument: Argument | undefined, names: readonly string[]): boolean =>
+  names.includes(text(argument).toUpperCase());
+
+/** Returns {@link BlockingRequest.signature}. */
+function signatureOf({ command }: Request, others: readonly Argument[]): string {
+  const marked = others.map((argument) =>
+    isUint8Array(argument) ? { bytes: text(argument) } : String(argument),
+  );
+  return JSON.stringify([command.name, ...marked]);
+}
+
+/** `undefined`: the timeout is invalid, and the command itself returns the error. */
+type Timeout = { readonly ms: number | undefined } | undefined;
+
+/** Parses a timeout in seconds. 0 means no timeout. */
+function secondsOf(argument: Argument | undefined): Timeout {
+  const decimal = text(argument);
+  const ms = Math.ceil(Number(decimal) * 1000);
+  if (!DECIMAL.test(decimal) || ms >= TIMEOUT_MS_MAX) return undefined;
+  return { ms: ms === 0 ? undefined : ms };
+}
+
+/** `NAME key [key ...] timeout`. */
+function keysThenTimeout(kind: WaiterKind): (request: Request) => BlockingRequest | undefined {
+  return (request) => {
+    const { argv, command } = request;
+    const [name = '', ...keys] = argv;
+    const last = keys.pop();
+    const timeout = secondsOf(last);
+    if (timeout === undefined || last === undefined || keys.length === 0) return undefined;
+    const requestFor = (positions: readonly number[]): Request => {
+      return { argv: [name, ...pick(keys, positions), last], command };
+    };
+    return { kind, keys, signature: signatureOf(request, []), timeoutMs: timeout.ms, requestFor };
+  };
+}
+
+/** `NAME timeout numkeys key [key ...] end [COUNT count]`. */
+function countedKeys(
+  kind: WaiterKind,
+  ends: readonly string[],
+): (request: Request) => BlockingRequest | undefined {
+  return (request) => {
+    const { argv, command } = request;
+    const [name = '', seconds = '', count = '', ...rest] = argv;
+    const timeout = secondsOf(seconds);
+    const keyCount = positiveOf(count);
+    if (timeout === undefined || keyCount === undefined || keyCount >= rest.length) return undefined;
+    const keys = rest.slice(0, keyCount);
+    const others = rest.slice(keyCount);
+    const [end, option, limit] = others;
+    const hasLimit = isOneOf(option, ['COUNT']) && positiveOf(limit) !== undefined;
+    const isComplete = rest.length === keyCount + (hasLimit ? 3 : 1);
+    if (!isOneOf(end, ends) || !isComplete) return undefined;
+    const requestFor = (positions: readonly number[]): Request => {
+      const tried = pick(keys, positions);
+      return { argv: [name, seconds, tried.length, ...tried, ...others], command };
+    };
+    return { kind, keys, signature: signatureOf(request, others), timeoutMs: timeout.ms, requestFor };
+  };
+}
+
+/** A request that moves an element between two lists. All attempts use the same request. */
+function move(timeoutAt: number, isComplete: (argv: readonly Argument[]) => boolean) {
+  return (request: Request): BlockingRequest | undefined => {
+    const [, source] = request.argv;
+    const timeout = secondsOf(request.argv[timeoutAt]);
+    if (timeout === undefined || source === undefined || !isComplete(request.argv)) return undefined;
+    const signature = signatureOf(
+      request,
+      request.argv.filter((_, at) => at > 1 && at !== timeoutAt),
+    );
+    return { kind: 'list', keys: [source], signature, timeoutMs: timeout.ms, requestFor: () => request };
+  };
+}
+
+/** Parses a timeout in milliseconds. 0 means no timeout. */
+function millisecondsOf(argument: Argument | undefined): Timeout {
+  const decimal = text(argument);
+  return /^\d{1,15}$/.test(decimal) ? { ms: Number(decimal) || undefined } : undefined;
+}
+
+/** Returns the number of arguments that an option of `XREAD` uses, including its name. */
+function optionLength(option: Argument | undefined): number {
+  if (isOneOf(option, ['GROUP'])) return 3;
+  return isOneOf(option, ['COUNT', 'BLOCK']) ? 2 : 1;
+}
+
+/** `NAME [options] BLOCK milliseconds [options] STREAMS key [key ...] id [id ...]`. */
+function streams(kind: WaiterKind): (request: Request) => BlockingRequest | undefined {
+  return (request) => {
+    const { argv } = request;
+    let timeout: Timeout;
+    let at = 1;
+    for (; at < argv.length && !isOneOf(argv[at], ['STREAMS']); at += optionLength(argv[at])) {
+      if (isOneOf(argv[at], ['BLOCK'])) timeout = millisecondsOf(argv[at + 1]);
+    }
+    const rest = argv.slice(at + 1);
+    if (timeout === undefined || rest.length === 0 || rest.length % 2 !== 0) return undefined;
+    const keys = rest.slice(0, rest.length / 2);
+    const signature = signatureOf(request, [...argv.slice(1, at), ...rest.slice(keys.length)]);
+    const blocking = { kind, keys, signature, timeoutMs: timeout.ms, requestFor: () => request };
+    const hasEnd = kind === 'stream' && rest.slice(keys.length).some((id) => text(id) === '$');
+    return hasEnd ? { ...blocking, resolveIds: (run) => withLastIds(blocking, request, run) } : blocking;
+  };
+}
+
+/** Replaces each `$` by the id of the stream's last entry. */
+async function withLastIds(
+  blocking: BlockingRequest,
+  { argv, command }: Request,
+  run: RunArgv,
+): Promise<BlockingRequest> {
+  const ids = argv.length - blocking.keys.length;
+  const resolved = argv.map((argument, at) => {
+    const key = blocking.keys[at - ids];
+    return key !== undefined && text(argument) === '$' ? lastIdOf(key, run) : argument;
+  });
+  const request = { argv: await Promise.all(resolved), command };
+  return { ...blocking, requestFor: () => request };
+}
+
+/**
+ * Returns the id of the last entry. The stream's last generated id may be greater, but no entry lies between
+ * them.
+ */
+async function lastIdOf(key: Argument, run: RunArgv): Promise<Argument> {
+  const entries = await run(['XREVRANGE', key, '+', '-', 'COUNT', 1]);
+  const [last] = Array.isArray(entries) ? entries : [];
+  const [id] = Array.isArray(last) ? last : [];
+  return typeof id === 'string' || Buffer.isBuffer(id) ? id : '0-0';
+}
+
+const SIDES = ['LEFT', 'RIGHT'];
+const SCORE_ENDS = ['MIN', 'MAX'];
+
+const PARSERS: ReadonlyMap<string, (request: Request) => BlockingRequest | undefined> = new Map([
+  ['blpop', keysThenTimeout('list')],
+  ['brpop', keysThenTimeout('list')],
+  ['bzpopmin', keysThenTimeout('zset')],
+  ['bzpopmax', keysThenTimeout('zset')],
+  ['blmpop', countedKeys('list', SIDES)],
+  ['bzmpop', countedKeys('zset', SCORE_ENDS)],
+  ['brpoplpush', move(3, () => true)],
+  ['xread', streams('stream')],
+  ['xreadgroup', streams('group')],
+  ['blmove', move(5, (argv) => isOneOf(argv[3], SIDES) && isOneOf(argv[4], SIDES))],
+]);
+
+/** Whether the command can block. */
+export function mayBlock({ name }: Request['command']): boolean {
+  return PARSERS.has(name);
+}
+
+/**
+ * Parses a blocking request. Returns `undefined` if the command does not block, or if its arguments are
+ * invalid: running it returns the error.
+ */
+export function parseBlocking(request: Request): BlockingRequest | undefined {
+  const parse = PARSERS.get(request.command.name);
+  return parse?.({ ...request, argv: copyArgv(request.argv) });
+}
+
+function positiveOf(argument: Argument | undefined): number | undefined {
+  const decimal = text(argument);
+  return /^[1-9]\d{0,14}$/.test(decimal) ? Number(decimal) : undefined;
+}
+
+function pick(keys: readonly Argument[], positions: readonly number[]): Argument[] {
+  return positions.map((at) => keys[at] ?? '');
+}

@@ -1,0 +1,324 @@
+/**
+ * Blocking commands. Their methods return promises in all variants, also in the synchronous one. Transactions do not have
+ * them.
+ *
+ * Clients of all threads in a process are served in the order of their calls. If an event loop is blocked for a quarter of a
+ * second, the elements for its clients stay in the keyspace. Later clients are then served before them.
+ *
+ * If a write of this process goes through the log, attempts of blocked clients follow it before any later request of this
+ * process. Clients in other processes are served when the write is applied there. Until then, commands such as `lpop` can
+ * take the element.
+ *
+ * A Redis client that has closed its connection is not served, even if the event loop has not noticed it yet. An element is
+ * lost only if the client closes the connection during the pop or before it has received the reply.
+ */
+
+import { isAbortSignal } from '../../kinds.js';
+import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import { bytes, type OneOrMore, oneOf, type Pairs, pushAll, pushCounted } from '../arguments.js';
+import { installMethod } from '../client-api.js';
+import type { Definition } from '../definition.js';
+import { checkNames, countOption, optionsOf } from '../options.js';
+import * as shape from '../shapes.js';
+import type { Bulk } from '../variants.js';
+import type { ListEnd, LmpopOptions, PoppedItems } from './lists.js';
+import type { PoppedMembers, ScoredMember, ScoreEnd, ZmpopOptions } from './sorted-sets.js';
+import { streamGroupWrites, type XreadgroupOptions } from './stream-groups.js';
+import { type StreamEntries, streamReads, type XreadOptions } from './streams.js';
+
+/** Options of all blocking commands. */
+export interface WaitOptions {
+  /**
+   * Maximum wait in milliseconds, at least 1. Default: no limit. Unlike in Redis, 0 is refused. To return at once, use the
+   * command that does not block, such as `lpop`.
+   */
+  timeoutMs?: number | undefined;
+  /**
+   * Ends the wait. The promise rejects with the reason of the signal, and no element was removed. If a pop is already on its
+   * way to the log, the promise resolves with its element, and rejects only if there is none.
+   */
+  signal?: AbortSignal | undefined;
+}
+
+/** Options of `blmpop`. */
+export interface BlmpopOptions extends LmpopOptions, WaitOptions {}
+
+/** Options of `bzmpop`. */
+export interface BzmpopOptions extends ZmpopOptions, WaitOptions {}
+
+/** Options of `xreadBlocking`. */
+export interface XreadBlockingOptions extends XreadOptions, WaitOptions {}
+
+/** Options of `xreadgroupBlocking`. */
+export interface XreadgroupBlockingOptions extends XreadgroupOptions, WaitOptions {}
+
+/** The result of `blpop`. */
+export interface PoppedItem<B extends Bytes = Bytes> {
+  /** The key of the list. */
+  key: B;
+  /** The removed element. */
+  item: B;
+}
+
+/** The result of `bzpopmin`. */
+export interface PoppedMember<B extends Bytes = Bytes> extends ScoredMember<B> {
+  /** The key of the sorted set. */
+  key: B;
+}
+
+/**
+ * Commands that wait until they have a result. Clients are served in the order of their calls. The promise resolves to `null`
+ * after `timeoutMs`.
+ *
+ * In a cluster, waiting needs no majority, and a change of the leader does not end it. The pop itself goes through the log,
+ * when the wait begins and after each push. Without a majority, it fails like any other write.
+ *
+ * All methods reject with `BUSY` if 100,000 calls of the process are already waiting, and with `CLOSED` when the keyspace or
+ * store is closed.
+ */
+export interface BlockingCommands<B extends Bulk> {
+  /**
+   * Removes and returns the first element of the first list that is not empty, as `{key, item}`. Waits if all are empty.
+   *
+   * Redis: `BLPOP`. O(keys).
+   * @throws HoldfastError `WRONGTYPE` if a key holds no list when the wait begins.
+   */
+  blpop(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedItem<B> | null>;
+  /** Like {@link blpop}, but for the last element. Redis: `BRPOP`. */
+  brpop(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedItem<B> | null>;
+  /**
+   * Removes up to `count` elements (default: 1) from one end of the first list that is not empty. Returns them as
+   * `{key, items}`. Waits if all lists are empty.
+   *
+   * Redis: `BLMPOP`. O(keys + removed elements).
+   */
+  blmpop(keys: OneOrMore<Bytes>, from: ListEnd, options?: BlmpopOptions): Promise<PoppedItems<B> | null>;
+  /**
+   * Moves an element from one end of `source` to one end of `destination`, and returns it. Waits if `source` is empty.
+   *
+   * Redis: `BLMOVE`. O(1).
+   */
+  blmove(
+    source: Bytes,
+    destination: Bytes,
+    from: ListEnd,
+    to: ListEnd,
+    options?: WaitOptions,
+  ): Promise<B | null>;
+  /** Like {@link blmove} from the right end to the left one. Redis: `BRPOPLPUSH`. */
+  brpoplpush(source: Bytes, destination: Bytes, options?: WaitOptions): Promise<B | null>;
+  /**
+   * Removes and returns the member with the lowest score of the first sorted set that is not empty, as
+   * `{key, member, score}`. Waits if all are empty.
+   *
+   * Redis: `BZPOPMIN`. O(keys + log n).
+   * @throws HoldfastError `WRONGTYPE` if a key holds no sorted set when the wait begins.
+   */
+  bzpopmin(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedMember<B> | null>;
+  /** Like {@link bzpopmin}, but for the highest score. Redis: `BZPOPMAX`. */
+  bzpopmax(keys: OneOrMore<Bytes>, options?: WaitOptions): Promise<PoppedMember<B> | null>;
+  /**
+   * Removes up to `count` members (default: 1) with the lowest or highest scores from the first sorted set that is not empty.
+   * Returns them as `{key, members}`. Waits if all sorted sets are empty.
+   *
+   * Redis: `BZMPOP`. O(keys + removed members * log n).
+   */
+  bzmpop(keys: OneOrMore<Bytes>, from: ScoreEnd, options?: BzmpopOptions): Promise<PoppedMembers<B> | null>;
+  /**
+   * Returns the entries after an id of each stream, like `xread`. Waits if there are none. The id `'$'` stands for the last
+   * entry at the time of the call.
+   *
+   * Redis: `XREAD BLOCK`. O(log n + returned entries) for each stream.
+   */
+  xreadBlocking(
+    streams: Pairs<Bytes, string>,
+    options?: XreadBlockingOptions,
+  ): Promise<StreamEntries<B>[] | null>;
+  /**
+   * Reads streams as a consumer of a group, like `xreadgroup`. Waits if there are no new entries. Ids other than `'>'` return
+   * at once.
+   *
+   * Redis: `XREADGROUP BLOCK`. O(log n + returned entries) for each stream.
+   * @throws HoldfastError `NOGROUP` if a key or group does not exist, or is deleted during the wait.
+   */
+  xreadgroupBlocking(
+    group: Bytes,
+    consumer: Bytes,
+    streams: Pairs<Bytes, string>,
+    options?: XreadgroupBlockingOptions,
+  ): Promise<StreamEntries<B>[] | null>;
+}
+
+/** The definition of a blocking method. */
+export interface BlockingDefinition<A extends readonly unknown[], R> extends Definition<A, R | null> {
+  /** Checks and returns the options of the wait. Here this function, not `encode`, must name every parameter. */
+  waits(...args: A): WaitOptions;
+}
+
+type BlockingDefinitions<Api> = {
+  readonly [Name in keyof Api]: Api[Name] extends (...args: infer A) => Promise<infer R>
+    ? BlockingDefinition<A, Exclude<R, null>>
+    : never;
+};
+
+/** The timeout in requests: none. The timeout of the options applies instead. */
+const NO_TIMEOUT = 0;
+const ENDS: readonly ListEnd[] = ['left', 'right'];
+const SCORE_ENDS: readonly ScoreEnd[] = ['min', 'max'];
+
+/** Checks the options of a wait. `others`: names of options that belong to the command. */
+function waitOptions(method: string, options: WaitOptions | undefined, others: string[] = []): WaitOptions {
+  if (options === undefined) return {};
+  checkNames(method, options, ['timeoutMs', 'signal', ...others]);
+  const { timeoutMs, signal } = options;
+  if (timeoutMs !== undefined && typeof timeoutMs !== 'number') {
+    throw new TypeError("option 'timeoutMs' must be a number");
+  }
+  if (timeoutMs !== undefined && !(Number.isSafeInteger(timeoutMs) && timeoutMs >= 1)) {
+    throw new RangeError(
+      `option 'timeoutMs' must be an integer of at least 1, not ${timeoutMs}; leave it out to wait for ever`,
+    );
+  }
+  if (signal !== undefined && !isAbortSignal(signal)) {
+    throw new TypeError("option 'signal' must be an AbortSignal");
+  }
+  return { timeoutMs, signal };
+}
+
+const pushCount = optionsOf<LmpopOptions>('a blocking pop', { count: countOption });
+
+function poppedItem(reply: ReplyValue): PoppedItem<Bulk> | null {
+  if (reply === null) return null;
+  const [key, item] = shape.entry(reply);
+  return { key: shape.bulk(key), item: shape.bulk(item) };
+}
+
+function poppedItems(reply: ReplyValue): PoppedItems<Bulk> | null {
+  if (reply === null) return null;
+  const [key, items] = shape.entry(reply);
+  return { key: shape.bulk(key), items: shape.bulks(items) };
+}
+
+function poppedMember(reply: ReplyValue): PoppedMember<Bulk> | null {
+  if (reply === null) return null;
+  const [key = null, member = null, score = null] = shape.items(reply);
+  return { key: shape.bulk(key), member: shape.bulk(member), score: shape.double(score) };
+}
+
+function poppedMembers(reply: ReplyValue): PoppedMembers<Bulk> | null {
+  if (reply === null) return null;
+  const [key, members] = shape.entry(reply);
+  const scored = shape.pairs(members).map(([member, score]) => {
+    return { member: shape.bulk(member), score: shape.double(score) };
+  });
+  return { key: shape.bulk(key), members: scored };
+}
+
+function oneFrom<R>(name: string, popped: (reply: ReplyValue) => R | null) {
+  return {
+    encode: (keys: OneOrMore<Bytes>): Argument[] => {
+      return [...pushAll([name], keys, 'keys', bytes), NO_TIMEOUT];
+    },
+    waits: (_: OneOrMore<Bytes>, options?: WaitOptions) => waitOptions(name.toLowerCase(), options),
+    shape: popped,
+  };
+}
+
+function severalFrom<E extends string, R>(
+  name: string,
+  ends: readonly E[],
+  popped: (reply: ReplyValue) => R | null,
+) {
+  return {
+    encode: (keys: OneOrMore<Bytes>, from: E, options?: LmpopOptions): Argument[] => {
+      const argv = pushCounted([name, NO_TIMEOUT], keys);
+      argv.push(oneOf(from, 'from', ends));
+      const { count } = options ?? {};
+      return count === undefined ? argv : pushCount(argv, { count });
+    },
+    waits: (_: OneOrMore<Bytes>, __: E, options?: BlmpopOptions) =>
+      waitOptions(name.toLowerCase(), options, ['count']),
+    shape: popped,
+  };
+}
+
+/** Adds the option `BLOCK` to an `XREAD` request. */
+function withBlock([name = '', ...argv]: readonly Argument[]): Argument[] {
+  return [name, 'BLOCK', NO_TIMEOUT, ...argv];
+}
+
+/** Returns the options except those in `names`. */
+function without<O extends object, N extends keyof O>(
+  options: O | undefined,
+  names: readonly N[],
+): Omit<O, N> {
+  const others = { ...(options ?? ({} as O)) };
+  for (const name of names) delete others[name];
+  return others;
+}
+
+/** The definitions of {@link BlockingCommands}. */
+export const blocking = {
+  blpop: oneFrom('BLPOP', poppedItem),
+  brpop: oneFrom('BRPOP', poppedItem),
+  blmpop: severalFrom('BLMPOP', ENDS, poppedItems),
+  blmove: {
+    encode: (source, destination, from, to) => [
+      'BLMOVE',
+      bytes(source, 'source'),
+      bytes(destination, 'destination'),
+      oneOf(from, 'from', ENDS),
+      oneOf(to, 'to', ENDS),
+      NO_TIMEOUT,
+    ],
+    waits: (_, __, ___, ____, options) => waitOptions('blmove', options),
+    shape: shape.bulkOrNull,
+  },
+  brpoplpush: {
+    encode: (source, destination) => [
+      'BRPOPLPUSH',
+      bytes(source, 'source'),
+      bytes(destination, 'destination'),
+      NO_TIMEOUT,
+    ],
+    waits: (_, __, options) => waitOptions('brpoplpush', options),
+    shape: shape.bulkOrNull,
+  },
+  bzpopmin: oneFrom('BZPOPMIN', poppedMember),
+  bzpopmax: oneFrom('BZPOPMAX', poppedMember),
+  bzmpop: severalFrom('BZMPOP', SCORE_ENDS, poppedMembers),
+  xreadBlocking: {
+    encode: (streams, options) => {
+      const read = without(options, ['timeoutMs', 'signal']);
+      return withBlock(streamReads.xread.encode(streams, read));
+    },
+    waits: (_, options) => waitOptions('xreadBlocking', options, ['count']),
+    shape: (reply) => (reply === null ? null : streamReads.xread.shape(reply)),
+  },
+  xreadgroupBlocking: {
+    encode: (group, consumer, streams, options) => {
+      const read = without(options, ['timeoutMs', 'signal']);
+      return withBlock(streamGroupWrites.xreadgroup.encode(group, consumer, streams, read));
+    },
+    waits: (_, __, ___, options) => waitOptions('xreadgroupBlocking', options, ['count', 'noack']),
+    shape: (reply) => (reply === null ? null : streamGroupWrites.xreadgroup.shape(reply)),
+  },
+} satisfies BlockingDefinitions<BlockingCommands<Bulk>>;
+
+/** The method that runs a blocking definition. A symbol, so that it is not part of the public API. */
+export const WAIT = Symbol('wait');
+
+/** A class that blocking methods can be installed on. */
+interface BlockingApi {
+  [WAIT](definition: BlockingDefinition<never, unknown>, args: never): Promise<unknown>;
+}
+
+/** Adds all methods of {@link BlockingCommands} to `api`. */
+export function installBlocking(api: BlockingApi): void {
+  for (const [name, definition] of Object.entries<BlockingDefinition<never, unknown>>(blocking)) {
+    const method = function (this: BlockingApi, ...args: unknown[]): unknown {
+      return this[WAIT](definition, args as never);
+    };
+    installMethod(api, name, definition.waits.length, method, definition.waits);
+  }
+}
