@@ -5,7 +5,7 @@
  * and does not read them.
  */
 import type { Argument, Encoded } from '../native/addon.js';
-import { beginFrame, endFrame, FrameKind } from '../net/frame.js';
+import { beginFrame, endFrame, FrameKind } from '../net/codec/frame.js';
 import type { Entry } from '../raft/types.js';
 import type { GroupTime } from './shard/group-clock.js';
 

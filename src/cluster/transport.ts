@@ -1,8 +1,8 @@
 /** Sends the messages of a shard to other peers, from any thread. */
 
-import { encodeFrame, FrameKind } from '../net/frame.js';
+import { encodeFrame, FrameKind } from '../net/codec/frame.js';
+import { encodeMessage } from '../net/codec/message-codec.js';
 import type { PeerRole } from '../net/handshake.js';
-import { encodeMessage } from '../net/message-codec.js';
 import type { PeerConnection } from '../net/peer-link.js';
 import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './frame.js';
+import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './codec/frame.js';
 import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */

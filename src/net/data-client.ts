@@ -3,16 +3,16 @@ import { limits } from '../limits.js';
 import { ByteWriter } from '../log/byte-cursor.js';
 import { clearInterval, setInterval } from '../timers.js';
 import { formatAddress, parseAddress } from './address.js';
-import type { Connection } from './connection.js';
-import { encodeFrame, type Frame, FrameKind, noShard } from './frame.js';
-import { clientHello, type Hello } from './handshake.js';
-import { decodeBye, decodeJson, encodeJson } from './json-body.js';
+import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
+import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 import {
   decodeRestoreReply,
   encodeRestoreBatch,
   type RestoreKey,
   type RestoreReply,
-} from './restore-codec.js';
+} from './codec/restore-codec.js';
+import type { Connection } from './connection.js';
+import { clientHello, type Hello } from './handshake.js';
 import { performHandshake, type SocketHandshakeOptions, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 

@@ -1,9 +1,9 @@
 import { protocolError } from '../errors.js';
+import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
+import { encodeJson } from './codec/json-body.js';
+import { restoreBatchNumber } from './codec/restore-codec.js';
 import type { Connection } from './connection.js';
-import { encodeFrame, type Frame, FrameKind, noShard } from './frame.js';
-import { encodeJson } from './json-body.js';
 import type { LinkLimits } from './limits.js';
-import { restoreBatchNumber } from './restore-codec.js';
 
 /** The id of a connected client that restores or backs up. */
 export type DataClientId = number;

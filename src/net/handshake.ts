@@ -16,8 +16,8 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { HoldfastError, protocolError } from '../errors.js';
 import type { VersionRange } from '../log/entry-version.js';
 import { parseAddress } from './address.js';
-import { encodeFrame, type Frame, FrameKind, noShard } from './frame.js';
-import { decodeBye, decodeJson, encodeJson } from './json-body.js';
+import { encodeFrame, type Frame, FrameKind, noShard } from './codec/frame.js';
+import { decodeBye, decodeJson, encodeJson } from './codec/json-body.js';
 
 /** The identity and configuration of a process (rules I1 to I3). */
 export interface Hello {

@@ -1,7 +1,7 @@
 import type { Heartbeat, HeartbeatReply } from '../raft/types.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../timers.js';
+import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './codec/message-codec.js';
 import type { Connection } from './connection.js';
-import { encodeHeartbeatReplies, encodeHeartbeats, type ShardMessage } from './message-codec.js';
 
 /**
  * Collects the heartbeats and replies for one peer, so that those of all shards share a frame (rule G2). They

@@ -2,8 +2,8 @@ import type { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { clearImmediate, clearTimeout, setImmediate, setTimeout } from '../timers.js';
+import { type Frame, FrameKind } from './codec/frame.js';
 import { Connection } from './connection.js';
-import { type Frame, FrameKind } from './frame.js';
 import {
   type ConnectionRole,
   encodeRefusal,

@@ -2,10 +2,10 @@ import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../timers.js';
 import { formatAddress, parseAddress } from './address.js';
+import { type Frame, FrameKind } from './codec/frame.js';
+import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
-import { type Frame, FrameKind } from './frame.js';
 import { clientHello, type Hello } from './handshake.js';
-import { decodeJson, encodeJson } from './json-body.js';
 import { performHandshake, withPortHint } from './socket-handshake.js';
 import { connectTo, type PeerCredentials } from './tls.js';
 

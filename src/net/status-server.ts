@@ -1,8 +1,8 @@
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
+import { type Frame, FrameKind } from './codec/frame.js';
+import { decodeJson, encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
-import { type Frame, FrameKind } from './frame.js';
-import { decodeJson, encodeJson } from './json-body.js';
 import type { LinkLimits } from './limits.js';
 
 /** The reply to a status request. */

@@ -8,7 +8,7 @@ import { RelayNetwork, type ToRelay } from '../../src/cluster/worker/relay.js';
 import { Sockets, type SocketsOwner } from '../../src/cluster/worker/sockets.js';
 import { limits } from '../../src/limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
-import { encodeFrame, FrameKind } from '../../src/net/frame.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkPeer } from '../../src/net/link.js';
 import { TIMERS } from '../../src/raft/limits.js';
 import { helloOf } from '../net/hello.js';

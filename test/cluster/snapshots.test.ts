@@ -9,7 +9,7 @@ import { processClock } from '../../src/cluster/clock.js';
 import { SnapshotStore } from '../../src/cluster/snapshot/snapshot-store.js';
 import { Snapshots, type SnapshotsDeps } from '../../src/cluster/snapshot/snapshots.js';
 import { systemIo } from '../../src/cluster/worker/platform.js';
-import { FrameKind } from '../../src/net/frame.js';
+import { FrameKind } from '../../src/net/codec/frame.js';
 import {
   decodeSnapshotAck,
   decodeSnapshotOffer,
@@ -17,7 +17,7 @@ import {
   encodeSnapshotChunk,
   encodeSnapshotOffer,
   type SnapshotAck,
-} from '../../src/net/snapshot-codec.js';
+} from '../../src/net/codec/snapshot-codec.js';
 import type { SnapshotMark } from '../../src/raft/types.js';
 import { until } from '../net/links.js';
 

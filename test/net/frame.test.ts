@@ -1,7 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../src/limits.js';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, frameHeaderBytes } from '../../src/net/frame.js';
+import {
+  encodeFrame,
+  type Frame,
+  FrameDecoder,
+  FrameKind,
+  frameHeaderBytes,
+} from '../../src/net/codec/frame.js';
 
 function decode(chunks: readonly Uint8Array[], frameBytesMax: number = limits.frameBytesMax): Frame[] {
   const frames: Frame[] = [];

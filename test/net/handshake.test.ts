@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/frame.js';
+import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
+import { encodeJson } from '../../src/net/codec/json-body.js';
 import { type ConnectionRole, Handshake } from '../../src/net/handshake.js';
-import { encodeJson } from '../../src/net/json-body.js';
 import { helloOf } from './hello.js';
 
 function frameOf(bytes: Buffer | undefined): Frame {

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it } from 'vitest';
-import { encodeFrame, FrameKind } from '../../src/net/frame.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
 import { makePeer, members, type Peer, until } from './links.js';
 

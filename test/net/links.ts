@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach } from 'vitest';
 import type { HoldfastError } from '../../src/errors.js';
-import type { Frame } from '../../src/net/frame.js';
+import type { Frame } from '../../src/net/codec/frame.js';
 import type { Hello } from '../../src/net/handshake.js';
 import { Link, type LinkOptions, type LinkPeer } from '../../src/net/link.js';
 import { helloOf } from './hello.js';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isProtocolError } from '../../src/errors.js';
-import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/frame.js';
+import { type Frame, FrameDecoder, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import {
   decodeHeartbeatReplies,
   decodeHeartbeats,
@@ -9,7 +9,7 @@ import {
   encodeHeartbeatReplies,
   encodeHeartbeats,
   encodeMessage,
-} from '../../src/net/message-codec.js';
+} from '../../src/net/codec/message-codec.js';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -17,7 +17,7 @@ import {
   encodeSnapshotAck,
   encodeSnapshotChunk,
   encodeSnapshotOffer,
-} from '../../src/net/snapshot-codec.js';
+} from '../../src/net/codec/snapshot-codec.js';
 import { heartbeat, heartbeatReply, message } from './messages.js';
 
 function only(bytes: Buffer): Frame {

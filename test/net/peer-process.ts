@@ -3,7 +3,7 @@
  * JSON. It sends back each request as its length. On SIGTERM it closes the link and does nothing else: it
  * must then end by itself.
  */
-import { encodeFrame, FrameKind } from '../../src/net/frame.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import { Link, type LinkPeer } from '../../src/net/link.js';
 import { helloOf } from './hello.js';
 

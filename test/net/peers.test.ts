@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../src/errors.js';
 import { Backlog, backlogBytes } from '../../src/net/backlog.js';
-import { encodeFrame, FrameKind } from '../../src/net/frame.js';
+import { encodeFrame, FrameKind } from '../../src/net/codec/frame.js';
 import type { LinkOptions, LinkPeer } from '../../src/net/link.js';
 import { memberIdOf } from '../../src/raft/configuration.js';
 import { helloOf } from './hello.js';

@@ -7,7 +7,7 @@ import { HoldfastError } from '../../src/errors.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
 import { checkLimits } from '../../src/native/collection-limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
-import { frameHeaderBytes } from '../../src/net/frame.js';
+import { frameHeaderBytes } from '../../src/net/codec/frame.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';

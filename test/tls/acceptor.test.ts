@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Acceptor, type AcceptorLimits, startsTls } from '../../src/net/acceptor.js';
-import { encodeFrame, FrameKind, noShard } from '../../src/net/frame.js';
+import { encodeFrame, FrameKind, noShard } from '../../src/net/codec/frame.js';
 import { connectTo, socketError } from '../../src/net/tls.js';
 import { DAY_MS, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { authorities, WITHIN } from './support.js';

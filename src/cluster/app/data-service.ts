@@ -11,10 +11,8 @@ import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
 import { ByteReader } from '../../log/byte-cursor.js';
 import { native } from '../../native/addon.js';
-import type { BackupRequest } from '../../net/data-client.js';
-import type { DataClientId } from '../../net/data-server.js';
-import { encodeFrame, FrameKind, noShard } from '../../net/frame.js';
-import { decodeJson, encodeJson } from '../../net/json-body.js';
+import { encodeFrame, FrameKind, noShard } from '../../net/codec/frame.js';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import {
   argvOfKey,
   combined,
@@ -24,7 +22,9 @@ import {
   type RestoreKey,
   RestoreOutcome,
   type RestoreRefusal,
-} from '../../net/restore-codec.js';
+} from '../../net/codec/restore-codec.js';
+import type { BackupRequest } from '../../net/data-client.js';
+import type { DataClientId } from '../../net/data-server.js';
 import { performance } from '../../timers.js';
 import { asBuffer } from '../entry-payload.js';
 import type { Failure, FromData, ToData } from '../protocol.js';

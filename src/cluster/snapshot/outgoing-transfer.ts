@@ -1,4 +1,4 @@
-import type { SnapshotAck } from '../../net/snapshot-codec.js';
+import type { SnapshotAck } from '../../net/codec/snapshot-codec.js';
 import type { Clock } from '../clock.js';
 
 /** After this time without a reply, a transfer has failed. */

@@ -7,7 +7,7 @@
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
 import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
-import { FrameKind } from '../../net/frame.js';
+import { FrameKind } from '../../net/codec/frame.js';
 import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
@@ -18,7 +18,7 @@ import {
   type SnapshotAck,
   type SnapshotChunk,
   type SnapshotOffer,
-} from '../../net/snapshot-codec.js';
+} from '../../net/codec/snapshot-codec.js';
 import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';

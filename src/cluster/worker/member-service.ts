@@ -4,8 +4,8 @@
  */
 import { HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
-import { FrameKind } from '../../net/frame.js';
-import { decodeJson, encodeJson } from '../../net/json-body.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';

@@ -6,7 +6,7 @@ import { isArrayBuffer } from 'node:util/types';
 import type { MessagePort } from 'node:worker_threads';
 import { limits } from '../../limits.js';
 import { Backlog } from '../../net/backlog.js';
-import type { FrameKind } from '../../net/frame.js';
+import type { FrameKind } from '../../net/codec/frame.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';

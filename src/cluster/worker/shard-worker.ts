@@ -5,7 +5,7 @@
 
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
-import { FrameKind } from '../../net/frame.js';
+import { FrameKind } from '../../net/codec/frame.js';
 import { type Configuration, copiesOf, electorateOf, type Member } from '../../raft/configuration.js';
 import { LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';

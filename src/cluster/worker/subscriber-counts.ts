@@ -7,7 +7,7 @@
 import { protocolError } from '../../errors.js';
 import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
-import { beginFrame, endFrame, FrameKind, noShard } from '../../net/frame.js';
+import { beginFrame, endFrame, FrameKind, noShard } from '../../net/codec/frame.js';
 import type { MemberId } from '../../raft/types.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 

@@ -3,9 +3,13 @@
  * members and the clocks. It writes all of them itself, and has no code to send one.
  */
 import { messageOf } from '../../kinds.js';
-import { FrameKind } from '../../net/frame.js';
-import { decodeJson } from '../../net/json-body.js';
-import { decodeSnapshotOffer, encodeSnapshotAck, encodeSnapshotOffer } from '../../net/snapshot-codec.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import { decodeJson } from '../../net/codec/json-body.js';
+import {
+  decodeSnapshotOffer,
+  encodeSnapshotAck,
+  encodeSnapshotOffer,
+} from '../../net/codec/snapshot-codec.js';
 import type { Entry, MemberId, SnapshotMark } from '../../raft/types.js';
 import { asBuffer, encodeTime, type SessionId, timeOf } from '../entry-payload.js';
 import { witnessBytes } from '../shard/compaction.js';

@@ -1,13 +1,13 @@
 /** Restores keys to a running store through one of its peers, or through another one if that fails. */
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import { connectDataClient, type DataClient } from '../../net/data-client.js';
 import {
   type RestoreKey,
   RestoreOutcome,
   type RestoreReply,
   restoreKeyBytesMax,
-} from '../../net/restore-codec.js';
+} from '../../net/codec/restore-codec.js';
+import { connectDataClient, type DataClient } from '../../net/data-client.js';
 import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import type { Target, Verdict } from './target.js';

@@ -3,7 +3,7 @@
  * sent together. Redirections update the known slots.
  */
 import { HoldfastError } from '../../errors.js';
-import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/restore-codec.js';
+import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/codec/restore-codec.js';
 import { type RedisAddress, redisLabel, serverAt, serverOf } from '../../redis-client/redis-address.js';
 import {
   type ConnectLimits,

@@ -5,7 +5,7 @@
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
-import { RestoreOutcome, restoreKeyBytes } from '../../net/restore-codec.js';
+import { RestoreOutcome, restoreKeyBytes } from '../../net/codec/restore-codec.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../timers.js';

@@ -1,5 +1,5 @@
 /** The interface of the targets of a restore. */
-import type { RestoreKey, RestoreOutcome } from '../../net/restore-codec.js';
+import type { RestoreKey, RestoreOutcome } from '../../net/codec/restore-codec.js';
 
 /** A key with its hash slot. */
 export interface SlottedKey extends RestoreKey {

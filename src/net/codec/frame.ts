@@ -7,9 +7,9 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { protocolError } from '../errors.js';
-import { limits } from '../limits.js';
-import { ByteWriter } from '../log/byte-cursor.js';
+import { protocolError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { ByteWriter } from '../../log/byte-cursor.js';
 
 /** Version of the header. Another one ends the connection. A new layout of a body needs a new kind (rule V6). */
 export const frameVersion = 1;

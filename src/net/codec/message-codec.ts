@@ -4,11 +4,11 @@
  * Each write needs `append` and `appendReply`, so their fields are accessed directly instead of by name.
  */
 
-import { protocolError } from '../errors.js';
-import { limits } from '../limits.js';
-import { ByteReader, type ByteWriter } from '../log/byte-cursor.js';
-import { entryKindCode, entryKindOf } from '../log/entry-kinds.js';
-import type { Entry, Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../raft/types.js';
+import { protocolError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { ByteReader, type ByteWriter } from '../../log/byte-cursor.js';
+import { entryKindCode, entryKindOf } from '../../log/entry-kinds.js';
+import type { Entry, Heartbeat, HeartbeatReply, Message, SnapshotMark } from '../../raft/types.js';
 import { beginFrame, endFrame, FrameKind, noShard } from './frame.js';
 import { memberIdBytes, readMemberId, writeMemberId } from './member-id.js';
 

@@ -1,4 +1,4 @@
-import { protocolError } from '../errors.js';
+import { protocolError } from '../../errors.js';
 import { encodeFrame, type FrameKind, noShard } from './frame.js';
 
 /** Encodes a frame with a JSON body. */

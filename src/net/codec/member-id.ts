@@ -1,5 +1,5 @@
-import type { ByteReader, ByteWriter } from '../log/byte-cursor.js';
-import type { MemberId } from '../raft/types.js';
+import type { ByteReader, ByteWriter } from '../../log/byte-cursor.js';
+import type { MemberId } from '../../raft/types.js';
 
 const HALF = 2 ** 32;
 

@@ -10,9 +10,9 @@
  * A function library has the database 255. Its name is the key, and its source is the payload.
  */
 
-import { protocolError } from '../errors.js';
-import { limits } from '../limits.js';
-import { ByteReader } from '../log/byte-cursor.js';
+import { protocolError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { ByteReader } from '../../log/byte-cursor.js';
 import { beginFrame, endFrame, FrameKind, frameHeaderBytes, noShard } from './frame.js';
 import { decodeJson, encodeJson } from './json-body.js';
 
