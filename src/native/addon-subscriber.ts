@@ -1,6 +1,6 @@
 /** The types of the native functions for messages and changed keys. */
 
-/** The meaning of the name in a subscription. See `Topic` in `native/src/keyspace/broker.rs`. */
+/** The meaning of the name in a subscription. See `Topic` in `native/src/keyspace/changes/broker.rs`. */
 export const Topic = { channel: 0, pattern: 1, shardChannel: 2, key: 3, prefix: 4, flush: 5 } as const;
 export type Topic = (typeof Topic)[keyof typeof Topic];
 

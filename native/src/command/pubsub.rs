@@ -5,7 +5,7 @@ use super::subcommand::{dispatch, help, misused};
 use super::{Args, CommandResult, Keys, ONE, Spec, read, write};
 use crate::glob;
 use crate::keyspace::Db;
-use crate::keyspace::broker::Topic::{self, Channel, Pattern, ShardChannel};
+use crate::keyspace::changes::broker::Topic::{self, Channel, Pattern, ShardChannel};
 use crate::reply::Reply;
 
 /// The family's rows.

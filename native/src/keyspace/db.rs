@@ -3,8 +3,8 @@
 //! Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
 
 use super::blocking::ChangedKeys;
-use super::meter::Meter;
-use super::notify::Expired;
+use super::memory::meter::Meter;
+use super::changes::notify::Expired;
 use super::strings::string_encoding;
 use super::{
     Class, Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,
@@ -38,7 +38,7 @@ pub enum Expiry {
 pub struct Db<'k> {
     pub(super) keyspace: &'k Keyspace,
     pub(super) locked: LockedSegments<'k>,
-    /// Held by a script: see [`super::locking`].
+    /// Held by a script: see [`super::table::locking`].
     pub(super) gate: Option<MutexGuard<'k, ()>>,
     /// For a script: the cluster version of its commands.
     pub version: u16,

@@ -18,84 +18,67 @@
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
 
-mod access;
-pub mod backlog;
+mod table;
+mod memory;
+pub mod changes;
 pub mod blocking;
-pub mod broker;
-mod budget;
 mod counters;
 mod cron;
 mod db;
 mod digest;
 mod duplicate;
-mod effects;
-mod entry;
-mod eviction;
-mod expiry_index;
-mod hasher;
-pub mod history;
-mod locking;
-mod meter;
-mod notify;
 pub mod registry;
 mod replica_state;
 mod scan;
 mod scripts;
-mod segment;
 mod settings;
-mod size;
 pub mod slot;
 pub mod snapshot;
-mod spin_lock;
-mod staging;
 mod statistics;
 mod strings;
-mod stripe;
 mod time;
 mod upstream;
-mod usage;
-mod watch;
 
-pub use budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
+pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use db::{Db, Expiry};
-pub use entry::{STRING_BYTES_MAX, StringBuilder};
-pub use eviction::OUT_OF_MEMORY;
-pub use hasher::KeyHasher;
-pub use meter::{
+pub use table::entry::{STRING_BYTES_MAX, StringBuilder};
+pub use memory::eviction::OUT_OF_MEMORY;
+pub use table::hasher::KeyHasher;
+pub use memory::meter::{
     Caller, ELEMENT_STEPS, EntryRoom, READ_BYTES_PER_STEP, REPLY_BYTES_MAX, REQUEST_STEPS_MAX,
     WRITTEN_BYTES_PER_STEP,
 };
-pub use notify::{Class, Classes, Listeners};
+pub use changes::notify::{Class, Classes, Listeners};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};
-pub use size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
-pub use staging::{StagingPlan, StagingTable};
+pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
+pub use table::staging::{StagingPlan, StagingTable};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
-pub use stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
+pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
 pub use upstream::Upstream;
-pub use usage::{NO_TOUCH, Usage};
-pub use watch::Watch;
+pub use memory::usage::{NO_TOUCH, Usage};
+pub use changes::watch::Watch;
 
 use crate::clock;
 use crate::lazy_free::drop_lazily;
 use crate::structure::prefetch;
 use crate::value::{CurrentLimits, LimitsRef, Value};
-use access::Tracking;
+use memory::access::Tracking;
 use blocking::{BlockedClients, ChangedKeys};
-use entry::Entry;
-use eviction::Pool;
-use hasher::CurrentHasher;
+use table::entry::Entry;
+use memory::eviction::Pool;
+use table::hasher::CurrentHasher;
 use parking_lot::{Mutex, MutexGuard};
-use segment::{SEGMENT_BITS, Segment};
+use table::segment::{SEGMENT_BITS, Segment};
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use stripe::Stripe;
+use table::stripe::Stripe;
 use time::Clock;
 
 /// Number of segments. With 256, a few dozen threads seldom meet, and locking all of them takes microseconds.
@@ -411,7 +394,7 @@ impl Keyspace {
     }
 
     fn lock(&self, segment: usize) -> Guard<'_> {
-        spin_lock::lock(&self.segments[segment].0)
+        table::spin_lock::lock(&self.segments[segment].0)
     }
 
     #[inline]

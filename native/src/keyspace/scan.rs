@@ -4,7 +4,7 @@
 //! of this page ([`super::Scope::OneByOne`]), so other threads never wait for the whole operation. The result
 //! is then no consistent state.
 
-use super::segment::{DEPTH_MAX, SEGMENT_BITS, Segment};
+use super::table::segment::{DEPTH_MAX, SEGMENT_BITS, Segment};
 use super::{Db, EntryView, SEGMENTS, segment_of};
 use crate::random::Rng;
 use std::ops::ControlFlow;

@@ -8,7 +8,7 @@
 //! equal, and the next snapshot can flip them back.
 //!
 //! **Pre-images**: before the first change of a pending entry, the writer stores its old content in the
-//! pre-image queue. All changes go through [`super::segment::Segment`] and its [`SegmentState`], so no
+//! pre-image queue. All changes go through [`super::table::segment::Segment`] and its [`SegmentState`], so no
 //! command can skip this step. See [`preimage_queue`] for its capacity. The form of a pre-image depends on
 //! the value:
 //!
@@ -46,7 +46,7 @@ pub use segment_state::{RemovedEntry, SegmentState};
 pub(in crate::keyspace) use shared_string::SharedString;
 pub use shared_string::is_long;
 
-use super::segment::{PAGE_KEYS_MAX, Segment};
+use super::table::segment::{PAGE_KEYS_MAX, Segment};
 use super::{
     Database, Entry, EntryView, Guard, Keyspace, SEGMENT_BITS, SEGMENTS, SettingTexts, WallOffset,
     drop_entry, duplicate, segment_of,

@@ -23,8 +23,8 @@ pub use session::{IDLE_MS, SessionId, Sessions};
 use std::sync::Arc;
 
 use crate::command;
-use crate::keyspace::broker::Inbox;
-use crate::keyspace::history::History;
+use crate::keyspace::changes::broker::Inbox;
+use crate::keyspace::changes::history::History;
 use crate::keyspace::registry::Registered;
 use crate::keyspace::{SEGMENTS, WallOffset};
 use crate::reply::Reply;

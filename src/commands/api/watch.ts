@@ -1,4 +1,4 @@
-/** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/watch.rs`. */
+/** Watched keys. The watches themselves are replicated state: see `native/src/keyspace/changes/watch.rs`. */
 import { randomBytes } from 'node:crypto';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';

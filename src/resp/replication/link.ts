@@ -1,4 +1,4 @@
-/** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/backlog.rs`. */
+/** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
 import { requestOf } from '../../commands/client-api.js';
 import { storedStatus } from '../../engine/upstream-status.js';

@@ -9,7 +9,7 @@ use crate::command::permissions::{Denial, denial_of};
 use crate::command::route::{Route, route};
 use crate::command::scan::ScanOptions;
 use crate::command::{Args, CommandResult, Locks, OUT_OF_MEMORY, Spec, parse_database, resolve, scan};
-use crate::keyspace::broker::Topic;
+use crate::keyspace::changes::broker::Topic;
 use crate::keyspace::{Database, Db, Scope};
 use crate::reply::Reply;
 use crate::script::{Call, Flags, Host, NO_SYSTEM_MEMORY, steps_within};

@@ -13,7 +13,7 @@ use super::info;
 use crate::command::args::is_option;
 use crate::command::{Args, CommandResult, object};
 use crate::glob;
-use crate::keyspace::broker::{Broker, Topic};
+use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::{Database, Db, Keyspace, Usage};
 use crate::reply::Reply;
 use crate::resp::{Progress, encode_request, parse_request};

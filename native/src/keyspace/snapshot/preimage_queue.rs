@@ -17,7 +17,7 @@
 use super::shared_string::SharedString;
 use super::{FrozenEntry, KeyspaceSnapshot, Record, RemovedSegment, SnapshotItem, visit_entry};
 use crate::clock;
-use crate::keyspace::segment::Segment;
+use crate::keyspace::table::segment::Segment;
 use crate::keyspace::{Database, Entry, EntryView, Keyspace, drop_entry};
 use parking_lot::{Condvar, Mutex};
 use std::cell::Cell;

@@ -18,7 +18,7 @@ pub use snapshot::{Role, Snapshot, SnapshotError, Source, Step};
 
 use super::format;
 use super::reader::quoted;
-use crate::keyspace::backlog::Backlog;
+use crate::keyspace::changes::backlog::Backlog;
 
 /// The version of Redis 7.0, which all later servers read.
 pub const DEFAULT_VERSION: u32 = 10;

@@ -1,10 +1,10 @@
 //! Staging tables contain loaded keys before they replace the content of a keyspace. Each thread fills one of
 //! them without locks. Finally, they are joined.
 
-use super::access::Tracking;
-use super::segment::{Partitioning, Segment};
-use super::usage::access_bits;
-use super::{
+use crate::keyspace::memory::access::Tracking;
+use crate::keyspace::table::segment::{Partitioning, Segment};
+use crate::keyspace::memory::usage::access_bits;
+use crate::keyspace::{
     Database, Entry, Expiry, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage, segment_of,
 };
 use crate::lazy_free::drop_lazily;
@@ -142,7 +142,7 @@ impl StagingTable {
         self.segments[segment_of(hash)].find(hash, key).is_some()
     }
 
-    /// Inserts a string. The key must not exist. Neither may be longer than [`super::STRING_BYTES_MAX`].
+    /// Inserts a string. The key must not exist. Neither may be longer than [`crate::keyspace::STRING_BYTES_MAX`].
     #[inline]
     pub fn put_string(&mut self, hash: u64, key: &[u8], text: &[u8], expiry: Expiry, usage: Option<Usage>) {
         self.put(hash, Entry::string(key, text, expire_at(expiry)), usage);

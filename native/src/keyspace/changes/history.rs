@@ -11,7 +11,7 @@ mod reader;
 
 pub use reader::{Change, Page, ReadError, read};
 
-use super::broker::Inbox;
+use crate::keyspace::changes::broker::Inbox;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -33,7 +33,7 @@ const SWEEP: u8 = 4;
 
 /// Why a key has changed. Also the tag of its record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(in crate::keyspace) enum Cause {
     Write,
     Expiry,
     /// All keys may have changed.
@@ -143,16 +143,16 @@ impl Default for History {
 
 impl History {
     #[inline]
-    pub(super) fn is_recording(&self) -> bool {
+    pub(in crate::keyspace) fn is_recording(&self) -> bool {
         self.is_recording.load(Ordering::Relaxed)
     }
 
     /// Whether the history was ever read.
-    pub(super) fn has_readers(&self) -> bool {
+    pub(in crate::keyspace) fn has_readers(&self) -> bool {
         self.has_readers.load(Ordering::Relaxed)
     }
 
-    pub(super) fn record(&self, cause: Cause, key: &[u8]) {
+    pub(in crate::keyspace) fn record(&self, cause: Cause, key: &[u8]) {
         let mut records = self.records.lock();
         let entry = records.entry;
         if records.stamp.index != entry.index {
@@ -182,12 +182,12 @@ impl History {
     }
 
     /// The index of the last applied entry.
-    pub(super) fn applied(&self) -> u64 {
+    pub(in crate::keyspace) fn applied(&self) -> u64 {
         self.applied.load(Ordering::Acquire)
     }
 
     /// Records a sweep that began after the entry at `index`.
-    pub(super) fn record_sweep(&self, index: u64) {
+    pub(in crate::keyspace) fn record_sweep(&self, index: u64) {
         let mut records = self.records.lock();
         if index > records.swept {
             records.swept = index;

@@ -3,7 +3,7 @@
 //! The real memory differs between peers: a table that was loaded from a snapshot has another capacity than one
 //! that has grown. These estimates are equal on all peers, so the result of a command may depend on them.
 
-use super::{Db, EntryView};
+use crate::keyspace::{Db, EntryView};
 use crate::value::stream::StreamId;
 use crate::value::{Collection, Element, StreamValue, Value};
 
@@ -23,7 +23,7 @@ const STREAM_BYTES: usize = 384;
 const PACKED_ELEMENTS_MAX: usize = 512;
 
 /// The bytes of a set or a sorted set that is being built and has `count` elements, without their content.
-pub(super) fn table_bytes(count: usize) -> usize {
+pub(in crate::keyspace) fn table_bytes(count: usize) -> usize {
     count
         * if count > PACKED_ELEMENTS_MAX {
             SLOT_BYTES
@@ -48,7 +48,7 @@ fn structure_bytes(value: &Value) -> usize {
 }
 
 /// The bytes of a finished result beyond those that [`table_bytes`] has counted while it was built.
-pub(super) fn unreserved_bytes(result: &Value) -> usize {
+pub(in crate::keyspace) fn unreserved_bytes(result: &Value) -> usize {
     let count = match result {
         Value::Set(set) => set.len(),
         Value::ZSet(zset) => zset.len(),

@@ -2,11 +2,11 @@
 //!
 //! Each peer executes a request of the log, and executes it again after a restart. A request that exhausts the
 //! memory would therefore end all peers at each start. A limit only helps if all of them reach it at the same
-//! point, so nothing here depends on real memory or time. [`super::size`] estimates memory from lengths, and the
+//! point, so nothing here depends on real memory or time. [`crate::keyspace::memory::size`] estimates memory from lengths, and the
 //! leader writes the free memory into the log entry. Without a log, the same counts and limits apply.
 
-use super::size::{size_within, table_bytes};
-use super::{Db, Keyspace};
+use crate::keyspace::memory::size::{size_within, table_bytes};
+use crate::keyspace::{Db, Keyspace};
 use crate::reply::Reply;
 use crate::script::Limits;
 use crate::status::Status;
@@ -42,7 +42,7 @@ pub enum Caller {
 
 /// The counts of one request.
 #[derive(Debug, Default)]
-pub(super) struct Meter {
+pub(in crate::keyspace) struct Meter {
     caller: Caller,
     steps: Cell<usize>,
     /// The estimated bytes that the request has added, less those that it has removed afterwards.
@@ -243,7 +243,7 @@ impl Db<'_> {
     /// Releases the memory of a key that is about to be removed. So a script can build and delete a temporary
     /// key many times. The size is only measured up to the request's growth, which keeps `DEL` of a large key fast.
     #[inline]
-    pub(super) fn release_key(&mut self, key: &[u8]) {
+    pub(in crate::keyspace) fn release_key(&mut self, key: &[u8]) {
         if self.grown_bytes() > 0 {
             self.hide_due_fields(&[key]);
             let value_bytes = self
@@ -255,7 +255,7 @@ impl Db<'_> {
 
     /// Passes the growth of the request on to the following ones. Called after the segments have reported their memory.
     #[inline]
-    pub(super) fn end_request(&self) {
+    pub(in crate::keyspace) fn end_request(&self) {
         let Some(bytes) = (self.grown_bytes().checked_sub(self.meter.exempt)).filter(|&bytes| bytes > 0)
         else {
             return;

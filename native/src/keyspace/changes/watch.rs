@@ -5,7 +5,7 @@
 //!
 //! Peers remove expired keys at different times. So a watch contains the expiry of its key, and ends with it.
 
-use super::{Database, Db, Keyspace, SEGMENTS, segment_of};
+use crate::keyspace::{Database, Db, Keyspace, SEGMENTS, segment_of};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
@@ -91,12 +91,12 @@ impl Watches {
     }
 
     /// Ends the watches of an evicted key. Watches that began after its expiry continue.
-    pub(super) fn evict(&mut self, database: Database, hash: u64) {
+    pub(in crate::keyspace) fn evict(&mut self, database: Database, hash: u64) {
         self.end(hash, hash, |watch| watch.exists && watch.database == database);
     }
 
     /// Ends the watches of all keys that exist in one database, or in any for `None`.
-    pub(super) fn flush(&mut self, only: Option<Database>) {
+    pub(in crate::keyspace) fn flush(&mut self, only: Option<Database>) {
         self.end(0, u64::MAX, |watch| {
             watch.exists && only.is_none_or(|only| only == watch.database)
         });
@@ -131,7 +131,7 @@ impl Db<'_> {
 
     /// Ends the watches of a key that the command has changed.
     #[inline]
-    pub(super) fn end_watches(&mut self, key: &[u8]) {
+    pub(in crate::keyspace) fn end_watches(&mut self, key: &[u8]) {
         // The lock of the key orders this after an earlier watch.
         if !self.keyspace.has_watched.load(Ordering::Relaxed) {
             return;
@@ -144,7 +144,7 @@ impl Db<'_> {
     }
 
     /// Ends the watches in two databases of the keys that exist in either, for `SWAPDB`.
-    pub(super) fn end_watches_in(&mut self, databases: [Database; 2]) {
+    pub(in crate::keyspace) fn end_watches_in(&mut self, databases: [Database; 2]) {
         let now_ms = self.now_ms();
         for stripe in self.all() {
             let mut watches = std::mem::take(&mut stripe.watches);

@@ -3,7 +3,7 @@
 use super::{Cause, Chunk, ENTRY, HEADER_BYTES, SWEEP, Stamp};
 use crate::glob;
 use crate::keyspace::Keyspace;
-use crate::keyspace::broker::Inbox;
+use crate::keyspace::changes::broker::Inbox;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 

@@ -74,7 +74,7 @@ impl KeyHasher {
 
 /// The hash function of a keyspace. A replica changes it when it knows the founding record.
 #[derive(Debug)]
-pub(super) struct CurrentHasher(AtomicPtr<RapidSecrets>);
+pub(in crate::keyspace) struct CurrentHasher(AtomicPtr<RapidSecrets>);
 
 impl Default for CurrentHasher {
     fn default() -> Self {

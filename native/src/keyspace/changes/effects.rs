@@ -4,8 +4,8 @@
 //! changes of each key, and a snapshot never divides a transaction. The buffer belongs to the thread, because
 //! segments report expired keys without access to the `Db`.
 
-use super::backlog::{Backlog, encode, encode_select};
-use super::{Database, Db, Entry, EntryView, Keyspace, SEGMENTS};
+use crate::keyspace::changes::backlog::{Backlog, encode, encode_select};
+use crate::keyspace::{Database, Db, Entry, EntryView, Keyspace, SEGMENTS};
 use std::cell::RefCell;
 
 /// A shard with more keys causes a full resynchronization when it is flushed.
@@ -51,7 +51,7 @@ impl Effects {
 
 /// Sends an expiry or an eviction. It follows the earlier effects of the running command, if there are any.
 #[cold]
-pub(super) fn propagate_removal(backlog: &Backlog, database: Database, argv: &[&[u8]]) {
+pub(in crate::keyspace) fn propagate_removal(backlog: &Backlog, database: Database, argv: &[&[u8]]) {
     PENDING.with_borrow_mut(|effects| {
         let is_alone = effects.commands == 0;
         effects.add(backlog, database, argv);
@@ -83,7 +83,7 @@ impl<'k> Db<'k> {
     }
 
     #[cold]
-    pub(super) fn commit_effects(&self) {
+    pub(in crate::keyspace) fn commit_effects(&self) {
         if std::thread::panicking() {
             self.backlog().invalidate();
         }
@@ -110,12 +110,12 @@ impl<'k> Db<'k> {
     }
 
     /// Must be called before a flush. Each shard flushes at its own time, so it may only remove its own keys.
-    pub(super) fn propagate_flush(&mut self, only: Option<Database>) {
+    pub(in crate::keyspace) fn propagate_flush(&mut self, only: Option<Database>) {
         if self.scripts().shard.get().is_none_or(|&(_, shards)| shards == 1) {
             return self.propagate(&[if only.is_some() { b"FLUSHDB" } else { b"FLUSHALL" }, b"ASYNC"]);
         }
         let mut keys = 0;
-        for database in only.map_or(0..super::DATABASES, |only| only..only + 1) {
+        for database in only.map_or(0..crate::keyspace::DATABASES, |only| only..only + 1) {
             self.in_database(database, |db| {
                 for number in (0..SEGMENTS).take_while(|_| db.backlog().is_active()) {
                     db.in_segment(number, |segment| {

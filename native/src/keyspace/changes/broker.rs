@@ -8,7 +8,7 @@ mod inbox;
 
 pub use inbox::Inbox;
 
-use super::blocking::WaiterId;
+use crate::keyspace::blocking::WaiterId;
 use crate::glob;
 use inbox::encode;
 use parking_lot::Mutex;
@@ -177,13 +177,13 @@ pub struct Broker {
 impl Broker {
     /// Whether this process has any subscriber. Needs no lock.
     #[inline]
-    pub(super) fn has_subscribers(&self) -> bool {
+    pub(in crate::keyspace) fn has_subscribers(&self) -> bool {
         self.has_subscribers.load(Ordering::Relaxed)
     }
 
     /// Whether a client-side cache depends on any key. Needs no lock.
     #[inline]
-    pub(super) fn is_tracking(&self) -> bool {
+    pub(in crate::keyspace) fn is_tracking(&self) -> bool {
         self.is_tracking.load(Ordering::Relaxed)
     }
 
@@ -257,7 +257,7 @@ impl Broker {
 
     /// Sends a changed key to the caches that may contain it. Expiry and eviction also reach muted inboxes.
     #[cold]
-    pub(super) fn invalidate(&self, key: &[u8], by_command: bool) {
+    pub(in crate::keyspace) fn invalidate(&self, key: &[u8], by_command: bool) {
         let mut table = self.table.lock();
         for (prefix, subscribers) in table.of(Topic::Prefix) {
             if key.starts_with(prefix) {
@@ -274,7 +274,7 @@ impl Broker {
     }
 
     /// Sends a message without a key to all caches.
-    pub(super) fn invalidate_all(&self) {
+    pub(in crate::keyspace) fn invalidate_all(&self) {
         for subscribers in self.table.lock().of(Topic::Flush).values() {
             subscribers.send(&[]);
         }

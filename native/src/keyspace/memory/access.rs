@@ -10,7 +10,7 @@
 const BITS: u32 = 24;
 const MASK: u32 = (1 << BITS) - 1;
 /// Initial counter of a new key, so that it is not evicted first.
-pub(super) const COUNTER_NEW: u32 = 5;
+pub(in crate::keyspace) const COUNTER_NEW: u32 = 5;
 const COUNTER_MAX: u32 = 255;
 /// Slows down the growth of the counter (`lfu-log-factor` of Redis).
 const LOG_FACTOR: u32 = 10;

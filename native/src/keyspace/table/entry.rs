@@ -17,7 +17,7 @@ mod string_builder;
 
 pub use string_builder::StringBuilder;
 
-use super::EntryView;
+use crate::keyspace::EntryView;
 use crate::heap;
 use crate::structure::ascii::is_ascii;
 use crate::structure::chunk_table::Element;
@@ -35,7 +35,7 @@ pub const STRING_BYTES_MAX: usize = 512 * 1024 * 1024;
 const VALUE_BITS: u32 = 20;
 /// The next bits contain the length of the key.
 const KEY_BITS: u32 = 14;
-/// Differs from the segment's bit if the entry is pending: see [`super::snapshot`].
+/// Differs from the segment's bit if the entry is pending: see [`crate::keyspace::snapshot`].
 const EPOCH_BIT: u64 = 1 << 34;
 /// The lengths do not fit into the header, and follow it. A long entry always has space for an expiry, so
 /// that `EXPIRE` does not copy the string.
@@ -48,7 +48,7 @@ const COLLECTION: u64 = 1 << 37;
 const ASCII: u64 = 1 << 38;
 /// The string was changed by APPEND or SETRANGE. `OBJECT ENCODING` returns `raw` for it.
 const RAW: u64 = 1 << 39;
-/// The highest 24 bits contain the access time or frequency: see [`super::access`].
+/// The highest 24 bits contain the access time or frequency: see [`crate::keyspace::memory::access`].
 const ACCESS_SHIFT: u32 = 40;
 /// The flags that determine the offsets in the allocation.
 const PARTS: u64 = LONG | EXPIRES | COLLECTION;
@@ -289,7 +289,7 @@ impl Entry {
         Some(unsafe { self.start().add(expiry_offset(header)).cast::<i64>().read() })
     }
 
-    /// Returns the access bits: see [`super::access`].
+    /// Returns the access bits: see [`crate::keyspace::memory::access`].
     #[inline]
     pub fn access(&self) -> u32 {
         (self.header() >> ACCESS_SHIFT) as u32
@@ -302,7 +302,7 @@ impl Entry {
         self.write_header(rest | u64::from(access) << ACCESS_SHIFT);
     }
 
-    /// Returns the epoch bit: see [`super::snapshot`].
+    /// Returns the epoch bit: see [`crate::keyspace::snapshot`].
     #[inline]
     pub fn epoch_bit(&self) -> bool {
         self.header() & EPOCH_BIT != 0

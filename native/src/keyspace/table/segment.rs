@@ -21,11 +21,11 @@ mod page;
 mod partition;
 mod snapshot;
 
-use super::Entry;
-use super::expiry_index::ExpiryIndex;
-use super::hasher::KeyHasher;
-use super::notify::{Expired, Notifier};
-use super::snapshot::{RemovedEntry, SegmentState};
+use crate::keyspace::Entry;
+use crate::keyspace::table::expiry_index::ExpiryIndex;
+use crate::keyspace::table::hasher::KeyHasher;
+use crate::keyspace::changes::notify::{Expired, Notifier};
+use crate::keyspace::snapshot::{RemovedEntry, SegmentState};
 use crate::structure::chunk_table::ChunkTable;
 use crate::structure::prefetch;
 use crate::value::TYPES;
@@ -88,7 +88,7 @@ pub struct Segment {
     /// Heap size of the pages' tables.
     page_bytes: usize,
     /// Number of keys that were removed because they had expired.
-    pub(super) expired: u64,
+    pub(in crate::keyspace) expired: u64,
     /// The state of [`Segment::random_bits`].
     random_bits: Cell<u32>,
 }

@@ -1,10 +1,10 @@
 //! Eviction by sampling, as in Redis. A pool keeps the best candidates of previous samples.
 
-use super::access::{self, Tracking};
-use super::budget::{Budget, Policy, Pressure};
-use super::notify::Expired;
-use super::snapshot::KeyspaceSnapshot;
-use super::{Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of};
+use crate::keyspace::memory::access::{self, Tracking};
+use crate::keyspace::memory::budget::{Budget, Policy, Pressure};
+use crate::keyspace::changes::notify::Expired;
+use crate::keyspace::snapshot::KeyspaceSnapshot;
+use crate::keyspace::{Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of};
 use crate::random::Rng;
 use crate::{clock, heap, status::Status};
 use std::collections::HashSet;
@@ -35,7 +35,7 @@ struct Candidate {
 
 /// See the module.
 #[derive(Debug)]
-pub(super) struct Pool {
+pub(in crate::keyspace) struct Pool {
     /// In ascending order of scores.
     candidates: Vec<Candidate>,
     /// Whether a segment was skipped because it was locked.
@@ -134,7 +134,7 @@ impl Keyspace {
     }
 
     /// Continues evictions that commands left unfinished. Returns whether there are more.
-    pub(super) fn evict_in_background(&self) -> bool {
+    pub(in crate::keyspace) fn evict_in_background(&self) -> bool {
         let Some(budget) = self.budget() else { return false };
         budget.is_exceeded() && !self.follows_log() && self.evict(budget, SLICE_NS) == Pressure::Tight
     }

@@ -2,11 +2,11 @@
 //!
 //! A change is reported while its segment is locked. So the reports of a key have the order of its changes.
 
-use super::backlog::Backlog;
-use super::broker::{Broker, Topic};
-use super::effects::propagate_removal;
-use super::history::{Cause, History};
-use super::{Database, Db, Expiry, Keyspace};
+use crate::keyspace::changes::backlog::Backlog;
+use crate::keyspace::changes::broker::{Broker, Topic};
+use crate::keyspace::changes::effects::propagate_removal;
+use crate::keyspace::changes::history::{Cause, History};
+use crate::keyspace::{Database, Db, Expiry, Keyspace};
 use crate::activity::Activity;
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
@@ -122,7 +122,7 @@ impl Listeners {
     }
 
     /// Whether a receiver waits for expired keys.
-    pub(super) fn await_expiry(&self) -> bool {
+    pub(in crate::keyspace) fn await_expiry(&self) -> bool {
         self.classes() != Classes::default()
             || self.broker.is_tracking()
             || self.history.has_readers()
@@ -175,7 +175,7 @@ impl Notifier<'_> {
         }
     }
 
-    pub(super) fn expired(self, key: &[u8], part: Expired) {
+    pub(in crate::keyspace) fn expired(self, key: &[u8], part: Expired) {
         self.changed(Cause::Expiry, key, false);
         match part {
             Expired::Key => self.removed(Class::Expired, "expired", key),
@@ -183,7 +183,7 @@ impl Notifier<'_> {
         }
     }
 
-    pub(super) fn evicted(self, key: &[u8]) {
+    pub(in crate::keyspace) fn evicted(self, key: &[u8]) {
         self.changed(Cause::Write, key, false);
         self.removed(Class::Evicted, "evicted", key);
     }
@@ -196,7 +196,7 @@ impl Notifier<'_> {
     }
 
     /// Removes the fields that have expired at `now` from the Redis replicas.
-    pub(super) fn propagate_due_fields(self, key: &[u8], hash: &HashValue, now: i64) {
+    pub(in crate::keyspace) fn propagate_due_fields(self, key: &[u8], hash: &HashValue, now: i64) {
         if self.listeners.backlog.is_active() {
             hash.for_each_due(now, |field| {
                 propagate_removal(&self.listeners.backlog, self.database, &[b"HDEL", key, field]);
@@ -205,7 +205,7 @@ impl Notifier<'_> {
     }
 
     /// All keys may have changed.
-    pub(super) fn flushed(self) {
+    pub(in crate::keyspace) fn flushed(self) {
         if self.is_recorded() {
             self.listeners.history.record(Cause::Flush, b"");
         }
@@ -215,7 +215,7 @@ impl Notifier<'_> {
 
 impl Keyspace {
     #[inline]
-    pub(super) fn notifier(&self, database: Database) -> Notifier<'_> {
+    pub(in crate::keyspace) fn notifier(&self, database: Database) -> Notifier<'_> {
         Notifier {
             listeners: &self.listeners,
             database,
@@ -237,7 +237,7 @@ impl Keyspace {
 
 impl<'k> Db<'k> {
     #[inline]
-    pub(super) fn notifier(&self) -> Notifier<'k> {
+    pub(in crate::keyspace) fn notifier(&self) -> Notifier<'k> {
         self.keyspace.notifier(self.database)
     }
 
@@ -298,7 +298,7 @@ impl<'k> Db<'k> {
     /// Stores and reports the result of a command such as `SUNIONSTORE`. An empty result deletes the key.
     pub fn store(&mut self, class: Class, event: &str, key: &[u8], result: Value) {
         let existed = self.exists(key);
-        self.record_growth(super::size::unreserved_bytes(&result));
+        self.record_growth(crate::keyspace::memory::size::unreserved_bytes(&result));
         self.put(key, result, Expiry::Never);
         if self.exists(key) {
             self.notify(class, event, key);

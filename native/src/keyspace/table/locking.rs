@@ -7,7 +7,7 @@
 //! One rule prevents deadlocks: only the holder of the keyspace's *gate* may wait for a segment while it holds
 //! another one. A script holds the gate to its end. Other commands need it only if a segment is busy.
 
-use super::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, spin_lock};
+use crate::keyspace::{Db, Guard, Keyspace, LockedSegments, SEGMENTS, Scope, segment_of, table::spin_lock};
 use parking_lot::MutexGuard;
 use smallvec::SmallVec;
 use std::time::Duration;
@@ -17,12 +17,12 @@ const BUSY_CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Keyspace {
     /// The caller must hold no segment.
-    pub(super) fn lock_gate(&self) -> MutexGuard<'_, ()> {
+    pub(in crate::keyspace) fn lock_gate(&self) -> MutexGuard<'_, ()> {
         spin_lock::lock(&self.gate)
     }
 
     /// Waits for a segment, unless a long script runs. The caller must hold no segment.
-    pub(super) fn lock_unless_busy(&self, segment: usize) -> Option<Guard<'_>> {
+    pub(in crate::keyspace) fn lock_unless_busy(&self, segment: usize) -> Option<Guard<'_>> {
         let mutex = &self.segments[segment].0;
         let mut guard = mutex.try_lock();
         while guard.is_none() && !self.scripts.is_running_long() {
@@ -39,12 +39,12 @@ impl Keyspace {
         Some(Db::of_one(self, locked, key, hash))
     }
 
-    pub(super) fn lock_all(&self) -> Vec<Guard<'_>> {
+    pub(in crate::keyspace) fn lock_all(&self) -> Vec<Guard<'_>> {
         let _gate = self.lock_gate();
         (0..SEGMENTS).map(|segment| self.lock(segment)).collect()
     }
 
-    pub(super) fn lock_scope(&self, scope: Scope<'_>) -> LockedSegments<'_> {
+    pub(in crate::keyspace) fn lock_scope(&self, scope: Scope<'_>) -> LockedSegments<'_> {
         match scope {
             Scope::Keys([key]) => self.lock_one(self.hash_of(key)),
             Scope::Keys(keys) => self.lock_keys(keys),

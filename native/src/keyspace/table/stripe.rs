@@ -3,10 +3,10 @@
 //! A key has the same hash and the same lock in every database. So a command can change its database without
 //! other locks, and routing ignores databases. Only database 0 needs memory before its first write.
 
-use super::counters::Counters;
-use super::snapshot::KeyspaceSnapshot;
-use super::watch::Watches;
-use super::{Db, Segment};
+use crate::keyspace::counters::Counters;
+use crate::keyspace::snapshot::KeyspaceSnapshot;
+use crate::keyspace::changes::watch::Watches;
+use crate::keyspace::{Db, Segment};
 use crate::lazy_free::drop_lazily;
 use std::sync::Arc;
 
@@ -28,11 +28,11 @@ pub type DatabaseKey = (Database, Box<[u8]>);
 pub struct Stripe {
     /// Databases 1 to 15. The pointer shares a cache line with the lock.
     others: Option<Box<[Option<Box<Segment>>; DATABASES as usize - 1]>>,
-    pub(super) counters: Counters,
+    pub(in crate::keyspace) counters: Counters,
     first: Segment,
     /// The value of [`Stripe::used`] that the budget of the keyspace knows.
     pub reported: usize,
-    pub(super) watches: Watches,
+    pub(in crate::keyspace) watches: Watches,
 }
 
 impl Stripe {

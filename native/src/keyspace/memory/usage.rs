@@ -1,7 +1,7 @@
 //! Access time, access frequency and memory of a key.
 
-use super::access::{self, Tracking};
-use super::{Db, Entry, EntryView, Keyspace, Segment, expiry_index};
+use crate::keyspace::memory::access::{self, Tracking};
+use crate::keyspace::{Db, Entry, EntryView, Keyspace, Segment, table::expiry_index};
 use std::cell::Cell;
 
 /// Access time or frequency of a key, depending on the eviction policy.
@@ -29,7 +29,7 @@ impl Keyspace {
 }
 
 /// Returns the access bits for an entry, or `None` if the keyspace does not track this kind of usage.
-pub(super) fn access_bits(tracking: Tracking, usage: Usage, now_s: u32) -> Option<u32> {
+pub(in crate::keyspace) fn access_bits(tracking: Tracking, usage: Usage, now_s: u32) -> Option<u32> {
     match (tracking, usage) {
         (Tracking::Recency, Usage::IdleSeconds(idle_s)) => {
             Some(access::used_before(u64::from(idle_s), now_s))
@@ -48,7 +48,7 @@ impl Db<'_> {
     /// Updates the access time or frequency. Does not write the same value again, so that the cache line
     /// stays clean.
     #[inline]
-    pub(super) fn touch_entry(&self, segment: &Segment, entry: &Entry) {
+    pub(in crate::keyspace) fn touch_entry(&self, segment: &Segment, entry: &Entry) {
         let keyspace = self.keyspace;
         let used = keyspace
             .tracking()

@@ -3,8 +3,8 @@
 //! All shards of a store append to the same backlog. It is inactive until a replica attaches. Writers never
 //! wait for a replica: if its next byte was dropped, it has to start again with a snapshot.
 
-use super::Database;
-use super::broker::Inbox;
+use crate::keyspace::Database;
+use crate::keyspace::changes::broker::Inbox;
 use crate::lazy_free::drop_lazily;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
@@ -20,7 +20,7 @@ const DEFAULT_BYTES: usize = 64 << 20;
 const UNUSED_MAX: Duration = Duration::from_secs(300);
 
 /// Appends a command in RESP.
-pub(super) fn encode(argv: &[&[u8]], out: &mut Vec<u8>) {
+pub(in crate::keyspace) fn encode(argv: &[&[u8]], out: &mut Vec<u8>) {
     let mut digits = itoa::Buffer::new();
     out.push(b'*');
     out.extend_from_slice(digits.format(argv.len()).as_bytes());
@@ -33,7 +33,7 @@ pub(super) fn encode(argv: &[&[u8]], out: &mut Vec<u8>) {
 }
 
 /// Appends `SELECT`.
-pub(super) fn encode_select(database: Database, out: &mut Vec<u8>) {
+pub(in crate::keyspace) fn encode_select(database: Database, out: &mut Vec<u8>) {
     encode(&[b"SELECT", itoa::Buffer::new().format(database).as_bytes()], out);
 }
 
@@ -206,7 +206,7 @@ impl Backlog {
 
     /// Appends encoded commands, and returns the offset before them. `databases` are those of the first and
     /// the last command.
-    pub(super) fn append(&self, databases: Option<(Database, Database)>, parts: &[&[u8]]) -> u64 {
+    pub(in crate::keyspace) fn append(&self, databases: Option<(Database, Database)>, parts: &[&[u8]]) -> u64 {
         let mut stream = self.stream.lock();
         let before = stream.extent.end;
         if !self.is_active() {
@@ -238,7 +238,7 @@ impl Backlog {
     }
 
     /// Ends the stream if it has had no replica for [`UNUSED_MAX`].
-    pub(super) fn end_if_unused(&self) {
+    pub(in crate::keyspace) fn end_if_unused(&self) {
         let mut stream = self.stream.lock();
         if stream.extent.replicas.is_empty() && stream.detached_at.is_some_and(|at| at.elapsed() > UNUSED_MAX)
         {

@@ -4,9 +4,9 @@
 //! [`Budget::step`], so that threads do not compete for the counter. The total can be wrong by one step for
 //! each segment, which is at most 1/256 of the limit.
 
-use super::SEGMENTS;
-use super::access::Tracking;
-use super::stripe::Stripe;
+use crate::keyspace::SEGMENTS;
+use crate::keyspace::memory::access::Tracking;
+use crate::keyspace::table::stripe::Stripe;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicUsize, Ordering};
@@ -68,7 +68,7 @@ impl Policy {
     }
 
     /// Whether the policy only evicts keys with an expiry.
-    pub(super) fn is_volatile(self) -> bool {
+    pub(in crate::keyspace) fn is_volatile(self) -> bool {
         use Policy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
         matches!(self, VolatileLru | VolatileLfu | VolatileRandom | VolatileTtl)
     }
@@ -121,7 +121,7 @@ pub struct Budget {
     total: Arc<Count>,
     own: Count,
     /// See [`Budget::add_overdue`].
-    pub(super) overdue: AtomicUsize,
+    pub(in crate::keyspace) overdue: AtomicUsize,
 }
 
 impl Drop for Budget {
@@ -158,7 +158,7 @@ impl Budget {
     }
 
     /// Changes the limit for this keyspace. Its segments must then report their memory.
-    pub(super) fn set_limit(&self, limit: MemoryLimit) {
+    pub(in crate::keyspace) fn set_limit(&self, limit: MemoryLimit) {
         *self.limit.lock() = limit;
         self.bytes.store(limit.bytes, Ordering::Relaxed);
         let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
@@ -167,13 +167,13 @@ impl Budget {
 
     /// Returns the limit in bytes, or `None` if there is no limit.
     #[inline]
-    pub(super) fn bytes(&self) -> Option<usize> {
+    pub(in crate::keyspace) fn bytes(&self) -> Option<usize> {
         Some(self.bytes.load(Ordering::Relaxed)).filter(|&bytes| bytes > 0)
     }
 
     /// What the policy needs to know about each key.
     #[inline]
-    pub(super) fn tracking(&self) -> Tracking {
+    pub(in crate::keyspace) fn tracking(&self) -> Tracking {
         if self.tracks_frequency.load(Ordering::Relaxed) {
             Tracking::Frequency
         } else {
@@ -200,7 +200,7 @@ impl Budget {
     /// Returns the bytes that a request of one of `shards` may add, or `None` if there is no limit. The shards run at
     /// the same time, so each gets a part of the memory up to the margin: if each could fill all of it, a faulty script
     /// that is called for many keys would need the limit once for each shard.
-    pub(super) fn room(&self, shards: usize) -> Option<usize> {
+    pub(in crate::keyspace) fn room(&self, shards: usize) -> Option<usize> {
         let limit = self.bytes()?;
         let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
         let left = limit.saturating_add(margin).saturating_sub(self.used());
@@ -210,28 +210,28 @@ impl Budget {
     /// Records that a request without a log has added `bytes` more than its arguments. The next write evicts
     /// that much before it runs, however long this takes. Otherwise a series of `COPY` would add a margin with
     /// each call, and evict only for half a millisecond in between.
-    pub(super) fn add_overdue(&self, bytes: usize) {
+    pub(in crate::keyspace) fn add_overdue(&self, bytes: usize) {
         self.overdue
             .fetch_add(bytes.min(self.excess()), Ordering::Relaxed);
     }
 
     /// Returns the bytes that this keyspace has to free: a part of the excess in proportion to its memory
     /// use.
-    pub(super) fn excess(&self) -> usize {
+    pub(in crate::keyspace) fn excess(&self) -> usize {
         let used = self.used();
         let own = (self.own.0.load(Ordering::Relaxed).max(0) as usize).min(used);
         let excess = self.bytes().map_or(0, |bytes| used.saturating_sub(bytes));
         (excess as u128 * own as u128).div_ceil(used.max(1) as u128) as usize
     }
 
-    pub(super) fn add(&self, bytes: isize) {
+    pub(in crate::keyspace) fn add(&self, bytes: isize) {
         self.total.0.fetch_add(bytes, Ordering::Relaxed);
         self.own.0.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// Reports the memory use of a segment if it has changed by more than a step.
     #[inline]
-    pub(super) fn report(&self, stripe: &mut Stripe) {
+    pub(in crate::keyspace) fn report(&self, stripe: &mut Stripe) {
         let used = stripe.used();
         let change = used as isize - stripe.reported as isize;
         if change.unsigned_abs() > self.step() {

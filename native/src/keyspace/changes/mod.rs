@@ -1,0 +1,8 @@
+//! Everything that learns of a changed key: subscribers, feeds, `WATCH`, and the stream for Redis replicas.
+
+pub mod backlog;
+pub mod broker;
+pub(super) mod effects;
+pub mod history;
+pub(super) mod notify;
+pub(super) mod watch;

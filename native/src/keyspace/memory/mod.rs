@@ -1,0 +1,8 @@
+//! Limits on memory and work: what keys use, which ones are evicted, and how much a command may add.
+
+pub(super) mod access;
+pub(super) mod budget;
+pub(super) mod eviction;
+pub(super) mod meter;
+pub(super) mod size;
+pub(super) mod usage;
