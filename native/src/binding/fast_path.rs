@@ -5,7 +5,7 @@ use super::argument::{Accept, ArgBuffer, integer, number};
 use super::env::{FAULTED, Failure, Outcome};
 use super::handle::{Call, Handle, add_function};
 use super::js::{self, check_system};
-use crate::command::{self, Spec, string, zset};
+use crate::command::{self, Spec, families::string, families::zset};
 use crate::keyspace::{Class, Db, Expiry, Keyspace};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -4,46 +4,29 @@
 //! A command is a deterministic function of the state, its arguments, the time and a seed. It reads no clock,
 //! takes random numbers only from [`Db::rng`], and no result depends on the order of a hash table.
 
+pub mod families;
 pub mod args;
-mod bitfield;
-mod bitmap;
-mod blocking;
 mod cost;
 mod database;
 mod execute;
 mod expiry;
-mod geo;
-mod hash;
-mod hyperloglog;
 pub mod index_range;
-pub mod key;
-mod lcs;
 #[cfg(test)]
 #[path = "tests/limits.rs"]
 mod limits;
-mod list;
 pub mod numkeys;
-mod object;
 pub mod permissions;
 mod propagate;
-mod pubsub;
-mod rdb;
 pub mod route;
 mod sample;
 pub mod scan;
 mod script;
-mod server;
-mod set;
-mod sort;
-mod stream;
-pub mod string;
 mod subcommand;
 #[cfg(test)]
 pub mod testing;
 mod transaction;
 mod upstream;
 mod watch;
-pub mod zset;
 
 pub use crate::keyspace::OUT_OF_MEMORY;
 pub use cost::Cost;
@@ -52,7 +35,7 @@ pub use execute::{
     KeyList, execute, execute_by, execute_now, execute_resolved, fast_key, find, grows, known, resolve,
     writes,
 };
-pub use rdb::reload;
+pub use families::rdb::reload;
 pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,
@@ -253,25 +236,25 @@ pub const fn grow(name: &'static str, arity: i32, keys: Keys, cost: Cost, handle
 /// This must be a `static`, because pipelines identify a command by its address. The compiler may copy a `const` into
 /// each codegen unit. No address would match then, and all requests would silently take the slow path.
 static FAMILIES: &[(&str, &[Spec])] = &[
-    ("@string", string::COMMANDS),
-    ("@bitmap", bitmap::COMMANDS),
-    ("@hyperloglog", hyperloglog::COMMANDS),
-    ("@geo", geo::COMMANDS),
-    ("@hash", hash::COMMANDS),
-    ("@hash", hash::expiry::COMMANDS),
-    ("@list", list::COMMANDS),
-    ("@set", set::COMMANDS),
-    ("@sortedset", zset::COMMANDS),
-    ("", blocking::COMMANDS),
-    ("@stream", stream::COMMANDS),
-    ("@keyspace", key::COMMANDS),
+    ("@string", families::string::COMMANDS),
+    ("@bitmap", families::bitmap::COMMANDS),
+    ("@hyperloglog", families::hyperloglog::COMMANDS),
+    ("@geo", families::geo::COMMANDS),
+    ("@hash", families::hash::COMMANDS),
+    ("@hash", families::hash::expiry::COMMANDS),
+    ("@list", families::list::COMMANDS),
+    ("@set", families::set::COMMANDS),
+    ("@sortedset", families::zset::COMMANDS),
+    ("", families::blocking::COMMANDS),
+    ("@stream", families::stream::COMMANDS),
+    ("@keyspace", families::key::COMMANDS),
     ("@keyspace", database::COMMANDS),
     ("", watch::COMMANDS),
-    ("", sort::COMMANDS),
-    ("", object::COMMANDS),
-    ("@pubsub", pubsub::COMMANDS),
-    ("@keyspace", rdb::COMMANDS),
-    ("", server::COMMANDS),
+    ("", families::sort::COMMANDS),
+    ("", families::object::COMMANDS),
+    ("@pubsub", families::pubsub::COMMANDS),
+    ("@keyspace", families::rdb::COMMANDS),
+    ("", families::server::COMMANDS),
     ("@scripting", script::COMMANDS),
     ("@admin", upstream::COMMANDS),
 ];

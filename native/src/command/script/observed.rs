@@ -11,7 +11,7 @@
 use super::caller::WRAPPER_LENGTH;
 use super::info;
 use crate::command::args::is_option;
-use crate::command::{Args, CommandResult, object};
+use crate::command::{Args, CommandResult, families::object};
 use crate::glob;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::{Database, Db, Keyspace, Usage};

@@ -1,9 +1,9 @@
 //! `XGROUP` and `XACK`.
 
-use super::super::Cost::{Builds, Plain};
-use super::super::args::{int, is_option};
-use super::super::subcommand::{help, misused};
-use super::super::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
+use crate::command::Cost::{Builds, Plain};
+use crate::command::args::{int, is_option};
+use crate::command::subcommand::{help, misused};
+use crate::command::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
 use super::args::{id, id_or_end, ids, no_group};
 use crate::keyspace::{Class, Db, GROUP_BYTES, SLOT_BYTES};
 use crate::lazy_free::drop_lazily;

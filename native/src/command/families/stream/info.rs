@@ -1,9 +1,9 @@
 //! `XINFO`.
 
-use super::super::Cost::{Plain, Reports};
-use super::super::args::{int, is_option};
-use super::super::subcommand::{help, misused};
-use super::super::{Args, CommandResult, Keys, SECOND, Spec, read};
+use crate::command::Cost::{Plain, Reports};
+use crate::command::args::{int, is_option};
+use crate::command::subcommand::{help, misused};
+use crate::command::{Args, CommandResult, Keys, SECOND, Spec, read};
 use super::args::{elapsed_ms, entry_reply, id_reply, no_group};
 use crate::keyspace::{Db, WallOffset};
 use crate::reply::Reply;

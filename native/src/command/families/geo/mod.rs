@@ -7,8 +7,8 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use super::Cost::{Builds, PerArgument, Plain, Reports};
-use super::{Args, CommandResult, FoundKeys, Keys, ONE, Spec, TWO, args, grow, read};
+use crate::command::Cost::{Builds, PerArgument, Plain, Reports};
+use crate::command::{Args, CommandResult, FoundKeys, Keys, ONE, Spec, TWO, args, grow, read};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;

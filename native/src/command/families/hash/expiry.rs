@@ -6,7 +6,7 @@
 use crate::command::Cost::Plain;
 use crate::command::args::{int, is_option};
 use crate::command::expiry::{self, Unit};
-use crate::command::key::remaining_ms;
+use crate::command::families::key::remaining_ms;
 use crate::command::{Args, CommandResult, ONE, Spec, grow, read, write};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;

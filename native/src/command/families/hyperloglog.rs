@@ -4,9 +4,9 @@
 //! `PFCOUNT` only reads. Redis stores the computed cardinality in the sketch. Here a read may run on any
 //! peer, and all peers must have the same bytes.
 
-use super::Cost::{Builds, PerArgument};
-use super::args::is_option;
-use super::{Args, CommandResult, Keys, ONE, REST, SECOND, Spec, grow, read};
+use crate::command::Cost::{Builds, PerArgument};
+use crate::command::args::is_option;
+use crate::command::{Args, CommandResult, Keys, ONE, REST, SECOND, Spec, grow, read};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -1,9 +1,9 @@
 //! Set commands.
 
-use super::Cost::{Builds, Plain, Reports};
-use super::numkeys::{self, Miscount};
-use super::scan::{self, ScanOptions};
-use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write};
+use crate::command::Cost::{Builds, Plain, Reports};
+use crate::command::numkeys::{self, Miscount};
+use crate::command::scan::{self, ScanOptions};
+use crate::command::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;

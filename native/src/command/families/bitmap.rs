@@ -1,8 +1,8 @@
-//! Bitmap commands. `BITFIELD` is in [`super::bitfield`].
+//! Bitmap commands. `BITFIELD` is in [`crate::command::families::bitfield`].
 
-use super::Cost::{Builds, Plain, Reports};
-use super::args::{int, is_option};
-use super::{Args, CommandResult, Keys, ONE, Spec, bitfield, grow, read};
+use crate::command::Cost::{Builds, Plain, Reports};
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult, Keys, ONE, Spec, families::bitfield, grow, read};
 use crate::keyspace::{Class, Db, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -31,11 +31,11 @@ pub const COMMANDS: &[Spec] = &[
     read("bitfield_ro", -2, ONE, Plain, bitfield::bitfield_ro).with("fast"),
 ];
 
-pub(super) const BAD_OFFSET: Status = Status::Text("ERR bit offset is not an integer or out of range");
+pub(in crate::command) const BAD_OFFSET: Status = Status::Text("ERR bit offset is not an integer or out of range");
 const BAD_BIT: Status = Status::Text("ERR bit is not an integer or out of range");
 
 /// Checks that a bit offset is within the maximum length of a string.
-pub(super) fn offset(number: i64) -> Result<usize, Status> {
+pub(in crate::command) fn offset(number: i64) -> Result<usize, Status> {
     let offset = usize::try_from(number).map_err(|_| BAD_OFFSET)?;
     if offset / 8 < STRING_BYTES_MAX {
         Ok(offset)

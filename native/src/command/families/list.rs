@@ -3,9 +3,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::Cost::{Plain, Reports};
-use super::numkeys::Pop;
-use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, write};
+use crate::command::Cost::{Plain, Reports};
+use crate::command::numkeys::Pop;
+use crate::command::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, write};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -101,14 +101,14 @@ fn op_pop(list: &mut ListValue, count: usize, end: End) -> Vec<Reply> {
 }
 
 /// The names of the two ends in `LMPOP`.
-pub(super) const ENDS: [&str; 2] = ["LEFT", "RIGHT"];
+pub(in crate::command) const ENDS: [&str; 2] = ["LEFT", "RIGHT"];
 
 fn lmpop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     op_pop_any(db, &Pop::parse(&argv[1..], ENDS)?)
 }
 
 /// Pops from the first list that exists. As in Redis, the types of the keys after it are not checked.
-pub(super) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
+pub(in crate::command) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
     let end = if pop.from_second { End::Tail } else { End::Head };
     for key in pop.keys {
         let taken = db.edit(key, |list: &mut ListValue| op_pop(list, pop.count, end))?;
@@ -269,16 +269,16 @@ fn end_of(arg: &[u8]) -> Result<End, Status> {
 }
 
 /// The source and the destination end of `LMOVE`.
-pub(super) fn ends(argv: Args<'_>) -> Result<(End, End), Status> {
+pub(in crate::command) fn ends(argv: Args<'_>) -> Result<(End, End), Status> {
     Ok((end_of(argv[3])?, end_of(argv[4])?))
 }
 
-pub(super) fn lmove(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+pub(in crate::command) fn lmove(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let (from, to) = ends(argv)?;
     op_move(db, argv[1], argv[2], from, to)
 }
 
-pub(super) fn rpoplpush(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+pub(in crate::command) fn rpoplpush(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     op_move(db, argv[1], argv[2], End::Tail, End::Head)
 }
 

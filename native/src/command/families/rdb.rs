@@ -1,8 +1,8 @@
 //! `DUMP` and `RESTORE`.
 
-use super::Cost::{Builds, Reports};
-use super::args::{int, is_option};
-use super::{Args, CommandResult, ONE, Spec, grow, read};
+use crate::command::Cost::{Builds, Reports};
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult, ONE, Spec, grow, read};
 use crate::keyspace::{
     Class, DATABASES, Db, EntryView, Expiry, Keyspace, SEGMENTS, Usage, WRITTEN_BYTES_PER_STEP, size_within,
 };

@@ -1,4 +1,4 @@
-use super::super::testing::TestDb;
+use crate::command::testing::TestDb;
 use crate::reply::Reply;
 use crate::status::Status;
 

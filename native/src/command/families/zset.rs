@@ -9,9 +9,9 @@ mod range;
 #[cfg(test)]
 mod tests;
 
-use super::Cost::{Builds, Plain, Reports};
-use super::numkeys::Pop;
-use super::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write};
+use crate::command::Cost::{Builds, Plain, Reports};
+use crate::command::numkeys::Pop;
+use crate::command::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write};
 use crate::keyspace::{Class, Db};
 use crate::number::format_double;
 use crate::reply::Reply;
@@ -347,14 +347,14 @@ fn op_pop(zset: &mut ZSetValue, count: usize, from_end: bool) -> Vec<(Reply, Rep
 }
 
 /// The names of the two ends in `ZMPOP`.
-pub(super) const ENDS: [&str; 2] = ["MIN", "MAX"];
+pub(in crate::command) const ENDS: [&str; 2] = ["MIN", "MAX"];
 
 fn zmpop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     op_pop_any(db, &Pop::parse(&argv[1..], ENDS)?)
 }
 
 /// Pops from the first sorted set that exists. As in Redis, the types of the keys after it are not checked.
-pub(super) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
+pub(in crate::command) fn op_pop_any(db: &mut Db<'_>, pop: &Pop<'_, '_>) -> CommandResult {
     for key in pop.keys {
         let taken = db.edit(key, |zset: &mut ZSetValue| {
             op_pop(zset, pop.count, pop.from_second)

@@ -1,15 +1,15 @@
 //! Key commands.
 //!
-//! Other generic commands are in [`super::sort`] (`SORT`) and [`super::rdb`] (`DUMP`, `RESTORE`). There is no
+//! Other generic commands are in [`crate::command::families::sort`] (`SORT`) and [`crate::command::families::rdb`] (`DUMP`, `RESTORE`). There is no
 //! `MIGRATE`, because keys stay in their shard. `WAIT` and `WAITAOF` are not needed: a majority has
 //! every acknowledged write.
 
-use super::Cost::{Builds, Plain, Reports};
-use super::args::{self, int, is_option};
-use super::database::{SAME_OBJECT, parse_database};
-use super::expiry::{self, Unit};
-use super::scan::{self, Filter, ScanOptions};
-use super::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
+use crate::command::Cost::{Builds, Plain, Reports};
+use crate::command::args::{self, int, is_option};
+use crate::command::database::{SAME_OBJECT, parse_database};
+use crate::command::expiry::{self, Unit};
+use crate::command::scan::{self, Filter, ScanOptions};
+use crate::command::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
 use crate::keyspace::{Class, Db, EntryView, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;

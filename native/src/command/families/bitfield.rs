@@ -1,7 +1,7 @@
 //! `BITFIELD` and `BITFIELD_RO`: integers of 1 to 64 bits at any offset of a string.
 
-use super::args::{int, is_option};
-use super::{Args, CommandResult, bitmap};
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult, families::bitmap};
 use crate::keyspace::{Class, Db, STRING_BYTES_MAX};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -215,7 +215,7 @@ fn read_all(db: &Db<'_>, key: &[u8], steps: &[Step]) -> CommandResult {
     Ok(Reply::Array(steps.iter().map(|step| step.read(bytes)).collect()))
 }
 
-pub(super) fn bitfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+pub(in crate::command) fn bitfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let steps = parse(&argv[2..])?;
     let ranges: Vec<_> = written_bytes(&steps).collect();
     let Some(len) = ranges.iter().map(|range| range.end).max() else {
@@ -234,7 +234,7 @@ pub(super) fn bitfield(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(Reply::Array(replies))
 }
 
-pub(super) fn bitfield_ro(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+pub(in crate::command) fn bitfield_ro(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let steps = parse(&argv[2..])?;
     if written_bytes(&steps).next().is_some() {
         return Err(Status::Text("ERR BITFIELD_RO only supports the GET subcommand"));

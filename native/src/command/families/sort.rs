@@ -3,8 +3,8 @@
 //! Elements are ordered by their weight, and those of equal weight by their bytes, so that the order is the same on every
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
-use super::Cost::{Builds, Reports};
-use super::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
+use crate::command::Cost::{Builds, Reports};
+use crate::command::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
 use crate::keyspace::slot::hash_tag;
 use crate::keyspace::{Class, Db, EntryView, PACKED_BYTES, READ_BYTES_PER_STEP, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;

@@ -1,6 +1,6 @@
 //! Parses stream ids and trimming options, and creates replies for entries.
 
-use super::super::args::{self, int, is_option};
+use crate::command::args::{self, int, is_option};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;

@@ -2,10 +2,10 @@
 
 pub mod expiry;
 
-use super::Cost::{Plain, Reports};
-use super::args::int;
-use super::scan::{self, ScanOptions};
-use super::{Args, CommandResult, ONE, Spec, grow, read, sample, write};
+use crate::command::Cost::{Plain, Reports};
+use crate::command::args::int;
+use crate::command::scan::{self, ScanOptions};
+use crate::command::{Args, CommandResult, ONE, Spec, grow, read, sample, write};
 use crate::keyspace::{Class, Db};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;

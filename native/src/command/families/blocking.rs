@@ -5,9 +5,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::Cost::Plain;
-use super::numkeys::Pop;
-use super::{Args, CommandResult, Keys, Spec, TWO, args, grow, list, write, zset};
+use crate::command::Cost::Plain;
+use crate::command::numkeys::Pop;
+use crate::command::{Args, CommandResult, Keys, Spec, TWO, args, grow, families::list, write, families::zset};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;

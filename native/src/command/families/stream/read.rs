@@ -1,8 +1,8 @@
 //! `XREAD` and `XREADGROUP`. Both return at once. Callers that want to wait use
 //! [`crate::keyspace::blocking`].
 
-use super::super::args::{int, is_option};
-use super::super::{Args, CommandResult, FoundKeys};
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult, FoundKeys};
 use super::args::{entry_reply, id, id_reply, no_key_or_group};
 use super::group::consume;
 use crate::keyspace::{Db, READ_BYTES_PER_STEP, SLOT_BYTES};

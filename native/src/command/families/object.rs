@@ -1,9 +1,9 @@
 //! `OBJECT` and `MEMORY USAGE`.
 
-use super::Cost::{PerArgument, Plain};
-use super::args::{int, is_option};
-use super::subcommand::{dispatch, help};
-use super::{Args, CommandResult, Keys, SECOND, Spec, read};
+use crate::command::Cost::{PerArgument, Plain};
+use crate::command::args::{int, is_option};
+use crate::command::subcommand::{dispatch, help};
+use crate::command::{Args, CommandResult, Keys, SECOND, Spec, read};
 use crate::keyspace::{Db, Usage};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -1,7 +1,7 @@
 //! `XCLAIM` and `XAUTOCLAIM`: another consumer takes over pending entries.
 
-use super::super::args::{self, int, is_option};
-use super::super::{Args, CommandResult};
+use crate::command::args::{self, int, is_option};
+use crate::command::{Args, CommandResult};
 use super::args::{entry_reply, id, id_reply, interval_start, no_key_or_group};
 use super::group::consume;
 use crate::keyspace::Db;

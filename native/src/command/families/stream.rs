@@ -9,15 +9,15 @@ mod claim;
 mod group;
 mod info;
 mod pending;
-pub(super) mod propagate;
+pub(in crate::command) mod propagate;
 mod read;
 #[cfg(test)]
 mod tests;
 
-use super::Cost::{Builds, PerArgument, Plain, Reports};
-use super::args::{int, is_option};
-use super::subcommand::{self, dispatch};
-use super::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
+use crate::command::Cost::{Builds, PerArgument, Plain, Reports};
+use crate::command::args::{int, is_option};
+use crate::command::subcommand::{self, dispatch};
+use crate::command::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
 use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;

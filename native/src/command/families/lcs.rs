@@ -4,8 +4,8 @@
 //! the subsequence afterwards. Redis needs 4 bytes per cell. The memory limit is still that of Redis, so that
 //! the same requests fail.
 
-use super::args::{int, is_option};
-use super::{Args, CommandResult};
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Db, STRING_BYTES_MAX};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -155,7 +155,7 @@ fn matches_reply(table: &Table, first: &[u8], second: &[u8], options: &Options) 
     ])
 }
 
-pub(super) fn lcs(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+pub(in crate::command) fn lcs(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let string = |key: &[u8]| {
         let bytes = db
             .string(key)

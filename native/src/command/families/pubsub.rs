@@ -1,8 +1,8 @@
 //! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
 
-use super::Cost::Plain;
-use super::subcommand::{dispatch, help, misused};
-use super::{Args, CommandResult, Keys, ONE, Spec, read, write};
+use crate::command::Cost::Plain;
+use crate::command::subcommand::{dispatch, help, misused};
+use crate::command::{Args, CommandResult, Keys, ONE, Spec, read, write};
 use crate::glob;
 use crate::keyspace::Db;
 use crate::keyspace::changes::broker::Topic::{self, Channel, Pattern, ShardChannel};

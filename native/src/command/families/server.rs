@@ -1,8 +1,8 @@
 //! Commands for the whole keyspace, and `PING`, `ECHO` and `TIME`.
 
-use super::Cost::{PerArgument, Plain};
-use super::args::is_option;
-use super::{Args, CommandResult, Keys, Spec, read, write};
+use crate::command::Cost::{PerArgument, Plain};
+use crate::command::args::is_option;
+use crate::command::{Args, CommandResult, Keys, Spec, read, write};
 use crate::keyspace::{Database, Db};
 use crate::reply::Reply;
 use crate::status::Status;
