@@ -86,13 +86,13 @@ const RULES: readonly Rule[] = [
     name: 'exported functions catch panics',
     check: unguardedExports,
     broken: [
-      file('native/src/binding/rdb.rs', '#[napi]\npub fn load() {}'),
-      file('native/src/binding/rdb.rs', '    #[napi(getter)]\n    pub fn keys(&self) -> f64 {'),
-      file('native/src/binding/rdb.rs', '#[napi]\npub struct Loader;'),
+      file('native/src/binding/files/rdb.rs', '#[napi]\npub fn load() {}'),
+      file('native/src/binding/files/rdb.rs', '    #[napi(getter)]\n    pub fn keys(&self) -> f64 {'),
+      file('native/src/binding/files/rdb.rs', '#[napi]\npub struct Loader;'),
     ],
     kept: [
-      file('native/src/binding/rdb.rs', '#[napi(getter, catch_unwind)]\npub fn keys(&self) -> f64 {'),
-      file('native/src/binding/rdb.rs', '#[napi(custom_finalize)]\npub struct Loader;'),
+      file('native/src/binding/files/rdb.rs', '#[napi(getter, catch_unwind)]\npub fn keys(&self) -> f64 {'),
+      file('native/src/binding/files/rdb.rs', '#[napi(custom_finalize)]\npub struct Loader;'),
     ],
   },
   {

@@ -1,4 +1,4 @@
-/** The native functions for pipelines. See `native/src/binding/pipeline.rs`. */
+/** The native functions for pipelines. See `native/src/binding/calls/pipeline.rs`. */
 import type { Argument, Encoded } from './addon.js';
 
 /** The indexes in the Int32Array `state`. It holds the numeric arguments and results, so that a call creates no object. */

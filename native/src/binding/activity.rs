@@ -1,6 +1,6 @@
 //! The statistics of Redis clients. `src/native/addon-activity.ts` describes the functions.
 
-use super::guard::Refused;
+use super::runtime::guard::Refused;
 use crate::activity::{CommandCounts, Counts, Thresholds, Traffic};
 use crate::keyspace::NO_TOUCH;
 use crate::keyspace::registry::{self, Registered};

@@ -1,6 +1,6 @@
 //! The limits of collection encodings. JavaScript has checked them.
 
-use super::guard::Refused;
+use super::runtime::guard::Refused;
 use crate::keyspace::Keyspace;
 use crate::value::{Limits, LimitsRef};
 use napi_derive::napi;

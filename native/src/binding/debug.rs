@@ -1,7 +1,7 @@
 //! Commands of Redis clients that apply to one process. `src/native/addon-activity.ts` describes the functions.
 
 use super::activity::find;
-use super::guard::Refused;
+use super::runtime::guard::Refused;
 use crate::command::{self, CommandResult};
 use crate::keyspace::DATABASES;
 use napi::bindgen_prelude::BufferSlice;

@@ -1,11 +1,11 @@
 //! The addon's exports.
 
-use super::argument::{self, Accept, ArgBuffer, Requests, each_element};
-use super::env::{CLOSED, FAULTED, Failure, Outcome, make, remember, text, throw};
-use super::guard::caught;
-use super::handle::{Handle, Mode};
-use super::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
-use super::{blocked_clients, fast_collections, fast_path, generic, resp_reply};
+use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
+use super::runtime::env::{CLOSED, FAULTED, Failure, Outcome, make, remember, text, throw};
+use super::runtime::guard::caught;
+use super::calls::handle::{Handle, Mode};
+use super::runtime::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
+use super::{calls::blocked_clients, calls::fast_collections, calls::fast_path, calls::generic, calls::resp_reply};
 use crate::clock;
 use crate::command::route::{SHARDS_MAX, slot_keys};
 use crate::command::{Args, Grows, KeyList, Keys, Spec, categorized, resolve};
@@ -94,7 +94,7 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
     generic::add_all(env, functions, &handle)?;
     blocked_clients::add_all(env, functions, &handle)?;
     resp_reply::add_all(env, functions, &handle)?;
-    super::pipeline::add_all(env, functions, &handle)?;
+    super::calls::pipeline::add_all(env, functions, &handle)?;
     Ok(functions)
 }
 

@@ -1,8 +1,8 @@
 //! Keyspaces with a memory limit. JavaScript has checked the options.
 
 use super::collection_limits::{CollectionLimits, with_limits};
-use super::env::record_created;
-use super::guard::{self, Refused, guarded};
+use super::runtime::env::record_created;
+use super::runtime::guard::{self, Refused, guarded};
 use crate::keyspace::registry;
 use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy};
 use napi::Env;

@@ -4,33 +4,18 @@
 //! once, and copies its argument and its result once. Commands decide nothing here: this layer checks the
 //! JavaScript types of arguments, and converts errors to instances of the registered class.
 
+mod runtime;
+mod calls;
+mod files;
 mod activity;
-mod argument;
 mod backlog;
-mod blocked_clients;
 mod collection_limits;
 mod debug;
-mod env;
 mod exports;
-mod fast_collections;
-mod fast_path;
-mod file_lock;
-mod generic;
-mod guard;
-mod handle;
-mod job;
-mod js;
-mod load;
 mod memory_limit;
-mod new_file;
 mod peer_socket;
 mod permissions;
-mod pipeline;
-mod rdb;
-mod rdb_tools;
 mod replica;
-mod resp_reply;
-mod snapshot;
 mod subscriber;
 
 use crate::heap;

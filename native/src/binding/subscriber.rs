@@ -1,8 +1,8 @@
 //! Subscribers to messages and changed keys. `src/native/addon-subscriber.ts` documents the methods.
 
-use super::blocked_clients::socket_by_id;
-use super::guard::{Refused, finalize};
-use super::handle::keyspaces;
+use super::calls::blocked_clients::socket_by_id;
+use super::runtime::guard::{Refused, finalize};
+use super::calls::handle::keyspaces;
 use crate::command;
 use crate::keyspace::Classes;
 use crate::keyspace::changes::broker::{Broker, Inbox, Topic};

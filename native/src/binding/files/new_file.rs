@@ -3,7 +3,7 @@
 //! System errors are returned as values: the exception of a failed task has only a text, not the error
 //! number.
 
-use super::guard::{caught, finalize, release};
+use crate::binding::runtime::guard::{caught, finalize, release};
 use crate::rdb::write::NewFile;
 use napi::bindgen_prelude::{AsyncTask, Either3, Env, Task};
 use napi_derive::napi;

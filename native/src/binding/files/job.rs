@@ -4,8 +4,8 @@
 //! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
 //! 24.14 when a worker ends.
 
-use super::guard::{Refused, finalize, guarded};
-use super::rdb::intact_keyspace;
+use crate::binding::runtime::guard::{Refused, finalize, guarded};
+use crate::binding::files::rdb::intact_keyspace;
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io;
@@ -16,7 +16,7 @@ use std::thread;
 finalize!(Job);
 
 /// The connection from the caller to a running job.
-pub(super) trait Control: Send + Sync {
+pub(in crate::binding) trait Control: Send + Sync {
     /// The completed amount and the total.
     fn progress(&self) -> [f64; 2];
 
@@ -26,7 +26,7 @@ pub(super) trait Control: Send + Sync {
 
 /// The progress of a job, in bytes. The caller can cancel the job.
 #[derive(Default)]
-pub(super) struct Progress {
+pub(in crate::binding) struct Progress {
     pub done: AtomicU64,
     pub total: AtomicU64,
     is_cancelled: AtomicBool,
@@ -54,7 +54,7 @@ impl Control for Progress {
 
 /// Why a job has no result.
 #[derive(Clone)]
-pub(super) enum Failure {
+pub(in crate::binding) enum Failure {
     Cancelled,
     /// A system call failed.
     System(SystemError),
@@ -122,9 +122,9 @@ pub struct RdbLoaded {
 }
 
 /// The result of a save, a load, a digest or a failed system call.
-pub(super) type Output = Either4<RdbSaved, RdbLoaded, String, SystemError>;
+pub(in crate::binding) type Output = Either4<RdbSaved, RdbLoaded, String, SystemError>;
 
-pub(super) type Outcome = Result<Output, Failure>;
+pub(in crate::binding) type Outcome = Result<Output, Failure>;
 
 /// A job. It is cancelled with garbage collection, or with the thread that started it.
 #[napi(custom_finalize)]
@@ -173,7 +173,7 @@ impl Drop for Job {
 }
 
 /// Runs `work` on a new thread.
-pub(super) fn start(
+pub(in crate::binding) fn start(
     thread_name: &str,
     control: Arc<dyn Control>,
     work: impl FnOnce() -> Outcome + Send + 'static,

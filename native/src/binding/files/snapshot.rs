@@ -1,9 +1,9 @@
 //! Snapshots that are saved while writes continue. The thread that takes a snapshot owns its object. Other
 //! threads write the file.
 
-use super::guard::{finalize, panicked};
-use super::job::{self, Control, Failure, Job, RdbSaved};
-use super::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
+use crate::binding::runtime::guard::{finalize, panicked};
+use crate::binding::files::job::{self, Control, Failure, Job, RdbSaved};
+use crate::binding::files::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
 use crate::keyspace::registry::Registered;
 use crate::priority;
 use crate::rdb::WriteOptions;
@@ -156,7 +156,7 @@ pub fn snapshot_cut(
 }
 
 /// Like [`snapshot_cut`], for different keyspaces and checked options.
-pub(super) fn take(ids: Vec<u32>, options: WriteOptions) -> Result<Option<RdbSnapshot>, Refused> {
+pub(in crate::binding) fn take(ids: Vec<u32>, options: WriteOptions) -> Result<Option<RdbSnapshot>, Refused> {
     let sources = ids
         .into_iter()
         .map(intact_keyspace)

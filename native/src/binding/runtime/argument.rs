@@ -1,6 +1,6 @@
 //! Reads arguments from JavaScript. Short ones are copied to the stack.
 
-use super::env::{Failure, check};
+use crate::binding::runtime::env::{Failure, check};
 use crate::heap;
 use crate::keyspace::{NO_MEMORY, STRING_BYTES_MAX, check_memory};
 use crate::status::Status;
@@ -274,7 +274,7 @@ pub fn each_element(
     check(unsafe { sys::napi_get_array_length(env, array, &mut len) })?;
     for i in 0..len {
         // SAFETY: as above.
-        visit(super::env::make(|out| unsafe {
+        visit(crate::binding::runtime::env::make(|out| unsafe {
             sys::napi_get_element(env, array, i, out)
         })?)?;
     }

@@ -2,7 +2,7 @@
 //!
 //! Each function with `#[napi]` has the option `catch_unwind`. [`caught`] runs everything else that Node calls.
 
-use super::env::{FAULTED, Failure};
+use crate::binding::runtime::env::{FAULTED, Failure};
 use crate::heap;
 use crate::keyspace::NO_MEMORY;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -58,13 +58,13 @@ macro_rules! finalize {
     ($($class:ty),+ $(,)?) => {$(
         impl napi::bindgen_prelude::ObjectFinalize for $class {
             fn finalize(self, _: napi::Env) -> napi::Result<()> {
-                $crate::binding::guard::release(self);
+                $crate::binding::runtime::guard::release(self);
                 Ok(())
             }
         }
     )+};
 }
-pub(super) use finalize;
+pub(in crate::binding) use finalize;
 
 /// The error that reports a panic. The panic hook has printed the details.
 pub fn panicked() -> Refused {

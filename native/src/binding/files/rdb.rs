@@ -1,8 +1,8 @@
 //! Readers of RDB files, which receive the file in chunks. Only the thread that created an object uses it,
 //! but its keyspace may belong to another thread.
 
-pub(super) use super::guard::Refused;
-use super::guard::{finalize, panicked};
+pub(in crate::binding) use crate::binding::runtime::guard::Refused;
+use crate::binding::runtime::guard::{finalize, panicked};
 use crate::clock;
 use crate::keyspace::registry::{self, Registered};
 use crate::rdb::{Filter, JoinOptions, Joiner, Magic, RdbError, Reader, RequestOptions, Requests};
@@ -12,25 +12,25 @@ use std::sync::Arc;
 
 finalize!(RdbRequests, RdbJoin);
 
-pub(super) const CORRUPT: &str = "CORRUPT";
-pub(super) const ERR: &str = "ERR";
+pub(in crate::binding) const CORRUPT: &str = "CORRUPT";
+pub(in crate::binding) const ERR: &str = "ERR";
 const CLOSED: &str = "CLOSED";
 
-pub(super) fn corrupt(error: RdbError) -> Refused {
+pub(in crate::binding) fn corrupt(error: RdbError) -> Refused {
     Refused::new(CORRUPT, error.to_string())
 }
 
-pub(super) fn closed(what: &str) -> Refused {
+pub(in crate::binding) fn closed(what: &str) -> Refused {
     Refused::new(CLOSED, what.to_string())
 }
 
-pub(super) fn keyspace_of(id: u32) -> Result<Arc<Registered>, Refused> {
+pub(in crate::binding) fn keyspace_of(id: u32) -> Result<Arc<Registered>, Refused> {
     registry::in_use(id).ok_or_else(|| closed("the keyspace was closed"))
 }
 
 /// As [`keyspace_of`], for work on all keys. The keys of a faulted keyspace may be half changed, so a save must not
 /// replace the last good file by them.
-pub(super) fn intact_keyspace(id: u32) -> Result<Arc<Registered>, Refused> {
+pub(in crate::binding) fn intact_keyspace(id: u32) -> Result<Arc<Registered>, Refused> {
     let registered = keyspace_of(id)?;
     if registered.keyspace.is_faulted() {
         return Err(panicked());
@@ -38,7 +38,7 @@ pub(super) fn intact_keyspace(id: u32) -> Result<Arc<Registered>, Refused> {
     Ok(registered)
 }
 
-pub(super) fn field((key, value): (String, Either<String, Uint8Array>)) -> (Vec<u8>, Vec<u8>) {
+pub(in crate::binding) fn field((key, value): (String, Either<String, Uint8Array>)) -> (Vec<u8>, Vec<u8>) {
     (key.into_bytes(), bytes_of(value))
 }
 

@@ -2,9 +2,9 @@
 //!
 //! Each function has a reference to its handle as data pointer, so calls need no lookup.
 
-use super::env::{CLOSED, FAULTED, Failure, Outcome, check, make, throw};
-use super::guard::{Unwound, caught, release};
-use super::js;
+use crate::binding::runtime::env::{CLOSED, FAULTED, Failure, Outcome, check, make, throw};
+use crate::binding::runtime::guard::{Unwound, caught, release};
+use crate::binding::runtime::js;
 use crate::clock;
 use crate::command::route::shard_of;
 use crate::keyspace::Keyspace;

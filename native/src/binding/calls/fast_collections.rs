@@ -3,11 +3,11 @@
 //! Elements are copied to a buffer under the lock of the segment. JavaScript values are created after the
 //! lock is released, because the engine may collect garbage.
 
-use super::argument::{Accept, integer};
-use super::env::{Failure, Maker, Outcome};
-use super::fast_path::{Key, read};
-use super::handle::{Call, Handle, add_function};
-use super::js::{self, Items};
+use crate::binding::runtime::argument::{Accept, integer};
+use crate::binding::runtime::env::{Failure, Maker, Outcome};
+use crate::binding::calls::fast_path::{Key, read};
+use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::runtime::js::{self, Items};
 use crate::command::index_range;
 use crate::heap;
 use crate::value::{Collection, Element, HashValue, ListValue, SetValue, ZSetValue};

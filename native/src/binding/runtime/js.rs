@@ -1,7 +1,7 @@
 //! Creates JavaScript values.
 
-use super::argument::SAFE_INTEGER_MAX;
-use super::env::{Failure, Maker, Outcome, call_maker, check, error, make, refusal};
+use crate::binding::runtime::argument::SAFE_INTEGER_MAX;
+use crate::binding::runtime::env::{Failure, Maker, Outcome, call_maker, check, error, make, refusal};
 use crate::heap;
 use crate::keyspace::NO_MEMORY;
 use crate::reply::Reply;

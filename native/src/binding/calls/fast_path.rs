@@ -1,10 +1,10 @@
 //! The fast path: native functions for single commands. Arguments stay on the stack, and there is no request
 //! object.
 
-use super::argument::{Accept, ArgBuffer, integer, number};
-use super::env::{FAULTED, Failure, Outcome};
-use super::handle::{Call, Handle, add_function};
-use super::js::{self, check_system};
+use crate::binding::runtime::argument::{Accept, ArgBuffer, integer, number};
+use crate::binding::runtime::env::{FAULTED, Failure, Outcome};
+use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::runtime::js::{self, check_system};
 use crate::command::{self, Spec, families::string, families::zset};
 use crate::keyspace::{Class, Db, Expiry, Keyspace};
 use crate::reply::Reply;
@@ -19,7 +19,7 @@ const KEY_BYTES: usize = 256;
 /// Maximum length of a value on the stack.
 const VALUE_BYTES: usize = 1024;
 
-pub(super) type Key = ArgBuffer<KEY_BYTES>;
+pub(in crate::binding) type Key = ArgBuffer<KEY_BYTES>;
 type Value = ArgBuffer<VALUE_BYTES>;
 
 /// Reads the key, and prefetches the lock of its segment while the other arguments are read.
@@ -32,7 +32,7 @@ fn key_before_args<'w, const N: usize>(call: &Call<'_, N>, buffer: &'w mut Key) 
 
 /// Runs a read under the lock of the key's segment. Returns `None` if the handle must not read now.
 #[inline]
-pub(super) fn read<const N: usize, R>(
+pub(in crate::binding) fn read<const N: usize, R>(
     call: &Call<'_, N>,
     key: &[u8],
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,

@@ -1,0 +1,9 @@
+//! The functions that run commands on a keyspace, from the fast paths to whole pipelines of RESP.
+
+pub(super) mod blocked_clients;
+pub(super) mod fast_collections;
+pub(super) mod fast_path;
+pub(super) mod generic;
+pub(super) mod handle;
+pub(super) mod pipeline;
+pub(super) mod resp_reply;
