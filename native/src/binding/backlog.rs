@@ -1,9 +1,9 @@
 //! The stream for Redis replicas. `src/native/addon-backlog.ts` documents the functions.
 
 use super::calls::blocked_clients::socket_by_id;
-use super::runtime::guard::{Refused, finalize, panicked};
 use super::files::rdb::{closed, keyspace_of};
 use super::files::snapshot::{RdbSnapshot, take};
+use super::runtime::guard::{Refused, finalize, panicked};
 use crate::keyspace::Keyspace;
 use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::Inbox;

@@ -1,11 +1,13 @@
 //! The addon's exports.
 
+use super::calls::handle::{Handle, Mode};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
 use super::runtime::env::{CLOSED, FAULTED, Failure, Outcome, make, remember, text, throw};
 use super::runtime::guard::caught;
-use super::calls::handle::{Handle, Mode};
 use super::runtime::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
-use super::{calls::blocked_clients, calls::fast_collections, calls::fast_path, calls::generic, calls::resp_reply};
+use super::{
+    calls::blocked_clients, calls::fast_collections, calls::fast_path, calls::generic, calls::resp_reply,
+};
 use crate::clock;
 use crate::command::route::{SHARDS_MAX, slot_keys};
 use crate::command::{Args, Grows, KeyList, Keys, Spec, categorized, resolve};

@@ -4,18 +4,18 @@
 //! once, and copies its argument and its result once. Commands decide nothing here: this layer checks the
 //! JavaScript types of arguments, and converts errors to instances of the registered class.
 
-mod runtime;
-mod calls;
-mod files;
 mod activity;
 mod backlog;
+mod calls;
 mod collection_limits;
 mod debug;
 mod exports;
+mod files;
 mod memory_limit;
 mod peer_socket;
 mod permissions;
 mod replica;
+mod runtime;
 mod subscriber;
 
 use crate::heap;

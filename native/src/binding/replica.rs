@@ -2,9 +2,9 @@
 //! that the worker thread can continue with heartbeats and votes (rule G4).
 
 use super::collection_limits::{CollectionLimits, with_limits};
+use super::memory_limit::{MemoryLimitOptions, limited};
 use super::runtime::env::record_created;
 use super::runtime::guard::{Refused, caught, panicked};
-use super::memory_limit::{MemoryLimitOptions, limited};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace, Pressure};
 use crate::replica::{

@@ -1,8 +1,8 @@
 //! Subscribers to messages and changed keys. `src/native/addon-subscriber.ts` documents the methods.
 
 use super::calls::blocked_clients::socket_by_id;
-use super::runtime::guard::{Refused, finalize};
 use super::calls::handle::keyspaces;
+use super::runtime::guard::{Refused, finalize};
 use crate::command;
 use crate::keyspace::Classes;
 use crate::keyspace::changes::broker::{Broker, Inbox, Topic};

@@ -4,12 +4,12 @@
 //! A command is a deterministic function of the state, its arguments, the time and a seed. It reads no clock,
 //! takes random numbers only from [`Db::rng`], and no result depends on the order of a hash table.
 
-pub mod families;
 pub mod args;
 mod cost;
 mod database;
 mod execute;
 mod expiry;
+pub mod families;
 pub mod index_range;
 #[cfg(test)]
 #[path = "tests/limits.rs"]

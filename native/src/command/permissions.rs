@@ -8,7 +8,7 @@
 //! - `&pattern`: channels.
 
 use super::args::is_option;
-use super::{Args, KeyList, Spec, resolve, families::sort};
+use super::{Args, KeyList, Spec, families::sort, resolve};
 use crate::glob;
 
 const READ: u8 = 1;

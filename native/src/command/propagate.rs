@@ -5,7 +5,7 @@
 //! `HPERSIST`, which only replicas with expiring hash fields receive.
 
 use super::args::is_option;
-use super::{Args, CommandResult, Locks, Spec, known, families::sort, families::stream};
+use super::{Args, CommandResult, Locks, Spec, families::sort, families::stream, known};
 use crate::keyspace::{Db, EntryView, Expiry};
 use crate::rdb::payload;
 use crate::rdb::scripts::dump_libraries;

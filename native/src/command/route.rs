@@ -5,7 +5,7 @@
 
 use super::execute::{execute_resolved, resolve};
 use super::transaction::execute_transaction_now;
-use super::{Args, CommandResult, KeyList, Keys, Spec, scan, families::sort, split_database};
+use super::{Args, CommandResult, KeyList, Keys, Spec, families::sort, scan, split_database};
 use crate::keyspace::slot::{SLOTS, slot_of};
 use crate::keyspace::{Database, Keyspace, SCAN_CURSOR_BITS};
 use crate::random::Rng;

@@ -4,7 +4,10 @@
 //! position from `expected` to `next`, together with the keys. So a repeated or late request has no effect.
 
 use super::args::{self, int, is_option};
-use super::{Args, CommandResult, Cost, Grows, Keys, Locks, Spec, families::hyperloglog, resolve, split_database, write};
+use super::{
+    Args, CommandResult, Cost, Grows, Keys, Locks, Spec, families::hyperloglog, resolve, split_database,
+    write,
+};
 use crate::keyspace::{Caller, DATABASES, Db, Scope};
 use crate::reply::Reply;
 use crate::resp::{self, Progress};

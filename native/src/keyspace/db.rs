@@ -3,8 +3,8 @@
 //! Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
 
 use super::blocking::ChangedKeys;
-use super::memory::meter::Meter;
 use super::changes::notify::Expired;
+use super::memory::meter::Meter;
 use super::strings::string_encoding;
 use super::{
     Class, Database, Entry, EntryView, Guard, Keyspace, LockedSegments, STRING_BYTES_MAX, Segment, Stripe,

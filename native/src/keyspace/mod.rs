@@ -18,15 +18,14 @@
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
 
-mod table;
-mod memory;
-pub mod changes;
 pub mod blocking;
+pub mod changes;
 mod counters;
 mod cron;
 mod db;
 mod digest;
 mod duplicate;
+mod memory;
 pub mod registry;
 mod replica_state;
 mod scan;
@@ -36,48 +35,49 @@ pub mod slot;
 pub mod snapshot;
 mod statistics;
 mod strings;
+mod table;
 mod time;
 mod upstream;
 
-pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
+pub use changes::notify::{Class, Classes, Listeners};
+pub use changes::watch::Watch;
 pub use db::{Db, Expiry};
-pub use table::entry::{STRING_BYTES_MAX, StringBuilder};
+pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use memory::eviction::OUT_OF_MEMORY;
-pub use table::hasher::KeyHasher;
 pub use memory::meter::{
     Caller, ELEMENT_STEPS, EntryRoom, READ_BYTES_PER_STEP, REPLY_BYTES_MAX, REQUEST_STEPS_MAX,
     WRITTEN_BYTES_PER_STEP,
 };
-pub use changes::notify::{Class, Classes, Listeners};
+pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
+pub use memory::usage::{NO_TOUCH, Usage};
 pub use replica_state::ReplicaState;
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};
-pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
-pub use table::staging::{StagingPlan, StagingTable};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
+pub use table::entry::{STRING_BYTES_MAX, StringBuilder};
+pub use table::hasher::KeyHasher;
+pub use table::staging::{StagingPlan, StagingTable};
 pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
 pub use time::WallOffset;
 pub use upstream::Upstream;
-pub use memory::usage::{NO_TOUCH, Usage};
-pub use changes::watch::Watch;
 
 use crate::clock;
 use crate::lazy_free::drop_lazily;
 use crate::structure::prefetch;
 use crate::value::{CurrentLimits, LimitsRef, Value};
-use memory::access::Tracking;
 use blocking::{BlockedClients, ChangedKeys};
-use table::entry::Entry;
+use memory::access::Tracking;
 use memory::eviction::Pool;
-use table::hasher::CurrentHasher;
 use parking_lot::{Mutex, MutexGuard};
-use table::segment::{SEGMENT_BITS, Segment};
 use smallvec::SmallVec;
 use snapshot::{KeyspaceSnapshot, RemovedEntry};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
+use table::entry::Entry;
+use table::hasher::CurrentHasher;
+use table::segment::{SEGMENT_BITS, Segment};
 use table::stripe::Stripe;
 use time::Clock;
 

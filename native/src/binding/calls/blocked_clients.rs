@@ -1,10 +1,10 @@
 //! The blocked clients of a thread, and its wake-up sockets. They are removed when the thread ends, also if
 //! it is terminated.
 
+use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::exports;
 use crate::binding::runtime::argument::{self, Accept, ArgBuffer, Requests};
 use crate::binding::runtime::env::{Failure, Outcome, blocked_clients};
-use crate::binding::exports;
-use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::js::{array, boolean, integer, number, undefined};
 use crate::command::parse_database;
 use crate::command::route::shard_of;

@@ -3,10 +3,10 @@
 //! Elements are copied to a buffer under the lock of the segment. JavaScript values are created after the
 //! lock is released, because the engine may collect garbage.
 
-use crate::binding::runtime::argument::{Accept, integer};
-use crate::binding::runtime::env::{Failure, Maker, Outcome};
 use crate::binding::calls::fast_path::{Key, read};
 use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::runtime::argument::{Accept, integer};
+use crate::binding::runtime::env::{Failure, Maker, Outcome};
 use crate::binding::runtime::js::{self, Items};
 use crate::command::index_range;
 use crate::heap;

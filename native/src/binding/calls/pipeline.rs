@@ -3,12 +3,12 @@
 //! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
 //! that request, so all errors of the protocol come from one parser.
 
+use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::binding::runtime::argument::{Accept, Requests, append, each_element, number};
 use crate::binding::runtime::env::{Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught};
-use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::js::{self, check_system};
-use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
 use crate::command::{

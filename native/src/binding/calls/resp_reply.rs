@@ -1,10 +1,10 @@
 //! Replies as RESP, for clients of the Redis protocol. They keep the types that JavaScript does not have,
 //! such as status replies. Errors of commands are replies here, not exceptions.
 
-use crate::binding::runtime::argument::{Accept, append, number};
-use crate::binding::runtime::env::{Failure, Outcome, make};
 use crate::binding::calls::generic;
 use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::runtime::argument::{Accept, append, number};
+use crate::binding::runtime::env::{Failure, Outcome, make};
 use crate::binding::runtime::js;
 use crate::reply::Reply;
 use crate::resp::{Progress, Protocol, decode_reply, encode_reply};

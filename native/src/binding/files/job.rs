@@ -4,8 +4,8 @@
 //! The caller polls for the end. Thread-safe functions of Node-API would avoid this, but crash Node.js before
 //! 24.14 when a worker ends.
 
-use crate::binding::runtime::guard::{Refused, finalize, guarded};
 use crate::binding::files::rdb::intact_keyspace;
+use crate::binding::runtime::guard::{Refused, finalize, guarded};
 use napi::bindgen_prelude::Either4;
 use napi_derive::napi;
 use std::io;

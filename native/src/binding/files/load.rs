@@ -1,9 +1,9 @@
 //! Loads RDB files on a background thread.
 
-use crate::binding::runtime::guard::Refused;
 use crate::binding::files::job::{self, Failure, Job, Outcome, Progress, RdbLoaded};
 use crate::binding::files::rdb::{corrupt, intact_keyspace};
 use crate::binding::replica::VERSION;
+use crate::binding::runtime::guard::Refused;
 use crate::keyspace::Keyspace;
 use crate::rdb::{LoadOptions, Loader, Options, Reader};
 use napi::bindgen_prelude::Either4;

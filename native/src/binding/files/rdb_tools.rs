@@ -1,8 +1,8 @@
 //! Tools for RDB files, which receive and return data in chunks. Only the thread that created an object uses
 //! it.
 
-use crate::binding::runtime::guard::finalize;
 use crate::binding::files::rdb::{ERR, Refused, corrupt, field};
+use crate::binding::runtime::guard::finalize;
 use crate::clock;
 use crate::rdb::inspect::BIGGEST_KEYS_MAX;
 use crate::rdb::json::JsonFormat;

@@ -1,9 +1,9 @@
 //! Snapshots that are saved while writes continue. The thread that takes a snapshot owns its object. Other
 //! threads write the file.
 
-use crate::binding::runtime::guard::{finalize, panicked};
 use crate::binding::files::job::{self, Control, Failure, Job, RdbSaved};
 use crate::binding::files::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
+use crate::binding::runtime::guard::{finalize, panicked};
 use crate::keyspace::registry::Registered;
 use crate::priority;
 use crate::rdb::WriteOptions;

@@ -1,8 +1,8 @@
 //! The state of the addon in a thread, and the errors of calls.
 
 use crate::binding::calls::blocked_clients::BlockedClients;
-use crate::binding::runtime::guard::release;
 use crate::binding::replica::replica_close;
+use crate::binding::runtime::guard::release;
 use crate::status::Status;
 use napi_sys::{self as sys, napi_env, napi_ref, napi_value};
 use std::cell::{Cell, RefCell};

@@ -31,7 +31,8 @@ pub const COMMANDS: &[Spec] = &[
     read("bitfield_ro", -2, ONE, Plain, bitfield::bitfield_ro).with("fast"),
 ];
 
-pub(in crate::command) const BAD_OFFSET: Status = Status::Text("ERR bit offset is not an integer or out of range");
+pub(in crate::command) const BAD_OFFSET: Status =
+    Status::Text("ERR bit offset is not an integer or out of range");
 const BAD_BIT: Status = Status::Text("ERR bit is not an integer or out of range");
 
 /// Checks that a bit offset is within the maximum length of a string.

@@ -7,7 +7,9 @@ mod tests;
 
 use crate::command::Cost::Plain;
 use crate::command::numkeys::Pop;
-use crate::command::{Args, CommandResult, Keys, Spec, TWO, args, grow, families::list, write, families::zset};
+use crate::command::{
+    Args, CommandResult, Keys, Spec, TWO, args, families::list, families::zset, grow, write,
+};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;

@@ -3,7 +3,9 @@
 use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::numkeys::{self, Miscount};
 use crate::command::scan::{self, ScanOptions};
-use crate::command::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write};
+use crate::command::{
+    Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write,
+};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -2,7 +2,9 @@
 
 use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::args::{int, is_option};
-use crate::command::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, expiry, grow, families::lcs, read, write};
+use crate::command::{
+    Args, CommandResult, Keys, ONE, REST, Spec, TWO, expiry, families::lcs, grow, read, write,
+};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;

@@ -11,7 +11,9 @@ mod tests;
 
 use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::numkeys::Pop;
-use crate::command::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write};
+use crate::command::{
+    Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write,
+};
 use crate::keyspace::{Class, Db};
 use crate::number::format_double;
 use crate::reply::Reply;

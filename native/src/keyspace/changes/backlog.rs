@@ -206,7 +206,11 @@ impl Backlog {
 
     /// Appends encoded commands, and returns the offset before them. `databases` are those of the first and
     /// the last command.
-    pub(in crate::keyspace) fn append(&self, databases: Option<(Database, Database)>, parts: &[&[u8]]) -> u64 {
+    pub(in crate::keyspace) fn append(
+        &self,
+        databases: Option<(Database, Database)>,
+        parts: &[&[u8]],
+    ) -> u64 {
         let mut stream = self.stream.lock();
         let before = stream.extent.end;
         if !self.is_active() {

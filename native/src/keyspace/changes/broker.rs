@@ -8,8 +8,8 @@ mod inbox;
 
 pub use inbox::Inbox;
 
-use crate::keyspace::blocking::WaiterId;
 use crate::glob;
+use crate::keyspace::blocking::WaiterId;
 use inbox::encode;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};

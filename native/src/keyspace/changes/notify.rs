@@ -2,12 +2,12 @@
 //!
 //! A change is reported while its segment is locked. So the reports of a key have the order of its changes.
 
+use crate::activity::Activity;
 use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::changes::effects::propagate_removal;
 use crate::keyspace::changes::history::{Cause, History};
 use crate::keyspace::{Database, Db, Expiry, Keyspace};
-use crate::activity::Activity;
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
 use std::sync::Arc;

@@ -1,10 +1,12 @@
 //! Eviction by sampling, as in Redis. A pool keeps the best candidates of previous samples.
 
+use crate::keyspace::changes::notify::Expired;
 use crate::keyspace::memory::access::{self, Tracking};
 use crate::keyspace::memory::budget::{Budget, Policy, Pressure};
-use crate::keyspace::changes::notify::Expired;
 use crate::keyspace::snapshot::KeyspaceSnapshot;
-use crate::keyspace::{Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of};
+use crate::keyspace::{
+    Database, DatabaseKey, Entry, Guard, Keyspace, NO_MEMORY, SEGMENTS, Segment, segment_of,
+};
 use crate::random::Rng;
 use crate::{clock, heap, status::Status};
 use std::collections::HashSet;

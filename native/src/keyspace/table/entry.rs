@@ -17,8 +17,8 @@ mod string_builder;
 
 pub use string_builder::StringBuilder;
 
-use crate::keyspace::EntryView;
 use crate::heap;
+use crate::keyspace::EntryView;
 use crate::structure::ascii::is_ascii;
 use crate::structure::chunk_table::Element;
 use crate::structure::prefetch::{self, Hint};

@@ -22,10 +22,10 @@ mod partition;
 mod snapshot;
 
 use crate::keyspace::Entry;
-use crate::keyspace::table::expiry_index::ExpiryIndex;
-use crate::keyspace::table::hasher::KeyHasher;
 use crate::keyspace::changes::notify::{Expired, Notifier};
 use crate::keyspace::snapshot::{RemovedEntry, SegmentState};
+use crate::keyspace::table::expiry_index::ExpiryIndex;
+use crate::keyspace::table::hasher::KeyHasher;
 use crate::structure::chunk_table::ChunkTable;
 use crate::structure::prefetch;
 use crate::value::TYPES;

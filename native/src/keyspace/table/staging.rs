@@ -2,8 +2,8 @@
 //! them without locks. Finally, they are joined.
 
 use crate::keyspace::memory::access::Tracking;
-use crate::keyspace::table::segment::{Partitioning, Segment};
 use crate::keyspace::memory::usage::access_bits;
+use crate::keyspace::table::segment::{Partitioning, Segment};
 use crate::keyspace::{
     Database, Entry, Expiry, KeyHasher, Keyspace, SEGMENTS, StringBuilder, Stripe, Usage, segment_of,
 };

@@ -3,9 +3,9 @@
 //! A key has the same hash and the same lock in every database. So a command can change its database without
 //! other locks, and routing ignores databases. Only database 0 needs memory before its first write.
 
+use crate::keyspace::changes::watch::Watches;
 use crate::keyspace::counters::Counters;
 use crate::keyspace::snapshot::KeyspaceSnapshot;
-use crate::keyspace::changes::watch::Watches;
 use crate::keyspace::{Db, Segment};
 use crate::lazy_free::drop_lazily;
 use std::sync::Arc;

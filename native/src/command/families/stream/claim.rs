@@ -1,9 +1,9 @@
 //! `XCLAIM` and `XAUTOCLAIM`: another consumer takes over pending entries.
 
-use crate::command::args::{self, int, is_option};
-use crate::command::{Args, CommandResult};
 use super::args::{entry_reply, id, id_reply, interval_start, no_key_or_group};
 use super::group::consume;
+use crate::command::args::{self, int, is_option};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;

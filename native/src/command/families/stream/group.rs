@@ -1,10 +1,10 @@
 //! `XGROUP` and `XACK`.
 
+use super::args::{id, id_or_end, ids, no_group};
 use crate::command::Cost::{Builds, Plain};
 use crate::command::args::{int, is_option};
 use crate::command::subcommand::{help, misused};
 use crate::command::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
-use super::args::{id, id_or_end, ids, no_group};
 use crate::keyspace::{Class, Db, GROUP_BYTES, SLOT_BYTES};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;

@@ -1,10 +1,10 @@
 //! `XINFO`.
 
+use super::args::{elapsed_ms, entry_reply, id_reply, no_group};
 use crate::command::Cost::{Plain, Reports};
 use crate::command::args::{int, is_option};
 use crate::command::subcommand::{help, misused};
 use crate::command::{Args, CommandResult, Keys, SECOND, Spec, read};
-use super::args::{elapsed_ms, entry_reply, id_reply, no_group};
 use crate::keyspace::{Db, WallOffset};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -1,8 +1,8 @@
 //! `XPENDING`.
 
+use super::args::{elapsed_ms, id_reply, interval_end, interval_start, no_key_or_group};
 use crate::command::args::{int, is_option};
 use crate::command::{Args, CommandResult};
-use super::args::{elapsed_ms, id_reply, interval_end, interval_start, no_key_or_group};
 use crate::keyspace::{Db, ELEMENT_STEPS};
 use crate::reply::Reply;
 use crate::status::Status;

@@ -1,10 +1,10 @@
 //! `XREAD` and `XREADGROUP`. Both return at once. Callers that want to wait use
 //! [`crate::keyspace::blocking`].
 
-use crate::command::args::{int, is_option};
-use crate::command::{Args, CommandResult, FoundKeys};
 use super::args::{entry_reply, id, id_reply, no_key_or_group};
 use super::group::consume;
+use crate::command::args::{int, is_option};
+use crate::command::{Args, CommandResult, FoundKeys};
 use crate::keyspace::{Db, READ_BYTES_PER_STEP, SLOT_BYTES};
 use crate::reply::Reply;
 use crate::status::Status;
