@@ -8,9 +8,6 @@ export {
   latestBackup,
 } from './backups/files.js';
 export type { BackupOptions } from './backups/schedule.js';
-export type { ClusterMetrics, ShardMetrics } from './cluster/app/metrics.js';
-export type { VersionStatus } from './cluster/members/version-changes.js';
-export type { SnapshotCounts } from './cluster/snapshot/snapshot-statistics.js';
 export { AsyncCommands } from './commands/api/async.js';
 export type { Lock, LockOptions } from './commands/api/lock.js';
 export type { CommandTrace } from './commands/api/meter.js';
@@ -137,6 +134,7 @@ export type {
   Sync,
   Variant,
 } from './commands/variants.js';
+export type { ClusterMetrics, ShardMetrics, SnapshotCounts, VersionStatus } from './engine/cluster-status.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './engine/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 export type { Members, Recovery } from './engine/members.js';

@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import {
   addonLoaders,
+  crowdedFolders,
   importDirections,
+  innerImportDirections,
   nodeApiUses,
   rustImportDirections,
   unguardedExports,
@@ -48,7 +50,21 @@ const RULES: readonly Rule[] = [
     ],
     kept: [
       file('src/raft/log.ts', "import type { Entry } from './types.js';"),
-      file('src/store.ts', "export { x } from './cluster/router.js';"),
+      file('src/store.ts', "export { x } from './engine/router.js';"),
+    ],
+  },
+  {
+    name: 'the code of the application and of the workers stays apart',
+    check: innerImportDirections,
+    broken: [
+      file('src/cluster/app/peer.ts', "import { Sockets } from '../worker/sockets.js';"),
+      file('src/cluster/worker/worker.ts', "import {\n  Peer,\n} from '../app/peer.js';"),
+      file('src/cluster/protocol.ts', "import { Session } from './shard/session.js';"),
+      file('src/cluster/novelty/new.ts', ''),
+    ],
+    kept: [
+      file('src/cluster/protocol.ts', "import type { Session } from './shard/session.js';"),
+      file('src/cluster/worker/worker.ts', "import { Session } from '../shard/session.js';"),
     ],
   },
   {
@@ -193,6 +209,13 @@ describe.each(RULES)('$name', ({ check, broken, kept }) => {
     for (const example of broken) expect(check(example), example.text.slice(0, 60)).not.toEqual([]);
     for (const example of kept) expect(check(example), example.text.slice(0, 60)).toEqual([]);
   });
+});
+
+test('no folder of the product has more than 25 files', () => {
+  expect(crowdedFolders(tree)).toEqual([]);
+  const crowd = Array.from({ length: 26 }, (_, n) => file(`native/src/heap/${n}.rs`, ''));
+  expect(crowdedFolders(crowd)).toHaveLength(1);
+  expect(crowdedFolders(crowd.slice(1))).toEqual([]);
 });
 
 describe('everything is in use', () => {

@@ -1,6 +1,7 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
-import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
+
 import type { PeerInfo } from '../cluster/protocol.js';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { recoverOn, untilDone } from '../engine/members.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
-import type { MemberRequest } from '../cluster/members/member-changes.js';
+import type { MemberRequest } from '../engine/member-requests.js';
 import { withoutCredentials } from '../errors.js';
 import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
 import {

@@ -1,5 +1,5 @@
 /** Combines the status of several peers. */
-import type { VersionStatus } from '../cluster/members/version-changes.js';
+import type { VersionStatus } from '../engine/cluster-status.js';
 import { HoldfastError } from '../errors.js';
 
 /** The state of a shard on a peer. */

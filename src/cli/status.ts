@@ -1,5 +1,5 @@
-import type { MemberReply } from '../cluster/members/member-changes.js';
-import type { VersionStatus } from '../cluster/members/version-changes.js';
+import type { VersionStatus } from '../engine/cluster-status.js';
+import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
 import { connectClient } from '../net/status-client.js';

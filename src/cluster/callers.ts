@@ -2,8 +2,10 @@
  * Lets several threads share the session of a shard: the application and the worker for Redis clients. Each
  * caller numbers its own requests, and the session numbers all of them. This module translates the request ids.
  */
+
+import type { ShardId } from '../engine/router.js';
 import { decodeOutcomes } from './entry-payload.js';
-import type { FromWorker, ShardId, ToShard } from './protocol.js';
+import type { FromWorker, ToShard } from './protocol.js';
 import type { Abandoned } from './shard/session.js';
 
 /** Sends a message to the thread of a caller. */

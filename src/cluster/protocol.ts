@@ -1,6 +1,9 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
+import type { SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import type { ShardId } from '../engine/router.js';
 import type { RespPort } from '../events.js';
 import type { DiskNotice, FsyncMode } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
@@ -11,14 +14,8 @@ import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
-import type { MemberReply, MemberRequest } from './members/member-changes.js';
-import type { VersionStatus } from './members/version-changes.js';
 import type { Abandoned } from './shard/session.js';
-import type { SnapshotCounts } from './snapshot/snapshot-statistics.js';
 import type { ShardTimings } from './timings.js';
-
-/** The number of a shard, starting at 0. */
-export type ShardId = number;
 
 /** From the application's thread to a worker, about one shard. */
 export type ToShard =

@@ -1,5 +1,6 @@
 /** Sends the messages of a shard to other peers, from any thread. */
 
+import type { ShardId } from '../engine/router.js';
 import { encodeFrame, FrameKind } from '../net/codec/frame.js';
 import { encodeMessage } from '../net/codec/message-codec.js';
 import type { PeerRole } from '../net/handshake.js';
@@ -8,7 +9,6 @@ import type { Configuration } from '../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../raft/types.js';
 import { type DigestReport, encodeDigestReport } from './comparison.js';
 import { encodeProposal } from './entry-payload.js';
-import type { ShardId } from './protocol.js';
 
 /** A connected process. */
 export interface ConnectedPeer {

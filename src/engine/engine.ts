@@ -2,10 +2,6 @@
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
-import type { ClusterMetrics } from '../cluster/app/metrics.js';
-import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
-import type { VersionStatus } from '../cluster/members/version-changes.js';
-import type { SnapshotCounts } from '../cluster/snapshot/snapshot-statistics.js';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
@@ -17,7 +13,9 @@ import type { Sources } from '../feeds/sources.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { Role } from '../raft/types.js';
+import type { ClusterMetrics, SnapshotCounts, VersionStatus } from './cluster-status.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
+import type { MemberReply, MemberRequest } from './member-requests.js';
 
 /** The state of a shard on one peer. */
 export interface ShardStatus {

@@ -1,11 +1,11 @@
 /** Loads an RDB file into an open store. Each key becomes a `RESTORE` request to its shard. */
 import { stat } from 'node:fs/promises';
-import type { ShardId } from '../cluster/protocol.js';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import { performance } from '../timers.js';
+import type { ShardId } from './router.js';
 import { shardOfSlot } from './router.js';
 
 /** Size of the pending requests above which reading waits. */

@@ -1,11 +1,11 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
-import type { MemberChange, MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
 import { sleep, timeoutSignal } from '../timers.js';
+import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 
 const ASK_EVERY_MS = 100;
 

@@ -1,6 +1,5 @@
 /** A store without a log. */
 
-import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
@@ -10,6 +9,7 @@ import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
 import { argvOfRequest, loadKeys } from './load.js';
+import type { MemberReply, MemberRequest } from './member-requests.js';
 
 /** No other release reads this data. */
 const VERSION = native.clusterVersions.newest;

@@ -3,10 +3,12 @@
  * same one.
  */
 
-import type { ShardId } from '../cluster/protocol.js';
 import type { Request } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { type Argument, type CommandFact, native } from '../native/addon.js';
+
+/** The number of a shard, starting at 0. */
+export type ShardId = number;
 
 /** Number of hash slots, as in Redis Cluster. */
 export const SLOTS = 16_384;

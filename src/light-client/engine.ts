@@ -2,11 +2,11 @@
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
-import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { type Engine, StoreReads, type StoreStatus } from '../engine/engine.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../engine/load.js';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';

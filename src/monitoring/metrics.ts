@@ -1,7 +1,7 @@
 /** The result of `Store.metrics`, and the parts of it that come from the meters and from the addon. */
 
-import type { ClusterMetrics } from '../cluster/app/metrics.js';
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
+import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine } from '../engine/engine.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';

@@ -1,7 +1,7 @@
 /** Converts metrics to the text format of Prometheus. */
 
-import type { ClusterMetrics, ShardMetrics } from '../cluster/app/metrics.js';
 import { onePerName } from '../cluster/app/store-status.js';
+import type { ClusterMetrics, ShardMetrics } from '../engine/cluster-status.js';
 import type { Histogram } from '../histogram.js';
 import type { ClientMetrics, KeyspaceMetrics, StoreMetrics } from './metrics.js';
 

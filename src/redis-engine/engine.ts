@@ -1,9 +1,9 @@
 /** A store that keeps its data in Redis, Valkey or a Redis Cluster. */
 import type { Duplex } from 'node:stream';
-import type { MemberReply, MemberRequest } from '../cluster/members/member-changes.js';
 import { backOff } from '../commands/backoff.js';
 import type { Executor } from '../commands/executor.js';
 import { type Engine, StoreReads } from '../engine/engine.js';
+import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { HoldfastError } from '../errors.js';
 import type { Sources } from '../feeds/sources.js';
 import { noHandle, openWithin } from '../light-client/engine.js';

@@ -1,8 +1,8 @@
 /** The state of a Redis client, and of the server for commands such as `INFO`. */
 
-import type { MemberReply } from '../cluster/members/member-changes.js';
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { StoreStatus } from '../engine/engine.js';
+import type { MemberReply } from '../engine/member-requests.js';
 import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Discovery } from '../resp-options.js';

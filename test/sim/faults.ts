@@ -1,4 +1,4 @@
-import type { MemberRequest } from '../../src/cluster/members/member-changes.js';
+import type { MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { Death } from './disk.js';

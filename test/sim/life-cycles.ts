@@ -6,7 +6,7 @@
 
 import { joined, type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import { KnownMembers } from '../../src/cluster/members/known-members.js';
-import type { MemberChange, MemberReply, MemberRequest } from '../../src/cluster/members/member-changes.js';
+import type { MemberChange, MemberReply, MemberRequest } from '../../src/engine/member-requests.js';
 import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';

@@ -3,7 +3,7 @@
  * They run each operation of a cluster once, and require that it ends (rule E13).
  */
 import { decodeText } from '../../src/cluster/app/client.js';
-import type { MemberChange } from '../../src/cluster/members/member-changes.js';
+import type { MemberChange } from '../../src/engine/member-requests.js';
 import { DELAY, TIMERS } from '../../src/raft/limits.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';

@@ -10,11 +10,13 @@ const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
   ['raft', 'errors', 'limits', 'kinds', 'histogram'],
   ['native', 'option-checks', 'shortage', 'private-files'],
+  ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds'],
   ['keyspace', 'backups', 'net'],
-  ['resp-options'],
+  ['resp-options', 'redis-client'],
   ['options', 'rdb-tools'],
+  ['engine'],
   ['cluster'],
   ['resp'],
   ['light-client', 'upstream'],
@@ -24,6 +26,20 @@ const LAYERS: readonly (readonly string[])[] = [
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
+/**
+ * The layers inside a folder, with '' for the files directly in it. They restrict only imports that exist at run time,
+ * so a lower layer may name the type of an object that a higher one passes to it. The folders of `resp` that
+ * implement commands call each other, and so are not listed.
+ */
+const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
+  cluster: [[''], ['shard', 'snapshot', 'members'], ['app', 'worker']],
+  net: [['codec'], ['']],
+};
+
+/** The most files in one folder of `src` or `native/src`. A reader can no longer scan a longer list. */
+const FOLDER_FILES_MAX = 25;
+
+const VALUE_IMPORT = /^(?:import|export) (?!type )[^;']*'(\.[^']+)'/gm;
 const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'([^']+)'/g;
 const URL_OF_FILE = /new URL\('(\.[^']+\.js)',\s*import\.meta\.url\)/g;
 
@@ -58,6 +74,32 @@ export function importDirections(file: SourceFile): string[] {
     const isAllowed = target === area || (LAYER_OF.get(target) ?? layer) < layer;
     return isAllowed ? [] : [`${file.path}: ${area} may not import ${target}`];
   });
+}
+
+/** Imports between the subfolders of one folder, such as from the application's thread into the code of a worker. */
+export function innerImportDirections(file: SourceFile): string[] {
+  const layers = isSource(file) ? INNER_LAYERS[areaOf(file.path)] : undefined;
+  if (layers === undefined) return [];
+  const subfolderOf = (path: string): string => posix.dirname(path).split('/')[2] ?? '';
+  const layerOf = (path: string): number => layers.findIndex((names) => names.includes(subfolderOf(path)));
+  if (layerOf(file.path) === -1) return [`${file.path}: ${subfolderOf(file.path)} has no layer`];
+  return specifiers(file.text, VALUE_IMPORT)
+    .map((specifier) => resolved(file, specifier))
+    .filter(
+      (target) => areaOf(target) === areaOf(file.path) && subfolderOf(target) !== subfolderOf(file.path),
+    )
+    .filter((target) => layerOf(target) >= layerOf(file.path))
+    .map((target) => `${file.path} may import only types from ${target}`);
+}
+
+/** Folders of the product with too many files. */
+export function crowdedFolders(files: readonly SourceFile[]): string[] {
+  const counts = new Map<string, number>();
+  for (const { path } of files.filter((file) => /^(native\/)?src\//.test(file.path)))
+    counts.set(posix.dirname(path), (counts.get(posix.dirname(path)) ?? 0) + 1);
+  return [...counts]
+    .filter(([, count]) => count > FOLDER_FILES_MAX)
+    .map(([folder, count]) => `${folder}: ${count} files; divide the folder by its concepts`);
 }
 
 /**
@@ -102,11 +144,11 @@ export function rustImportDirections(file: SourceFile): string[] {
     .map((used) => `${file.path}: ${name} may not use ${used}`);
 }
 
-/** Anything but `keyspace/native.ts` that loads the addon. */
+/** Anything but `native/addon.ts` that loads the addon. */
 export function addonLoaders(file: SourceFile): string[] {
   if (!isSource(file) || file.path === 'src/native/addon.ts') return [];
   const loads = /build\/holdfast|holdfast\.cjs|\.node['"]|process\.dlopen/.test(file.text);
-  return loads ? [`${file.path}: only keyspace/native.ts loads the addon`] : [];
+  return loads ? [`${file.path}: only native/addon.ts loads the addon`] : [];
 }
 
 /** Node-API named outside of the binding. */

@@ -3,13 +3,14 @@
  * them to the worker of the shard, and settles their promises.
  */
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
+import type { ShardId } from '../../engine/router.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import { decodeReply } from '../../resp-codec/reply.js';
 import { queueMicrotask } from '../../timers.js';
 import type { ShardReply } from '../callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from '../entry-payload.js';
-import type { ShardId, ToShard } from '../protocol.js';
+import type { ToShard } from '../protocol.js';
 import type { Abandoned } from '../shard/session.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';

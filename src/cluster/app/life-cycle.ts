@@ -2,10 +2,11 @@
  * What `open()` and `close()` wait for, so that a deployment needs no other signal (rules C12 to C14). Both only ask the
  * shard workers and wait, so the simulator runs the same code.
  */
+
+import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
 import type { Departure } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { LeaveRequest, MemberReply } from '../members/member-changes.js';
 import type { HostStatus, PeerInfo } from '../protocol.js';
 
 const ASK_EVERY_MS = 10;

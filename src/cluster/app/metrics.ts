@@ -1,53 +1,17 @@
 /** The metrics of a store with a log. */
 
+import type { ClusterMetrics, ShardMetrics } from '../../engine/cluster-status.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
-import type { PeerStatus } from '../../events.js';
-import { addDuration, type Histogram, histogramOf, newDurations } from '../../histogram.js';
+import type { ShardId } from '../../engine/router.js';
+import { addDuration, histogramOf, newDurations } from '../../histogram.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
-import type { VersionStatus } from '../members/version-changes.js';
-import type { HostEvent, ShardId } from '../protocol.js';
+import type { HostEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
 import type { Peer } from './peer.js';
 import { peerStatusOf } from './store-status.js';
 
 /** How long the metrics wait for the shard workers. Half of the default time limit of Prometheus. */
 const STATUS_MS = 5_000;
-
-/** The state of a shard on this peer. */
-export interface ShardMetrics extends ShardStatus {
-  /** Number of elections with a winner that this peer has seen after its first leader, including transfers. */
-  readonly elections: number;
-  /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
-  readonly lag: Readonly<Record<string, number>>;
-}
-
-/** The metrics of the log and of the cluster. */
-export interface ClusterMetrics {
-  /** False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. */
-  readonly hasQuorum: boolean;
-  /** Whether the disk has no space for the log. */
-  readonly isDiskFull: boolean;
-  /** All members and the connected replicas. */
-  readonly peers: readonly PeerStatus[];
-  /** Empty before the shards are open, after a fault, and if their threads do not reply within 5 s. */
-  readonly shards: readonly ShardMetrics[];
-  /** The cluster version. Missing if `shards` is empty. */
-  readonly version?: VersionStatus | undefined;
-  /** The greatest possible age of this peer's data in milliseconds. Missing if it is unknown. */
-  readonly stalenessMs?: number | undefined;
-  /** Bytes that wait to be sent to other peers. */
-  readonly sendQueueBytes: number;
-  /** On leaders: the time from the proposal of a log entry until a majority has stored it. */
-  readonly commit: Histogram;
-  /** The time of each sync of written log entries. Empty without `dir`. */
-  readonly fsync: Histogram;
-  /** The time for which a shard was unavailable, as in the event `failover`. */
-  readonly failover: Histogram;
-  /** The time to write a snapshot. */
-  readonly snapshotSave: Histogram;
-  /** The time to load a snapshot, at the start or from a leader. */
-  readonly snapshotLoad: Histogram;
-}
 
 /** Collects the metrics of a peer on the application's thread. */
 export class PeerMetrics {

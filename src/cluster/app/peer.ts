@@ -5,6 +5,8 @@
 
 import { availableParallelism, tmpdir } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { ShardId } from '../../engine/router.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { copyError, HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
@@ -20,7 +22,6 @@ import type { MemberId } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
 import { newId } from '../members/founding.js';
-import type { MemberReply, MemberRequest } from '../members/member-changes.js';
 import type {
   Failure,
   Founded,
@@ -28,7 +29,6 @@ import type {
   HostEvent,
   HostStatus,
   PeerInfo,
-  ShardId,
   SocketsSetup,
   ToShard,
   ToWorker,

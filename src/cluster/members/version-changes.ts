@@ -1,37 +1,15 @@
-/**
- * Raises the cluster version of one shard, on its leader (rule V4). Shard 0 decides, and the other shards follow
- * it. The start of the rollback window is in the log. So the window continues across restarts and new leaders,
- * also without directories.
- */
+import type { VersionStatus } from '../../engine/cluster-status.js';
+import type { MemberReply } from '../../engine/member-requests.js';
+import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { type ClusterVersion, versionOf } from '../../raft/configuration.js';
 import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { encodeTime } from '../entry-payload.js';
-import type { ShardId } from '../protocol.js';
 import type { GroupClock } from '../shard/group-clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { ConnectedPeer, Network } from '../transport.js';
-import type { MemberReply } from './member-changes.js';
-
-/** The cluster version as one peer sees it. See docs/compatibility.md. */
-export interface VersionStatus {
-  /** The version in use. Releases without it cannot join the cluster. */
-  readonly current: number;
-  /** The newest version that this process or a connected one supports. */
-  readonly available: number;
-  /** The peers that prevent the rise to `available`. Empty if this version is in use. */
-  readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
-  /** Unix time in milliseconds at which the rollback window ends. Missing if no window has begun. */
-  readonly rollbackUntilMs?: number;
-}
-
-/** Ends the rollback window. `without`: names of members that need not be connected. */
-export interface UpgradeRequest {
-  readonly action: 'upgrade';
-  readonly without: readonly string[];
-}
 
 /** Dependencies of {@link VersionChanges}. */
 export interface VersionChangesDeps {

@@ -1,6 +1,8 @@
 /** Observes the leaders of one shard, and reports changes as events. It does no I/O. */
+
+import type { ShardId } from '../../engine/router.js';
 import type { MemberId, RaftStatus, Term } from '../../raft/types.js';
-import type { HostEvent, ShardId } from '../protocol.js';
+import type { HostEvent } from '../protocol.js';
 
 /** The host calls {@link Observer.tick} with each maintenance. After a longer gap, this process was suspended. */
 const SUSPENDED_MS = 600;

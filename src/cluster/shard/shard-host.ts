@@ -3,6 +3,8 @@
  *
  *     requests, messages, ticks  ->  Raft  ->  Ready: lease, messages, log, apply, reads
  */
+
+import type { ShardId } from '../../engine/router.js';
 import { type Configuration, votersOf } from '../../raft/configuration.js';
 import type { Raft } from '../../raft/raft.js';
 import type {
@@ -26,7 +28,7 @@ import {
 } from '../comparison.js';
 import { encodeComparison, isComparison, newestTime, timeOf } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
-import type { FromWorker, HostStatus, ShardId } from '../protocol.js';
+import type { FromWorker, HostStatus } from '../protocol.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';

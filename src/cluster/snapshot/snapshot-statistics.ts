@@ -1,17 +1,7 @@
 /** Counts the snapshots that a shard takes. */
-import type { Clock } from '../clock.js';
 
-/** The snapshots of a shard since this peer was opened. */
-export interface SnapshotCounts {
-  /** Number of started snapshots. */
-  readonly count: number;
-  /** Number of failures since the last success. */
-  readonly failures: number;
-  /** Duration of the last snapshot, or -1. */
-  readonly lastMs: number;
-  /** Time since the running snapshot began, or -1. */
-  readonly runningMs: number;
-}
+import type { SnapshotCounts } from '../../engine/cluster-status.js';
+import type { Clock } from '../clock.js';
 
 export class SnapshotStatistics {
   readonly #clock: Clock;

@@ -4,6 +4,8 @@
  * and sessions in AUX fields (rules S1 to S4, X5). Committed entries wait while a snapshot is loaded, but
  * heartbeats and votes continue.
  */
+
+import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
 import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
@@ -22,7 +24,7 @@ import {
 import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import type { Failure, ShardId } from '../protocol.js';
+import type { Failure } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';

@@ -2,6 +2,9 @@
  * Requests about the members, on the thread with the sockets. The leader of shard 0 changes the members. The
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
+
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { FrameKind } from '../../net/codec/frame.js';
@@ -11,8 +14,7 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
-import type { MemberReply, MemberRequest } from '../members/member-changes.js';
-import type { HostStatus, PeerInfo, ShardId, ShardReport } from '../protocol.js';
+import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { readRespPort } from './resp-ports.js';
 import { failureOf } from './shard-worker.js';

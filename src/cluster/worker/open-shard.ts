@@ -1,12 +1,13 @@
 /** Opens a shard of this peer: its log, its Raft core, its host and its snapshots. */
 
+import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
-import type { Failure, FromWorker, ShardId, WorkerSetup } from '../protocol.js';
+import type { Failure, FromWorker, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
 import { ShardHost } from '../shard/shard-host.js';

@@ -4,8 +4,10 @@
  * a shard to a peer that leads at least two fewer. The caller makes the transfers, and passes the time of the
  * lease clock.
  */
+
+import type { ShardId } from '../../engine/router.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
-import type { HostStatus, ShardId } from '../protocol.js';
+import type { HostStatus } from '../protocol.js';
 
 /** A connection must have lasted this long before its peer receives a shard for balance. */
 const SETTLED_MS = 10_000;

@@ -4,13 +4,14 @@
  */
 import { isArrayBuffer } from 'node:util/types';
 import type { MessagePort } from 'node:worker_threads';
+import type { ShardId } from '../../engine/router.js';
 import { limits } from '../../limits.js';
 import { Backlog } from '../../net/backlog.js';
 import type { FrameKind } from '../../net/codec/frame.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
-import type { HostStatus, ShardId, ShardReport } from '../protocol.js';
+import type { HostStatus, ShardReport } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
 /** From the thread with the sockets. */

@@ -3,6 +3,8 @@
  * messages from the application, the peers and the disk.
  */
 
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import { FrameKind } from '../../net/codec/frame.js';
@@ -12,14 +14,12 @@ import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
 import { decodeProposal } from '../entry-payload.js';
 import { heirOf } from '../followers.js';
-import type { MemberReply, MemberRequest } from '../members/member-changes.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
   Failure,
   Founded,
   FromWorker,
   HostStatus,
-  ShardId,
   ShardReport,
   ToShard,
   WorkerSetup,

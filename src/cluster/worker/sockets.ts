@@ -3,6 +3,8 @@
  * shards.
  */
 import type { MessagePort } from 'node:worker_threads';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { ShardId } from '../../engine/router.js';
 import { type HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
@@ -20,14 +22,12 @@ import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/ty
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
-import type { MemberReply, MemberRequest } from '../members/member-changes.js';
 import type { Membership } from '../members/membership.js';
 import { memberOf } from '../members/witness-members.js';
 import type {
   FromData,
   HostStatus,
   PeerInfo,
-  ShardId,
   ShardReport,
   SocketsSetup,
   ToData,

@@ -2,13 +2,14 @@
  * `store.members.recover()`: makes a running peer the only voter of a new cluster, after a majority is lost (section 2.17).
  * It does in memory what `recover.ts` does with the directory of a stopped peer. Runs on the thread with the sockets.
  */
+
+import type { MemberReply } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Member, revisionOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
-import type { MemberReply } from '../members/member-changes.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
 import type { ShardWorker } from './shard-worker.js';

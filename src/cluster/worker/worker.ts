@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
+import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { RespPort, StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
@@ -16,7 +17,6 @@ import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
-import type { MemberReply, MemberRequest } from '../members/member-changes.js';
 import { Membership } from '../members/membership.js';
 import type { FromData, FromWorker, SocketsSetup, ToData, ToWorker, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';

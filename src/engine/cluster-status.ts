@@ -1,0 +1,64 @@
+/** What a store with a log reports about its shards and its cluster. */
+import type { PeerStatus } from '../events.js';
+import type { Histogram } from '../histogram.js';
+import type { ShardStatus } from './engine.js';
+
+/** The cluster version as one peer sees it. See docs/compatibility.md. */
+export interface VersionStatus {
+  /** The version in use. Releases without it cannot join the cluster. */
+  readonly current: number;
+  /** The newest version that this process or a connected one supports. */
+  readonly available: number;
+  /** The peers that prevent the rise to `available`. Empty if this version is in use. */
+  readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
+  /** Unix time in milliseconds at which the rollback window ends. Missing if no window has begun. */
+  readonly rollbackUntilMs?: number;
+}
+
+/** The snapshots of a shard since this peer was opened. */
+export interface SnapshotCounts {
+  /** Number of started snapshots. */
+  readonly count: number;
+  /** Number of failures since the last success. */
+  readonly failures: number;
+  /** Duration of the last snapshot, or -1. */
+  readonly lastMs: number;
+  /** Time since the running snapshot began, or -1. */
+  readonly runningMs: number;
+}
+
+/** The state of a shard on this peer. */
+export interface ShardMetrics extends ShardStatus {
+  /** Number of elections with a winner that this peer has seen after its first leader, including transfers. */
+  readonly elections: number;
+  /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
+  readonly lag: Readonly<Record<string, number>>;
+}
+
+/** The metrics of the log and of the cluster. */
+export interface ClusterMetrics {
+  /** False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. */
+  readonly hasQuorum: boolean;
+  /** Whether the disk has no space for the log. */
+  readonly isDiskFull: boolean;
+  /** All members and the connected replicas. */
+  readonly peers: readonly PeerStatus[];
+  /** Empty before the shards are open, after a fault, and if their threads do not reply within 5 s. */
+  readonly shards: readonly ShardMetrics[];
+  /** The cluster version. Missing if `shards` is empty. */
+  readonly version?: VersionStatus | undefined;
+  /** The greatest possible age of this peer's data in milliseconds. Missing if it is unknown. */
+  readonly stalenessMs?: number | undefined;
+  /** Bytes that wait to be sent to other peers. */
+  readonly sendQueueBytes: number;
+  /** On leaders: the time from the proposal of a log entry until a majority has stored it. */
+  readonly commit: Histogram;
+  /** The time of each sync of written log entries. Empty without `dir`. */
+  readonly fsync: Histogram;
+  /** The time for which a shard was unavailable, as in the event `failover`. */
+  readonly failover: Histogram;
+  /** The time to write a snapshot. */
+  readonly snapshotSave: Histogram;
+  /** The time to load a snapshot, at the start or from a leader. */
+  readonly snapshotLoad: Histogram;
+}
