@@ -1,4 +1,4 @@
-/** Measures how long writes pause during the move to a Redis Cluster, with the commands of `docs/migrate-to-redis.md`. */
+/** Measures how long writes pause during the move to a Redis Cluster, with the commands of `docs/guides/migrate-to-redis.md`. */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { Command } from 'commander';

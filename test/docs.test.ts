@@ -12,7 +12,7 @@ import { type Block, blocksOf, makeProject, ROOT } from './support/markdown.js';
 const DOCS = join(ROOT, 'docs');
 const TIMEOUT_MS = 120_000;
 const IS_WRITING = process.env.HOLDFAST_WRITE_DOCS === '1';
-const pages = readdirSync(DOCS).filter((name) => name.endsWith('.md'));
+const pages = readdirSync(DOCS, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'));
 
 const projects: string[] = [];
 afterAll(() => {
@@ -83,5 +83,5 @@ describe.each(pages)('%s', (name) => {
 });
 
 test('there are pages', () => {
-  expect(pages).toContain('rdb.md');
+  expect(pages).toContain('guides/rdb.md');
 });

@@ -49,7 +49,8 @@ describe('links', () => {
   });
 
   test('that are dead are noticed', () => {
-    const text = '# A b\n[x](#a-b) [x](docs/options.md#timers) [x](#c) [x](nothing.md) [x](LICENSE#x)';
+    const text =
+      '# A b\n[x](#a-b) [x](docs/reference/options.md#timers) [x](#c) [x](nothing.md) [x](LICENSE#x)';
     expect(deadLinks({ path: 'README.md', text })).toEqual(['#c', 'nothing.md', 'LICENSE#x']);
   });
 });
@@ -76,17 +77,18 @@ async function accepted(use: () => unknown): Promise<string[]> {
 
 describe('the documentation lists', () => {
   test.each([
-    ['options of open()', 'docs/options.md', 'open()', { nothing: 1 }],
-    ['timers', 'docs/options.md', 'Timers', { timers: { nothing: 1 } }],
-    ['collection limits', 'docs/options.md', 'Collection limits', { limits: { nothing: 1 } }],
-    ['events', 'docs/errors.md', 'Events', { on: { nothing: () => {} } }],
+    ['options of open()', 'docs/reference/options.md', 'open()', { nothing: 1 }],
+    ['timers', 'docs/reference/options.md', 'Timers', { timers: { nothing: 1 } }],
+    ['collection limits', 'docs/reference/options.md', 'Collection limits', { limits: { nothing: 1 } }],
+    ['events', 'docs/reference/errors.md', 'Events', { on: { nothing: () => {} } }],
   ])('all %s', async (_, path, heading, options: object) => {
     expect(firstColumn(path, heading).sort()).toEqual((await accepted(() => open(options))).sort());
   });
 
   test('all options of a keyspace', async () => {
     const options: object = { nothing: 1 };
-    const section = textOf('docs/options.md').split('## new Keyspace()\n')[1]?.split('\n## ')[0] ?? '';
+    const section =
+      textOf('docs/reference/options.md').split('## new Keyspace()\n')[1]?.split('\n## ')[0] ?? '';
     const names = [...section.matchAll(/`(\w+)`/g)].map(([, name = '']) => name);
     expect(names.sort()).toEqual((await accepted(() => new Keyspace(options))).sort());
   });
@@ -95,18 +97,20 @@ describe('the documentation lists', () => {
     const source = readFileSync(`${ROOT}src/errors.ts`, 'utf8');
     const codes = [...source.matchAll(/^ {2}\| '([A-Z_]+)'$/gm)].map(([, code = '']) => code);
     expect(codes.length).toBeGreaterThan(10);
-    expect(firstColumn('docs/errors.md', 'Error codes').sort()).toEqual(codes.sort());
+    expect(firstColumn('docs/reference/errors.md', 'Error codes').sort()).toEqual(codes.sort());
   });
 
   test('all flags of holdfast serve', () => {
     const serve = program(() => {}).commands.find((command) => command.name() === 'serve');
     const flags = serve?.options.map(({ long }) => long ?? '').filter((flag) => flag !== '--json') ?? [];
     expect(flags.length).toBeGreaterThan(10);
-    expect(flags.filter((flag) => !textOf('docs/command-line.md').includes(`\`${flag}\``))).toEqual([]);
+    expect(flags.filter((flag) => !textOf('docs/reference/command-line.md').includes(`\`${flag}\``))).toEqual(
+      [],
+    );
   });
 
   test('all commands, and no existing command as unsupported', () => {
-    const [supported = '', unsupported = ''] = textOf('docs/commands.md').split(
+    const [supported = '', unsupported = ''] = textOf('docs/reference/commands.md').split(
       '\n## Commands that are not supported\n',
     );
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());

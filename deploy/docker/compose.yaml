@@ -1,4 +1,4 @@
-# Three peers on one machine. See "Docker" in docs/operations.md.
+# Three peers on one machine. See "Docker" in docs/operations/deployment.md.
 name: holdfast
 
 x-environment: &environment

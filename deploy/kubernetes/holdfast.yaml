@@ -1,4 +1,4 @@
-# Three peers. See "Kubernetes" in docs/operations.md. The image sets the ports and the data directory.
+# Three peers. See "Kubernetes" in docs/operations/deployment.md. The image sets the ports and the data directory.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-/** The primary has the store, and the workers are its light clients. See "node:cluster" in docs/operations.md. */
+/** The primary has the store, and the workers are its light clients. See "node:cluster" in docs/operations/deployment.md. */
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

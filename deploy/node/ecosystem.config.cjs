@@ -1,4 +1,4 @@
-/** One store and two workers. See "PM2" in docs/operations.md. */
+/** One store and two workers. See "PM2" in docs/operations/deployment.md. */
 module.exports = {
   apps: [
     {

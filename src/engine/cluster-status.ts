@@ -3,7 +3,7 @@ import type { PeerStatus } from '../events.js';
 import type { Histogram } from '../histogram.js';
 import type { ShardStatus } from './engine.js';
 
-/** The cluster version as one peer sees it. See docs/compatibility.md. */
+/** The cluster version as one peer sees it. See docs/operations/upgrades.md. */
 export interface VersionStatus {
   /** The version in use. Releases without it cannot join the cluster. */
   readonly current: number;

@@ -513,7 +513,7 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
 }
 
 const INSTALLATION =
-  'docs/installation.md in the package lists the platforms and explains how to build from source';
+  'docs/start/installation.md in the package lists the platforms and explains how to build from source';
 
 /** Loads the addon from `build/`, or from the package of this platform. */
 function loadAddon(): Native {

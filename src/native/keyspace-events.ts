@@ -4,7 +4,7 @@
 export interface NotificationOptions {
   /**
    * The events that are published in the channels `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`).
-   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/pubsub.md` lists the letters. Default: none.
+   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/guides/pubsub.md` lists the letters. Default: none.
    *
    * Redis: `notify-keyspace-events`.
    */

@@ -14,7 +14,7 @@ import { freePort } from '../support/ports.js';
 export const WAIT = { timeout: 60_000, interval: 10 };
 
 /** Returns the lines of the `sh` blocks in a section of a page, including its subsections. */
-export function commandsOf(heading: string, page = 'operations.md'): string[] {
+export function commandsOf(heading: string, page = 'operations/deployment.md'): string[] {
   const sections = readFileSync(join(ROOT, 'docs', page), 'utf8').split(/^## /m);
   const section = sections.find((found) => found.startsWith(`${heading}\n`)) ?? '';
   const blocks = blocksOf(section).filter(({ language }) => language === 'sh');

@@ -1,4 +1,4 @@
-/** The commands of `docs/operations.md` for the laptop, in the order of the page. */
+/** The commands of `docs/operations/deployment.md` for the laptop, in the order of the page. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { redisVersion } from '../support/redis.js';

@@ -1,4 +1,4 @@
-/** The program for `node:cluster`, with the commands of `docs/operations.md`. */
+/** The program for `node:cluster`, with the commands of `docs/operations/deployment.md`. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,4 @@
-/** The files of `deploy` and the alert rules against the command line and `docs/operations.md`. */
+/** The files of `deploy` and the alert rules against the command line and `docs/operations/deployment.md`. */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
@@ -9,7 +9,7 @@ const FILES = [
   ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],
   ...['kubernetes/holdfast.yaml', 'kubernetes/recover.yaml', 'node/ecosystem.config.cjs'],
 ].map((path) => `deploy/${path}`);
-const PAGE = 'docs/operations.md';
+const PAGE = 'docs/operations/deployment.md';
 
 const read = (path: string): string => readFileSync(ROOT + path, 'utf8');
 const commands = program(() => {}).commands;
@@ -28,7 +28,7 @@ test.each([...FILES, PAGE])('%s has only variables and flags that exist', (path)
 });
 
 test('each alert has a section, and a link to it', () => {
-  const rules = read('docs/alerts.yml');
+  const rules = read('docs/operations/alerts.yml');
   const alerts = rules.match(/(?<=- alert: )\w+/g) ?? [];
   expect(alerts.length).toBeGreaterThan(10);
   expect(read(PAGE).match(/(?<=^### )Holdfast\w+$/gm)).toEqual(alerts);
@@ -40,6 +40,6 @@ test('the page names only panels that the dashboard has', () => {
   const panels = prose.match(/"[A-Z][\w ]+"/g) ?? [];
   expect(panels.length).toBeGreaterThan(5);
   expect(
-    panels.filter((title) => !read('docs/grafana-dashboard.json').includes(`"title": ${title}`)),
+    panels.filter((title) => !read('docs/operations/grafana-dashboard.json').includes(`"title": ${title}`)),
   ).toEqual([]);
 });

@@ -12,7 +12,7 @@ import { updatePage } from './page.js';
 
 const IS_SHORT = process.env.MODE === 'short';
 const LIBRARIES = [...CLIENTS, ...QUEUES, ...LIMITS, ...CACHES, ...MESSAGES];
-const PAGE = new URL('../../docs/compatibility-redis.md', import.meta.url);
+const PAGE = new URL('../../docs/guides/libraries.md', import.meta.url);
 
 const tests = LIBRARIES.flatMap(({ name, takesIoredis, isMissing, cases }) =>
   (takesIoredis ? [5, 6] : [6]).flatMap((ioredis) => {
@@ -46,7 +46,7 @@ for (const deployment of DEPLOYMENTS.filter(({ isShort }) => isShort || !IS_SHOR
   });
 }
 
-test('docs/compatibility-redis.md lists the tested versions', () => {
+test('docs/guides/libraries.md lists the tested versions', () => {
   const page = updatePage(
     readFileSync(PAGE, 'utf8'),
     LIBRARIES,

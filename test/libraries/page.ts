@@ -1,4 +1,4 @@
-/** Generates the last sections of `docs/compatibility-redis.md`. */
+/** Generates the last sections of `docs/guides/libraries.md`. */
 import { readFileSync } from 'node:fs';
 import type { Library } from './library.js';
 

@@ -1,4 +1,4 @@
-/** The commands of `docs/operations.md` for PM2, with a daemon of its own. */
+/** The commands of `docs/operations/deployment.md` for PM2, with a daemon of its own. */
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { commandsOf, Guide, visit, whileCounting } from '../deploy/guide.js';

@@ -80,7 +80,7 @@ test('a quorum is lost once for all shards, and not by a short election', async 
 
 describe('the text for Prometheus', () => {
   const promtool = (args: string[], input = '') => spawnSync('promtool', args, { input, encoding: 'utf8' });
-  const read = (file: string) => readFileSync(`${ROOT}docs/${file}`, 'utf8');
+  const read = (file: string) => readFileSync(`${ROOT}docs/operations/${file}`, 'utf8');
   let text: string;
 
   beforeAll(async () => {
@@ -172,6 +172,6 @@ describe('the text for Prometheus', () => {
 
   withPromtool('and the alert rules pass promtool', LONG, () => {
     expect(promtool(['check', 'metrics'], text)).toMatchObject({ status: 0, stderr: '' });
-    expect(promtool(['check', 'rules', `${ROOT}docs/alerts.yml`])).toMatchObject({ status: 0 });
+    expect(promtool(['check', 'rules', `${ROOT}docs/operations/alerts.yml`])).toMatchObject({ status: 0 });
   });
 });

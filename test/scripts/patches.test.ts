@@ -1,6 +1,6 @@
 /**
  * One test for each change that Redis has made to its Lua. No audit tool knows these C sources, so the table in
- * docs/scripts.md and this file are the record. The last test keeps the two equal.
+ * docs/guides/scripts.md and this file are the record. The last test keeps the two equal.
  */
 import { readFileSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
@@ -105,7 +105,7 @@ test(REPLACED_WHILE_RUNNING, async () => {
 });
 
 test('the documentation lists the same patches', () => {
-  const page = readFileSync(new URL('../../docs/scripts.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/guides/scripts.md', import.meta.url), 'utf8');
   const table = page.slice(page.indexOf('## Patches of Redis')).match(/^\| [^|]+/gm) ?? [];
   expect(table.slice(1).map((cell) => cell.slice(2).trim())).toEqual([
     ...PATCHES.map(([name]) => name),

@@ -12,7 +12,7 @@ type Patch = readonly [file: string, text: string, replacement: string];
 
 const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.js', 'EVERY_ENTRIES = 1024', 'EVERY_ENTRIES = 16'];
 
-/** One change of each kind in docs/compatibility.md. The cargo feature `next-version` adds the commands. */
+/** One change of each kind in docs/operations/upgrades.md. The cargo feature `next-version` adds the commands. */
 const NEXT_RELEASE: readonly Patch[] = [
   ['native/collection-limits.js', 'const RANGES = {', '$& nextLimit: entries(2),'],
   ['cluster/membership.js', 'versions: this.#deps.versions,', '$& nextField: 1,'],

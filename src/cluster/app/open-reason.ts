@@ -22,7 +22,7 @@ export interface Opening {
   readonly lost: HoldfastError | undefined;
 }
 
-const GUIDE = 'see "Start a new cluster" in docs/failures.md';
+const GUIDE = 'see "Start a new cluster" in docs/operations/failures.md';
 
 /** Returns the members without any connected process of that name. */
 export function missingMembers(peers: readonly PeerInfo[]): PeerInfo[] {
