@@ -44,7 +44,7 @@ const RULES: readonly Rule[] = [
     broken: [
       file('src/raft/log.ts', "import { HoldfastError } from '../errors.js';"),
       file('src/raft/log.ts', "import { readFileSync } from 'node:fs';"),
-      file('src/commands/api/table.ts', "import type { Store } from '../store.js';"),
+      file('src/commands/api/table.ts', "import type { Store } from '../../store.js';"),
       file('src/store.ts', "const { main } = await import('./cli/main.js');"),
       file('src/novelty/new.ts', ''),
     ],
