@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Use one job for each cluster, with a name that begins with "holdfast".
-# operations.md explains what to do about each alert.
+# alerts.md explains what to do about each alert.
 groups:
   - name: holdfast
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Prometheus cannot read the metrics of {{ $labels.instance }}.
-          runbook: docs/operations/deployment.md#holdfastdown
+          runbook: docs/operations/alerts.md#holdfastdown
 
       - alert: HoldfastNoQuorum
         expr: holdfast_quorum == 0 unless holdfast_faulted == 1
@@ -17,21 +17,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: Peer {{ $labels.peer }} is not connected to a working majority, so its calls fail.
-          runbook: docs/operations/deployment.md#holdfastnoquorum
+          runbook: docs/operations/alerts.md#holdfastnoquorum
 
       - alert: HoldfastFaulted
         expr: holdfast_faulted == 1
         labels: { severity: critical }
         annotations:
           summary: Peer {{ $labels.peer }} is faulted and refuses all calls.
-          runbook: docs/operations/deployment.md#holdfastfaulted
+          runbook: docs/operations/alerts.md#holdfastfaulted
 
       - alert: HoldfastDiskFull
         expr: holdfast_disk_full == 1
         labels: { severity: critical }
         annotations:
           summary: Peer {{ $labels.peer }} lacks disk space or file descriptors for its log.
-          runbook: docs/operations/deployment.md#holdfastdiskfull
+          runbook: docs/operations/alerts.md#holdfastdiskfull
 
       - alert: HoldfastMemberDown
         # An isolated peer reports all others as down, so only peers with a quorum count.
@@ -40,14 +40,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Member {{ $labels.remote }} is not connected to all other peers.
-          runbook: docs/operations/deployment.md#holdfastmemberdown
+          runbook: docs/operations/alerts.md#holdfastmemberdown
 
       - alert: HoldfastFrequentElections
         expr: max by (job, shard) (increase(holdfast_shard_elections_total[15m])) > 5
         labels: { severity: warning }
         annotations:
           summary: Shard {{ $labels.shard }} has had more than 5 elections in 15 minutes.
-          runbook: docs/operations/deployment.md#holdfastfrequentelections
+          runbook: docs/operations/alerts.md#holdfastfrequentelections
 
       - alert: HoldfastReplicationLag
         expr: holdfast_staleness_seconds > 5 and holdfast_quorum == 1
@@ -55,7 +55,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} has data that can be {{ $value | humanizeDuration }} old.
-          runbook: docs/operations/deployment.md#holdfastreplicationlag
+          runbook: docs/operations/alerts.md#holdfastreplicationlag
 
       - alert: HoldfastSlowCommits
         expr: histogram_quantile(0.99, rate(holdfast_commit_duration_seconds_bucket[5m])) > 0.25
@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its commits.
-          runbook: docs/operations/deployment.md#holdfastslowcommits
+          runbook: docs/operations/alerts.md#holdfastslowcommits
 
       - alert: HoldfastSlowDisk
         expr: histogram_quantile(0.99, rate(holdfast_fsync_duration_seconds_bucket[5m])) > 0.1
@@ -71,7 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} needs more than {{ $value | humanizeDuration }} for 1 % of its syncs.
-          runbook: docs/operations/deployment.md#holdfastslowdisk
+          runbook: docs/operations/alerts.md#holdfastslowdisk
 
       - alert: HoldfastMemoryHigh
         expr: holdfast_memory_bytes / ignoring (policy) (holdfast_memory_limit_bytes{policy="noeviction"} > 0) > 0.9
@@ -79,14 +79,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} uses {{ $value | humanizePercentage }} of its memory limit, and evicts no keys.
-          runbook: docs/operations/deployment.md#holdfastmemoryhigh
+          runbook: docs/operations/alerts.md#holdfastmemoryhigh
 
       - alert: HoldfastSnapshotFailed
         expr: increase(holdfast_events_total{event="snapshotFailed"}[15m]) > 0
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} could not write a snapshot, so its log grows.
-          runbook: docs/operations/deployment.md#holdfastsnapshotfailed
+          runbook: docs/operations/alerts.md#holdfastsnapshotfailed
 
       - alert: HoldfastBackupOverdue
         expr: time() - holdfast_backup_timestamp_seconds > 2 * holdfast_backup_interval_seconds
@@ -94,14 +94,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} has made no backup for two intervals.
-          runbook: docs/operations/deployment.md#holdfastbackupoverdue
+          runbook: docs/operations/alerts.md#holdfastbackupoverdue
 
       - alert: HoldfastCertificateExpiring
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
           summary: Peer {{ $labels.peer }} has a certificate that expires within 14 days ({{ $labels.path }}).
-          runbook: docs/operations/deployment.md#holdfastcertificateexpiring
+          runbook: docs/operations/alerts.md#holdfastcertificateexpiring
 
       - alert: HoldfastUpgradeUnfinished
         expr: max by (job) (holdfast_cluster_version_available - holdfast_cluster_version) > 0
@@ -109,4 +109,4 @@ groups:
         labels: { severity: info }
         annotations:
           summary: A higher cluster version has been available for 3 days.
-          runbook: docs/operations/deployment.md#holdfastupgradeunfinished
+          runbook: docs/operations/alerts.md#holdfastupgradeunfinished

@@ -1,4 +1,4 @@
-/** The commands of `docs/operations/deployment.md` for the laptop, in the order of the page. */
+/** The commands of `deployment.md` and `recovery.md` in `docs/operations` for the laptop, in their order. */
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
 import { redisVersion } from '../support/redis.js';
@@ -9,8 +9,8 @@ class Laptop extends Guide {
   readonly #commands = new Map<string, string>();
   readonly #running = new Map<string, Terminal>();
 
-  async follow(heading: string): Promise<void> {
-    for (const line of commandsOf(heading)) {
+  async follow(heading: string, page?: string): Promise<void> {
+    for (const line of commandsOf(heading, page)) {
       const served = /^npx holdfast serve --name (\w+)/.exec(line)?.[1];
       if (served !== undefined) {
         this.#commands.set(served, line);
@@ -50,8 +50,7 @@ test.skipIf(redisVersion() === undefined)(
         () => laptop.follow('Rolling upgrade'),
       );
     }
-    await laptop.follow('Lose a peer');
-    await laptop.follow('Backup and restore');
-    await laptop.follow('Disaster recovery');
+    for (const heading of ['Lose a peer', 'Backup and restore', 'Disaster recovery'])
+      await laptop.follow(heading, 'operations/recovery.md');
   },
 );

@@ -1,4 +1,4 @@
-/** The files of `deploy` and the alert rules against the command line and `docs/operations/deployment.md`. */
+/** The files of `deploy` and the alert rules against the command line and the pages of `docs/operations`. */
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
@@ -9,14 +9,15 @@ const FILES = [
   ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],
   ...['kubernetes/holdfast.yaml', 'kubernetes/recover.yaml', 'node/ecosystem.config.cjs'],
 ].map((path) => `deploy/${path}`);
-const PAGE = 'docs/operations/deployment.md';
+const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];
+const ALERTS = 'docs/operations/alerts.md';
 
 const read = (path: string): string => readFileSync(ROOT + path, 'utf8');
 const commands = program(() => {}).commands;
 const optionsOf = (name: string): Command['options'] =>
   commands.find((command) => command.name() === name)?.options ?? [];
 
-test.each([...FILES, PAGE])('%s has only variables and flags that exist', (path) => {
+test.each([...FILES, ...GUIDES, ALERTS])('%s has only variables and flags that exist', (path) => {
   const known = ['HOLDFAST_SECRET', ...optionsOf('serve').map(({ envVar }) => envVar)];
   const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
   const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
@@ -31,12 +32,13 @@ test('each alert has a section, and a link to it', () => {
   const rules = read('docs/operations/alerts.yml');
   const alerts = rules.match(/(?<=- alert: )\w+/g) ?? [];
   expect(alerts.length).toBeGreaterThan(10);
-  expect(read(PAGE).match(/(?<=^### )Holdfast\w+$/gm)).toEqual(alerts);
-  expect(rules.match(/(?<=runbook: ).*/g)).toEqual(alerts.map((name) => `${PAGE}#${name.toLowerCase()}`));
+  expect(read(ALERTS).match(/(?<=^## )Holdfast\w+$/gm)).toEqual(alerts);
+  expect(rules.match(/(?<=runbook: ).*/g)).toEqual(alerts.map((name) => `${ALERTS}#${name.toLowerCase()}`));
 });
 
-test('the page names only panels that the dashboard has', () => {
-  const prose = read(PAGE).replaceAll(/^```.*?^```$/gms, '');
+test('the pages name only panels that the dashboard has', () => {
+  const text = [...GUIDES, ALERTS].map(read).join('\n');
+  const prose = text.replaceAll(/^```.*?^```$/gms, '');
   const panels = prose.match(/"[A-Z][\w ]+"/g) ?? [];
   expect(panels.length).toBeGreaterThan(5);
   expect(
