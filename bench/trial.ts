@@ -65,7 +65,10 @@ const RUNS = 5;
 export function defineTrial<D extends Driver>(definition: TrialDefinition<D>): Trial {
   const { name, about, drivers, runs = RUNS } = definition;
   return {
-    ...{ name, about, drivers, runs },
+    name,
+    about,
+    drivers,
+    runs,
     baseline: drivers[0].name,
     async run(driverName, setting) {
       const driver = drivers.find((one) => one.name === driverName);

@@ -25,7 +25,12 @@ interface Size {
 }
 
 const REAL: Size = {
-  ...{ hashes: 10_000, fields: 10, sortedSets: 10, members: 10_000, counters: 100_000, calls: 500_000 },
+  hashes: 10_000,
+  fields: 10,
+  sortedSets: 10,
+  members: 10_000,
+  counters: 100_000,
+  calls: 500_000,
 };
 const TINY: Size = { hashes: 20, fields: 10, sortedSets: 2, members: 200, counters: 100, calls: 2_000 };
 /** The length of a list between lpush and rpop. */

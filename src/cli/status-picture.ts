@@ -108,7 +108,8 @@ function parseVersion({ shard, role, version }: Json = {}): VersionStatus | unde
   const { current, available, blockedBy, rollbackUntilMs } = version;
   const peers = Array.isArray(blockedBy) ? blockedBy.filter(isObject) : [];
   return {
-    ...{ current: Number(current), available: Number(available) },
+    current: Number(current),
+    available: Number(available),
     blockedBy: peers.map(({ name, reason }) => ({ name: String(name), reason: String(reason) })),
     ...(typeof rollbackUntilMs === 'number' && { rollbackUntilMs }),
   };

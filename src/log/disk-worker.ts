@@ -167,7 +167,12 @@ class ShardHandler {
   #open({ dir, shard, clusterId, versions }: Extract<DiskRequest, { type: 'open' }>): void {
     const reserve = new SpaceReserve(dir);
     const { log, hardState, mark, entries, droppedBytes } = LogFile.open(dir, {
-      ...{ shard, clusterId, versions, segmentBytes, fsync, lock },
+      shard,
+      clusterId,
+      versions,
+      segmentBytes,
+      fsync,
+      lock,
       disk: new WaitingDisk({
         wait: (shortage) =>
           (shortage === 'space' && reserve.release()) || (this.#log !== undefined && waitFor(shortage)),

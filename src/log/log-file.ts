@@ -394,7 +394,12 @@ function newHeader(
 ): Buffer {
   const { hardState, mark, lastIndex } = state;
   return encodeHeader({
-    ...{ shard, clusterId, salt, hardState, mark, lastIndex },
+    shard,
+    clusterId,
+    salt,
+    hardState,
+    mark,
+    lastIndex,
     sequence: before.sequence + 1,
     previousBytes: before.bytes,
     previousCrc: before.crc,

@@ -78,7 +78,12 @@ export function connectDataClient(
   return new Promise((resolve, reject) => {
     const hello = clientHello('data client');
     const options: SocketHandshakeOptions = {
-      ...{ secret, hello, dial: 'data', label, timeoutMs, signal },
+      secret,
+      hello,
+      dial: 'data',
+      label,
+      timeoutMs,
+      signal,
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
       onReady: (connection, _role, peer) => resolve(new Client(connection, peer, label)),

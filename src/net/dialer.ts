@@ -84,7 +84,11 @@ export class Dialer {
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
     const attempt: Connection = performHandshake(socket, {
-      ...{ secret, isSecretOptional: tls?.optional, hello: this.#host.hello(), dial: role, label },
+      secret,
+      isSecretOptional: tls?.optional,
+      hello: this.#host.hello(),
+      dial: role,
+      label,
       timeoutMs: limits.linkHandshakeMs,
       leaveMs: limits.linkCloseMs,
       onHello: (claimed) => {

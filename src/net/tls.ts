@@ -63,7 +63,10 @@ export function connectTo(
   if (tls === undefined) return connect({ host, port, lookup, noDelay: true });
   const { peerName, serverName = host } = tls;
   return connectTls({
-    ...{ host, port, lookup, secureContext: contextOf(tls) },
+    host,
+    port,
+    lookup,
+    secureContext: contextOf(tls),
     // The environment variable NODE_TLS_REJECT_UNAUTHORIZED of the application must not apply.
     rejectUnauthorized: true,
     ...serverNameOf(serverName),

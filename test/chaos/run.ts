@@ -197,7 +197,11 @@ export async function runChaos({
   const count = (kinds: readonly string[], of: readonly { kind: string }[]) =>
     of.filter(({ kind }) => kinds.includes(kind)).length;
   return {
-    ...{ ...kind, machines: machines !== undefined, faults, healMs, violations },
+    ...kind,
+    machines: machines !== undefined,
+    faults,
+    healMs,
+    violations,
     elections: (await termsOf(cluster.peer('a'))) - firstTerms,
     writes: count(['write'], history.seen),
     reads: count(['read', 'leased'], history.seen),

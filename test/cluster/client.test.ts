@@ -35,7 +35,9 @@ describe('a client', () => {
     await turn();
     expect(posted).toEqual([
       {
-        ...{ type: 'requests', shard: 0, count: 2 },
+        type: 'requests',
+        shard: 0,
+        count: 2,
         requests: new Uint8Array([...encoded('SET', 'k', 'v'), ...encoded('GET', 'k')]),
       },
     ]);

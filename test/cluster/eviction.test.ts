@@ -55,7 +55,9 @@ test('refuse the same writes when nothing may be evicted', { timeout: 60_000 }, 
 
 test('keep one limit over several shards', { timeout: 60_000 }, async () => {
   await using cluster = await TestCluster.open({
-    ...{ shards: 3, maxMemory: 3 * MIB, maxMemoryPolicy: 'allkeys-lfu' },
+    shards: 3,
+    maxMemory: 3 * MIB,
+    maxMemoryPolicy: 'allkeys-lfu',
   });
   await write(cluster.store('c'), 0, 40_000);
   await equalDigests(cluster);

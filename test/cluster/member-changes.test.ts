@@ -24,16 +24,16 @@ function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly Mem
   const members = undefined as Network['members'];
   const network = { connected, members, isUp: (id: MemberId) => connected.has(id) };
   const changes = new MemberChanges({
-    ...{
-      shard,
-      self: peerOf(1),
-      peers: [],
-      replaceAfterMs: 1_000,
-      network: network as Partial<Network> as Network,
-    },
+    shard,
+    self: peerOf(1),
+    peers: [],
+    replaceAfterMs: 1_000,
+    network: network as Partial<Network> as Network,
     clock: { now: () => cluster.now } as Clock,
     host: {
-      ...{ leads: true, ready: false, raft: cluster.raft(1) },
+      leads: true,
+      ready: false,
+      raft: cluster.raft(1),
       change: (next) => cluster.do(1, (raft) => raft.change(cluster.now, next)),
       recover: (next) => cluster.do(1, (raft) => raft.recover(cluster.now, next)),
       transfer: (to = 0) => cluster.do(1, (raft) => raft.transfer(cluster.now, to)),

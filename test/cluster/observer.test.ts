@@ -8,7 +8,14 @@ describe('an observer', () => {
     return { events, observer: new Observer(0, (event) => events.push(event)) };
   };
   const status = (role: 'follower' | 'leader', leader: number, term: number) => ({
-    ...{ id: 1, role, leader, term, commit: 0, applied: 0, lastIndex: 0, barrierUntil: 0 },
+    id: 1,
+    role,
+    leader,
+    term,
+    commit: 0,
+    applied: 0,
+    lastIndex: 0,
+    barrierUntil: 0,
   });
 
   it('reports changes of role and leader', () => {

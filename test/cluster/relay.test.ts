@@ -29,7 +29,9 @@ async function openRelay(peers: readonly LinkPeer[]): Promise<RelayNetwork> {
   const setup = { peers, backlog, shards, timers: TIMERS } as unknown as WorkerSetup;
   const [self = expect.fail('no peers')] = peers;
   const sockets: SocketsSetup = {
-    ...{ secret: undefined, listen: self.address, lostData: false },
+    secret: undefined,
+    listen: self.address,
+    lostData: false,
     relays: [{ port: port1, shards: [1] }],
   };
   // Without a founding record, and without `start()`, it only makes the handshakes.

@@ -27,8 +27,11 @@ import { TestClock } from './test-clock.js';
 
 const HEADER_BYTES = 12;
 const TIME: GroupTime = {
-  ...{ groupMs: 1_600_000_000_000, wallMs: 1_600_000_000_000, trustedMs: 1_600_000_000_000 },
-  ...{ addedMs: 0, outagePending: false },
+  groupMs: 1_600_000_000_000,
+  wallMs: 1_600_000_000_000,
+  trustedMs: 1_600_000_000_000,
+  addedMs: 0,
+  outagePending: false,
 };
 
 /** A log on a disk that is as slow as the test requires. */
@@ -102,16 +105,28 @@ const open = (voters: readonly MemberId[], random32 = () => 1) => {
   const nothing = { index: 0, term: 0 };
   const raft = new Raft({
     configuration: configurationOf(voters),
-    ...{ id: 1, timers: TIMERS, random: () => 0.5, now: clock.nowMs, restarted: false, entries: [] },
-    ...{ hardState: { term: 0, vote: 0 }, snapshot: nothing },
+    id: 1,
+    timers: TIMERS,
+    random: () => 0.5,
+    now: clock.nowMs,
+    restarted: false,
+    entries: [],
+    hardState: { term: 0, vote: 0 },
+    snapshot: nothing,
     time: () => encodeTime(1, groupClock.read()),
   });
   const host = new ShardHost({
-    ...{ shard: 0, raft, machine, log, timeoutMs: 10_000, failFast: false },
+    shard: 0,
+    raft,
+    machine,
+    log,
+    timeoutMs: 10_000,
+    failFast: false,
     alarm: new Alarm(clock, () => {}),
     session: new Session(() => ++sessions),
     transport: new ShardTransport(0, network),
-    ...{ clock, groupClock },
+    clock,
+    groupClock,
     post: (message) => posted.push(message),
     freshness: new Float64Array(1),
     sendSnapshot: () => {},
@@ -143,7 +158,13 @@ const time = new Uint8Array(0);
 /** From member 2, the leader of term 1, without `sentAt` and `leased`. */
 const HEARTBEAT = {
   type: 'heartbeat',
-  ...{ from: 2, to: 1, term: 1, commit: 0, readRound: 0, echoAt: 0, time },
+  from: 2,
+  to: 1,
+  term: 1,
+  commit: 0,
+  readRound: 0,
+  echoAt: 0,
+  time,
 } as const;
 
 /** A follower of member 2 in term 1. */

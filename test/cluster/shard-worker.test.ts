@@ -23,20 +23,24 @@ function createWorker(platform: Platform = processPlatform) {
   const [timers, limits] = [TIMERS, checkLimits(undefined)];
   const backlog = backlogBytes();
   const setup: WorkerSetup = {
-    ...{
-      self,
-      runId: 'run',
-      role: 'member',
-      peers: [self],
-      timers,
-      givenTimers: {},
-      limits,
-      shardCount: 1,
-      timeoutMs: 10_000,
-      rollbackWindowMs: 0,
-    },
-    ...{ shards: [{ shard: 0, replica, disk: undefined }], freshness: new Float64Array(1), backlog },
-    ...{ dir: undefined, fsync: 'always', snapshotLogBytes: 1e9, sockets: undefined, relay: undefined },
+    self,
+    runId: 'run',
+    role: 'member',
+    peers: [self],
+    timers,
+    givenTimers: {},
+    limits,
+    shardCount: 1,
+    timeoutMs: 10_000,
+    rollbackWindowMs: 0,
+    shards: [{ shard: 0, replica, disk: undefined }],
+    freshness: new Float64Array(1),
+    backlog,
+    dir: undefined,
+    fsync: 'always',
+    snapshotLogBytes: 1e9,
+    sockets: undefined,
+    relay: undefined,
   };
   const post = (message: FromWorker): void => {
     if (message.type === 'outcomes') client.outcomes(message.outcomes, message.base);

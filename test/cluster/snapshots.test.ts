@@ -81,7 +81,10 @@ const setUp = (overrides: Overrides = {}) => {
   writeFileSync(file, 'the bytes of a snapshot');
   const configuration = { members: [], outgoing: [] };
   const parts: SnapshotsDeps = {
-    ...{ shard: 0, self: 1, logBytesMax: 100, isOutdated: () => false },
+    shard: 0,
+    self: 1,
+    logBytesMax: 100,
+    isOutdated: () => false,
     host: {
       applying: false,
       holdApply: async () => note('hold'),
@@ -181,7 +184,12 @@ const setUp = (overrides: Overrides = {}) => {
   const offer = (transfer: number, index: number, sizeBytes: number, { from = 2, term = 1 } = {}) => {
     const mark = { index, term };
     const frame = encodeSnapshotOffer(0, {
-      ...{ transfer, from, term, mark, sizeBytes, header: new Uint8Array() },
+      transfer,
+      from,
+      term,
+      mark,
+      sizeBytes,
+      header: new Uint8Array(),
     });
     snapshots.frame(from, FrameKind.snapshotOffer, bodyOf(frame));
   };

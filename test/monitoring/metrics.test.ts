@@ -28,8 +28,13 @@ async function checkCalls(store: Store): Promise<void> {
   expect((await store.metrics()).pendingCalls).toBe(1);
   await Promise.all([store.rpush('list', 'x'), popped]);
   expect(await callsOf(store)).toEqual({
-    ...{ 'store set': [1, 0], 'store get': [3, 0], 'store llen': [1, 1], 'store incr': [1, 1] },
-    ...{ 'store exec': [1, 0], 'store blpop': [1, 0], 'store rpush': [1, 0] },
+    'store set': [1, 0],
+    'store get': [3, 0],
+    'store llen': [1, 1],
+    'store incr': [1, 1],
+    'store exec': [1, 0],
+    'store blpop': [1, 0],
+    'store rpush': [1, 0],
   });
   const { commands, errors, pendingCalls } = await store.metrics();
   expect(commands.filter(({ latency }) => latency.sumMs === 0)).toMatchObject([{ command: 'blpop' }]);

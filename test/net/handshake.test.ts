@@ -18,7 +18,9 @@ const acceptor = (secret: string | undefined) =>
 /** Encodes the first frame of a dialer with other fields in its identity. */
 const encodeHello = (fields: object): Buffer =>
   encodeJson(FrameKind.hello, {
-    ...{ role: 'bulk', secret: true, nonce: '0'.repeat(64) },
+    role: 'bulk',
+    secret: true,
+    nonce: '0'.repeat(64),
     hello: { ...helloOf(1), ...fields },
   });
 

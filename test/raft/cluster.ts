@@ -110,7 +110,9 @@ export class Cluster {
       limits: limits ?? {},
       random: () => draws[this.#drawn++ % draws.length] ?? 0.5,
       now: this.now,
-      ...{ leaseReads, unsynced, incomplete },
+      leaseReads,
+      unsynced,
+      incomplete,
       ...disk,
     });
   }

@@ -79,14 +79,18 @@ describe.each(['in memory', 'on a follower'])('statistics %s', (deployment) => {
     await store.get('no');
     const info = await infoOf(remote);
     expect(info).toMatchObject({
-      ...{ cmdstat_set: calls(2, 0, 0), cmdstat_get: calls(4, 2, 0), cmdstat_incr: calls(3, 0, 3) },
-      ...{
-        'cmdstat_client|id': calls(2, 0, 0),
-        cmdstat_exec: calls(1, 0, 0),
-        total_commands_processed: '17',
-      },
-      ...{ errorstat_ERR: 'count=7', errorstat_WRONGTYPE: 'count=2', total_error_replies: '9' },
-      ...{ keyspace_hits: '5', keyspace_misses: '3', maxmemory_human: '1.00G' },
+      cmdstat_set: calls(2, 0, 0),
+      cmdstat_get: calls(4, 2, 0),
+      cmdstat_incr: calls(3, 0, 3),
+      'cmdstat_client|id': calls(2, 0, 0),
+      cmdstat_exec: calls(1, 0, 0),
+      total_commands_processed: '17',
+      errorstat_ERR: 'count=7',
+      errorstat_WRONGTYPE: 'count=2',
+      total_error_replies: '9',
+      keyspace_hits: '5',
+      keyspace_misses: '3',
+      maxmemory_human: '1.00G',
       db0: expect.stringMatching(/^keys=1,expires=1,avg_ttl=(10|9|8)\d{4}$/),
       latency_percentiles_usec_get: expect.stringMatching(/^p50=[\d.]+,p99=[\d.]+,p99.9=[\d.]+$/),
     });

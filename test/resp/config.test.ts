@@ -30,10 +30,14 @@ async function get(...patterns: [string, ...string[]]): Promise<Record<string, s
 describe('CONFIG GET', () => {
   test('returns the options of the store', async () => {
     expect(await get('maxmemory', 'maxmemory-[ps]*')).toEqual({
-      ...{ maxmemory: '50000000', 'maxmemory-policy': 'allkeys-lfu', 'maxmemory-samples': '5' },
+      maxmemory: '50000000',
+      'maxmemory-policy': 'allkeys-lfu',
+      'maxmemory-samples': '5',
     });
     expect(await get('set-max-*', 'list-max-listpack-size')).toEqual({
-      ...{ 'set-max-intset-entries': '7', 'set-max-listpack-entries': '128', 'set-max-listpack-value': '64' },
+      'set-max-intset-entries': '7',
+      'set-max-listpack-entries': '128',
+      'set-max-listpack-value': '64',
       'list-max-listpack-size': '-3',
     });
   });
@@ -58,7 +62,11 @@ describe('CONFIG GET', () => {
 test('CONFIG GET describes the port', async () => {
   const port = String(store.respAddress?.port);
   expect(await get('port', 'tls-port', 'bind', 'unixsocket', 'replicaof')).toEqual({
-    ...{ port, 'tls-port': '0', bind: '127.0.0.1', unixsocket: '', replicaof: '' },
+    port,
+    'tls-port': '0',
+    bind: '127.0.0.1',
+    unixsocket: '',
+    replicaof: '',
   });
   await expect(redis.config('SET', 'port', 1)).rejects.toThrow('immutable');
 });

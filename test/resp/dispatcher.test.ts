@@ -57,14 +57,12 @@ function connection() {
     users: new Users(),
     counters: new SharedCounters(),
     clientSettings: sharedClientSettings(),
-    ...{
-      keyspaces: [],
-      replicaOf: new ReplicaOfSettings(),
-      clients: new Map(),
-      settings: new Map(),
-      port: 0,
-      startedAtMs: 0,
-    },
+    keyspaces: [],
+    replicaOf: new ReplicaOfSettings(),
+    clients: new Map(),
+    settings: new Map(),
+    port: 0,
+    startedAtMs: 0,
   };
   const dispatcher = new Dispatcher(executor, client, { ...around, clientLimits: new ClientLimits(around) });
   const ask = (line: string): Dispatched =>

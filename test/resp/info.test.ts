@@ -40,13 +40,13 @@ test('INFO has the fields that Redis 7.2 has added', async () => {
     .poll(() => infoOf(redis), { timeout: 10_000 })
     .toMatchObject({
       listener0: `name=tcp,bind=127.0.0.1,port=${store.respAddress?.port}`,
-      ...{ total_blocking_keys: '3', total_blocking_keys_on_nokey: '1' },
-      ...{
-        eventloop_cycles: positive,
-        eventloop_duration_sum: positive,
-        eventloop_duration_cmd_sum: positive,
-      },
-      ...{ instantaneous_eventloop_cycles_per_sec: '0', instantaneous_eventloop_duration_usec: '0' },
+      total_blocking_keys: '3',
+      total_blocking_keys_on_nokey: '1',
+      eventloop_cycles: positive,
+      eventloop_duration_sum: positive,
+      eventloop_duration_cmd_sum: positive,
+      instantaneous_eventloop_cycles_per_sec: '0',
+      instantaneous_eventloop_duration_usec: '0',
     });
 });
 

@@ -205,8 +205,10 @@ describe('the announced address', () => {
     const { child, ended } = start(
       ['serve', '--name', 'a', '--peers', `a=${peers.a},b=${peers.b}`, '--resp-port', String(port)],
       {
-        ...{ HOLDFAST_RESP_ANNOUNCE_HOST: 'a.example', HOLDFAST_RESP_ANNOUNCE_PORT: '7000' },
-        ...{ HOLDFAST_RESP_MASTER_NAME: 'shop', HOLDFAST_RESP_CLUSTER: 'yes' },
+        HOLDFAST_RESP_ANNOUNCE_HOST: 'a.example',
+        HOLDFAST_RESP_ANNOUNCE_PORT: '7000',
+        HOLDFAST_RESP_MASTER_NAME: 'shop',
+        HOLDFAST_RESP_CLUSTER: 'yes',
       },
     );
     onTestFinished(async () => void (child.kill('SIGKILL') && (await ended)));

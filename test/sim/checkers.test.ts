@@ -5,7 +5,11 @@ import { ListHistory, linearizable, type Push, type Read } from './checkers/list
 import { Logs } from './checkers/logs.js';
 
 const push = (start: number, end: number): Push => ({
-  ...{ element: '', start, end, outcome: 'unknown', length: 0 },
+  element: '',
+  start,
+  end,
+  outcome: 'unknown',
+  length: 0,
 });
 const read = (start: number, end: number, length: number): Read => ({ start, end, length });
 

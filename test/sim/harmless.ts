@@ -12,11 +12,25 @@ const PAUSE_MS_MAX = TIMERS.electionTimeoutMs - 2 * TIMERS.heartbeatMs;
 
 function drawSwarm(random: Random): Partial<Swarm> {
   return {
-    ...{ peers: random.pick([3, 3, 5]), shards: 1, timers: TIMERS, limits: {}, hasWitness: false },
-    ...{ clients: 1, pendingMax: 1, thinkMs: random.pick([50, 5_000]), valueBytes: 0 },
+    peers: random.pick([3, 3, 5]),
+    shards: 1,
+    timers: TIMERS,
+    limits: {},
+    hasWitness: false,
+    clients: 1,
+    pendingMax: 1,
+    thinkMs: random.pick([50, 5_000]),
+    valueBytes: 0,
     network: {
-      ...{ loss: 0, duplication: 0, delayMs: random.pick([0.2, 1, 3]), bytesPerMs: 100_000, reorder: false },
-      ...{ queueBytesMax: 1e7, reconnectMs: 20, noticeMs: random.pick([5, 4_000]), resets: true },
+      loss: 0,
+      duplication: 0,
+      delayMs: random.pick([0.2, 1, 3]),
+      bytesPerMs: 100_000,
+      reorder: false,
+      queueBytesMax: 1e7,
+      reconnectMs: 20,
+      noticeMs: random.pick([5, 4_000]),
+      resets: true,
     },
     disk: { syncMs: random.pick([1, 10, 50]), bytesPerMs: 100_000 },
   };

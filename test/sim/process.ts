@@ -195,26 +195,29 @@ export class Process {
     const { swarm } = this.#world;
     const self = { name: this.#peer.name, address: `${this.#peer.name}:1` };
     return {
-      ...{
-        self,
-        runId: this.#peer.runId,
-        role: this.#peer.role,
-        peers: [],
-        timers: swarm.timers,
-        givenTimers: {},
-        limits: checkLimits(undefined),
-        shardCount: swarm.shards,
-      },
+      self,
+      runId: this.#peer.runId,
+      role: this.#peer.role,
+      peers: [],
+      timers: swarm.timers,
+      givenTimers: {},
+      limits: checkLimits(undefined),
+      shardCount: swarm.shards,
       shards: this.replicas.map(({ id }, shard) => ({
         shard,
         replica: id,
         disk: this.#disk.connect(this.#peer.disk.log(shard)),
       })),
-      ...{ timeoutMs: TIMEOUT_MS, freshness: this.freshness, fsync: 'always' },
-      ...{ dir: this.#peer.disk.dir, snapshotLogBytes: swarm.snapshotLogBytes },
+      timeoutMs: TIMEOUT_MS,
+      freshness: this.freshness,
+      fsync: 'always',
+      dir: this.#peer.disk.dir,
+      snapshotLogBytes: swarm.snapshotLogBytes,
       failFast: swarm.failFast,
       rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
-      ...{ backlog: backlogBytes(), sockets: undefined, relay: undefined },
+      backlog: backlogBytes(),
+      sockets: undefined,
+      relay: undefined,
     };
   }
 

@@ -104,8 +104,15 @@ describe('a protocol that is broken on purpose', () => {
 
   it('is noticed when clocks leave their bound (TL9)', { timeout: 120_000 }, async () => {
     const swarm: Partial<Swarm> = {
-      ...{ peers: 3, shards: 1, timers: TIMERS, clockSpread: 0.6, clocks: 'outlier', ...light },
-      ...{ faultsMs: 1_000, faultEveryMs: 300, weights: { ...quiet, usurp: 1, heal: 1 } },
+      peers: 3,
+      shards: 1,
+      timers: TIMERS,
+      clockSpread: 0.6,
+      clocks: 'outlier',
+      ...light,
+      faultsMs: 1_000,
+      faultEveryMs: 300,
+      weights: { ...quiet, usurp: 1, heal: 1 },
     };
     const found = await search(1, 100, { swarm });
     expect(found?.failure?.message ?? '').toMatch(/lease exclusivity|fresh \w+ read/);
@@ -114,12 +121,25 @@ describe('a protocol that is broken on purpose', () => {
 
 describe('the outage after a crash', () => {
   const swarm: Partial<Swarm> = {
-    ...{ peers: 3, shards: 1, timers: TIMERS, limits: {}, weights: quiet },
+    peers: 3,
+    shards: 1,
+    timers: TIMERS,
+    limits: {},
+    weights: quiet,
     ...light,
-    ...{ faultEveryMs: 1e9, buggify: 0, apply: { slowChance: 0, slowMs: 0 } },
+    faultEveryMs: 1e9,
+    buggify: 0,
+    apply: { slowChance: 0, slowMs: 0 },
     network: {
-      ...{ loss: 0, duplication: 0, delayMs: 0.3, bytesPerMs: 100_000, reorder: false },
-      ...{ queueBytesMax: 1e7, reconnectMs: 20, noticeMs: 5, resets: true },
+      loss: 0,
+      duplication: 0,
+      delayMs: 0.3,
+      bytesPerMs: 100_000,
+      reorder: false,
+      queueBytesMax: 1e7,
+      reconnectMs: 20,
+      noticeMs: 5,
+      resets: true,
     },
     disk: { syncMs: 1, bytesPerMs: 100_000 },
   };

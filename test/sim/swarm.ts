@@ -151,8 +151,15 @@ function brisk(random: Random) {
   const delayMs = random.pick([0.3, 1, 3]);
   return {
     network: {
-      ...{ loss: 0, duplication: 0, delayMs, bytesPerMs: 100_000, reorder: false },
-      ...{ queueBytesMax: 1e7, reconnectMs: 1, noticeMs: 20, resets },
+      loss: 0,
+      duplication: 0,
+      delayMs,
+      bytesPerMs: 100_000,
+      reorder: false,
+      queueBytesMax: 1e7,
+      reconnectMs: 1,
+      noticeMs: 20,
+      resets,
     },
     disk: { syncMs: random.pick([0.1, 0.5, 2]), bytesPerMs: 100_000 },
     apply: { slowChance: 0, slowMs: 0 },
@@ -254,8 +261,17 @@ const MEMBER_FLAVOURS = {
     faultEveryMs: random.pick([10, 20]),
     buggify: 0.1,
     weights: only({
-      ...{ replace: 10, add: 0.2, remove: 0.2, transfer: 0.3, heal: 4 },
-      ...{ kill: 0.05, powerFailure: 0.03, isolate: 0.1, cutPair: 0.2, oneWay: 0.1, pause: 0.05 },
+      replace: 10,
+      add: 0.2,
+      remove: 0.2,
+      transfer: 0.3,
+      heal: 4,
+      kill: 0.05,
+      powerFailure: 0.03,
+      isolate: 0.1,
+      cutPair: 0.2,
+      oneWay: 0.1,
+      pause: 0.05,
     }),
   }),
   /** No faults, but processes open and close and the members change, all at once. */
@@ -289,7 +305,11 @@ const MEMBER_FLAVOURS = {
     timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
     limits: {},
     peers: random.pick([3, 3, 5]),
-    ...{ clients: 1, thinkMs: random.pick([50, 500]), faultsMs: 4_000, faultEveryMs: 120, buggify: 0.1 },
+    clients: 1,
+    thinkMs: random.pick([50, 500]),
+    faultsMs: 4_000,
+    faultEveryMs: 120,
+    buggify: 0.1,
     rollbackWindowMs: random.pick([0, 200, 800]),
     hasWitness: random.chance(0.3),
     weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
@@ -305,7 +325,9 @@ const MEMBER_FLAVOURS = {
       peers: random.pick([3, 3, 5]),
       network: { ...swarm.network, noticeMs: random.pick([20, 1_000]) },
       snapshotLogBytes: random.pick([3_000, 1e9]),
-      ...{ clients: 1, thinkMs: 50, faultsMs: 1_000 },
+      clients: 1,
+      thinkMs: 50,
+      faultsMs: 1_000,
       faultEveryMs: random.pick([20, 100]),
       buggify: 0,
       weights: only({ remove: 1, add: 1, replace: 1, isolate: 1, heal: 0.5 }),
@@ -316,7 +338,14 @@ const MEMBER_FLAVOURS = {
 /** Like `usurpers`, but the callers of a deposed leader and its followers keep reading while their writes wait. */
 const busyUsurpers = (random: Random): Partial<Swarm> => ({
   ...usurpers(random),
-  ...{ peers: 5, shards: 1, clients: 1, keys: 1, pendingMax: 50, thinkMs: 20, faultsMs: 2_000, buggify: 0 },
+  peers: 5,
+  shards: 1,
+  clients: 1,
+  keys: 1,
+  pendingMax: 50,
+  thinkMs: 20,
+  faultsMs: 2_000,
+  buggify: 0,
 });
 
 /** Clusters with a witness. */
@@ -324,19 +353,25 @@ const WITNESS_FLAVOURS = {
   /** Any schedule, with all kinds of faults. */
   witness: (random: Random): Partial<Swarm> => ({
     ...addHostFaults(drawSwarm(random), random),
-    ...{ hasWitness: true, peers: random.pick([3, 3, 3, 5]) },
+    hasWitness: true,
+    peers: random.pick([3, 3, 3, 5]),
   }),
   /** A copy lags by less or more than the witness keeps, and then the leader fails. */
   witnessStragglers: (random: Random): Partial<Swarm> => ({
     ...FLAVOURS.stragglers(random),
-    ...{ hasWitness: true, peers: 3, shards: 1, faultsMs: 3_000 },
+    hasWitness: true,
+    peers: 3,
+    shards: 1,
+    faultsMs: 3_000,
     timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
     weights: only({ isolate: 2, heal: 3, kill: 1, powerFailure: 0.3, replace: 0.5, tug: 0.5 }),
   }),
   /** Copies and the witness lose their directories and are replaced. */
   witnessReplacements: (random: Random): Partial<Swarm> => ({
     ...MEMBER_FLAVOURS.replacements(random),
-    ...{ hasWitness: true, peers: 3, faultsMs: 4_000 },
+    hasWitness: true,
+    peers: 3,
+    faultsMs: 4_000,
   }),
 } as const;
 const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS, ...WITNESS_FLAVOURS, busyUsurpers, slowNetwork };

@@ -129,7 +129,8 @@ export class World {
       return memberOf({ id: at + 1, name, address: `${name}:1` }, this.roleOf(name));
     });
     return {
-      ...{ clusterId, logId: clusterId },
+      clusterId,
+      logId: clusterId,
       hashSecret: id(),
       limits: {},
       version: 1,

@@ -52,7 +52,8 @@ export class PeerProcess {
   constructor(temporary: string, prefix: readonly string[] = [], release = ROOT) {
     const [execPath = '', ...execArgv] = [...prefix, process.execPath];
     this.#child = fork(join(release, 'test/support/peer-process.mjs'), {
-      ...{ execPath, execArgv },
+      execPath,
+      execArgv,
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       serialization: 'advanced',
       env: { ...process.env, TMPDIR: temporary },

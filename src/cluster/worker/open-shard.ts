@@ -2,6 +2,7 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import type { Configuration } from '../../raft/configuration.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
@@ -10,7 +11,7 @@ import { VersionChanges } from '../members/version-changes.js';
 import type { Failure, FromWorker, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
-import { ShardHost } from '../shard/shard-host.js';
+import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
 import { SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
@@ -70,7 +71,8 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { setup, shard, founding, platform, post, fault, guard } = deps;
   const { clock } = platform;
   const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
-  const { log, hardState, mark, entries } = await recover(deps, dir);
+  const recovered = await recover(deps, dir);
+  const { log, mark, entries } = recovered;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
   const isWitness = setup.role === 'witness';
@@ -81,31 +83,23 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const groupClock = new GroupClock(clock);
   const time = newestTime(entries) ?? state?.time;
   if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
-  const options = {
-    id: deps.self,
-    configuration: state?.configuration ?? firstConfiguration(founding),
-    timers: founding.timers,
-    limits: platform.raft.limits,
-    random: () => clock.random32() / 2 ** 32,
-    time: (): Uint8Array => encodeTime(raft.version, groupClock.read()),
-    now: clock.now(),
-    ...{ hardState, snapshot: mark, entries, isWitness, restarted: deps.restarted },
-    ...{ unsynced: setup.fsync === 'everysec', incomplete: deps.incomplete },
-  };
-  const raft = new TimedRaft(options, platform.raft.rules, timings?.commit);
+  const raft = newRaft(deps, recovered, state?.configuration ?? firstConfiguration(founding), groupClock);
   const transport = new ShardTransport(shard, deps.network);
-  const host = new ShardHost({
-    ...{ shard, raft, machine, log, transport, clock, groupClock },
-    session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
-    ...{ post, guard, alarm: deps.alarm, failFast: setup.failFast ?? false },
-    freshness: setup.freshness,
-    timeoutMs: setup.timeoutMs,
-    sendSnapshot: (to) =>
-      transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to),
-  });
+  const sendSnapshot = (to: MemberId): void =>
+    transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to);
+  const host = newHost(deps, { raft, machine, log, transport, groupClock, sendSnapshot });
   const { members, versions } = newChanges(deps, host, groupClock);
   const parts: WitnessDeps = {
-    ...{ shard, self: deps.self, host, machine, log, store, transport, clock, fault, guard },
+    shard,
+    self: deps.self,
+    host,
+    machine,
+    log,
+    store,
+    transport,
+    clock,
+    fault,
+    guard,
     logBytesMax: setup.snapshotLogBytes,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
@@ -122,6 +116,57 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
       await log.close();
     },
   };
+}
+
+/** Creates the Raft core from the content of the storage. `configuration` is the one at the snapshot. */
+function newRaft(
+  deps: ShardDeps,
+  recovered: Recovered,
+  configuration: Configuration,
+  groupClock: GroupClock,
+): TimedRaft {
+  const { setup, shard, founding, platform } = deps;
+  const { clock } = platform;
+  const { hardState, mark, entries } = recovered;
+  const options = {
+    id: deps.self,
+    configuration,
+    timers: founding.timers,
+    limits: platform.raft.limits,
+    random: () => clock.random32() / 2 ** 32,
+    time: (): Uint8Array => encodeTime(raft.version, groupClock.read()),
+    now: clock.now(),
+    hardState,
+    snapshot: mark,
+    entries,
+    isWitness: setup.role === 'witness',
+    restarted: deps.restarted,
+    unsynced: setup.fsync === 'everysec',
+    incomplete: deps.incomplete,
+  };
+  const raft = new TimedRaft(options, platform.raft.rules, setup.timings?.[shard]?.commit);
+  return raft;
+}
+
+/** Creates the host from the parts of its shard, and from those that all shards of the worker share. */
+function newHost(
+  deps: ShardDeps,
+  parts: Pick<ShardHostDeps, 'raft' | 'machine' | 'log' | 'transport' | 'groupClock' | 'sendSnapshot'>,
+): ShardHost {
+  const { setup, shard, post, guard, alarm } = deps;
+  const { clock } = deps.platform;
+  return new ShardHost({
+    ...parts,
+    shard,
+    clock,
+    session: new Session(() => clock.random32() + (clock.random32() % 2 ** 16) * 2 ** 32),
+    post,
+    guard,
+    alarm,
+    failFast: setup.failFast ?? false,
+    freshness: setup.freshness,
+    timeoutMs: setup.timeoutMs,
+  });
 }
 
 function newChanges(

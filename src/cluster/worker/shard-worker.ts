@@ -85,7 +85,14 @@ export class ShardWorker {
     for (const { shard, replica, disk } of shards) {
       if (this.#stopping) return;
       const opened = await openShard({
-        ...{ shard, replica, disk, founding, self, restarted, isSameBoot, incomplete },
+        shard,
+        replica,
+        disk,
+        founding,
+        self,
+        restarted,
+        isSameBoot,
+        incomplete,
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,

@@ -140,8 +140,16 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const membership = new Membership({
-    ...{ self, role, peers, incarnation, shards, limits, founding: identity?.founding },
-    ...{ lostData: sockets.lostData, runId: setup.runId, peersDigest: digestOf(peers) },
+    self,
+    role,
+    peers,
+    incarnation,
+    shards,
+    limits,
+    founding: identity?.founding,
+    lostData: sockets.lostData,
+    runId: setup.runId,
+    peersDigest: digestOf(peers),
     members: () => network.known.members ?? [],
     versions: native.clusterVersions,
     // The refusal is sent before the fault closes the connections.
@@ -179,8 +187,14 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
       .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs(sockets))));
     begun.catch((error) => worker.fault(failureOf(error)));
   }
+  return threadWithSockets(worker, network);
+}
+
+/** Connects the requests of the application's thread to the worker that owns the sockets and the identity. */
+function threadWithSockets(worker: ShardWorker, network: Sockets): WorkerThread {
   return {
-    ...{ worker, data: (message: ToData) => network.sendData(message) },
+    worker,
+    data: (message: ToData) => network.sendData(message),
     change: (request) => network.service.request(request),
     leave: () => network.leave(),
     setTls: (tls) => network.setTls(tls),

@@ -35,7 +35,11 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
   vote: { lastIndex: 'count', lastTerm: 'count', transfer: 'flag' },
   voteReply: { granted: 'flag', promiseRemaining: 'time' },
   heartbeat: {
-    ...{ commit: 'count', sentAt: 'time', readRound: 'count', leased: 'flag', echoAt: 'time' },
+    commit: 'count',
+    sentAt: 'time',
+    readRound: 'count',
+    leased: 'flag',
+    echoAt: 'time',
     time: 'bytes',
   },
   heartbeatReply: { sentAt: 'time', readRound: 'count', repliedAt: 'time' },

@@ -46,7 +46,11 @@ function fieldsReply(fields: Fields, protocol: ReplyEncoding): string {
 function commonFields(name: string, { host, port, id, up }: typeof UNKNOWN, role: string): Fields {
   const downFlags = role === 'master' ? 's_down,o_down' : 's_down';
   return {
-    ...{ name, ip: host, port, runid: id, flags: up ? role : `${downFlags},${role},disconnected` },
+    name,
+    ip: host,
+    port,
+    runid: id,
+    flags: up ? role : `${downFlags},${role},disconnected`,
     'link-pending-commands': 0,
     'link-refcount': 1,
     'last-ping-sent': 0,

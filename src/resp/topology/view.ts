@@ -88,7 +88,11 @@ function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreSta
   const isUsable = resp !== undefined && resp.isTls === (discovery?.isTls ?? resp.isTls);
   const { applied = 0, commit = 0, leader, followers } = status.shards[0] ?? {};
   return {
-    ...{ name, peerPort, isMember, up, shards: [] },
+    name,
+    peerPort,
+    isMember,
+    up,
+    shards: [],
     ...(isUsable ? parseAddress(resp.address) : { host, port: 0 }),
     id: createHash('sha1').update(name).digest('hex'),
     offset: name === status.name ? applied : name === leader ? commit : (followers?.[name] ?? 0),
