@@ -14,6 +14,7 @@ import {
 import { countWording, hardWording, wordingLimits } from './tidy/language.js';
 import {
   clockReads,
+  headerPointers,
   leftovers,
   longFiles,
   longFunctions,
@@ -22,6 +23,7 @@ import {
   realmChecks,
   registryAddresses,
   replaceableTimers,
+  spreadLiterals,
 } from './tidy/text.js';
 import { readTree, type SourceFile } from './tidy/tree.js';
 
@@ -161,6 +163,28 @@ const RULES: readonly Rule[] = [
       file('test/a.test.ts', `test.${'only'}('x', () => {});`),
     ],
     kept: [file('test/a.test.ts', "test('x', () => {});")],
+  },
+  {
+    name: 'a type carries its own description',
+    check: headerPointers,
+    broken: [
+      file('src/store.ts', '/** See the comment at the top of the file. */'),
+      file('src/store.ts', '/**\n * A queue, as described at the top of this file.\n */'),
+      file('native/src/lib.rs', '    /// The hash function. See the module.'),
+    ],
+    kept: [
+      file('native/src/lib.rs', '/// The version of the module. See [`crate::keyspace`].'),
+      file('src/store.ts', "throw new Error('see the header of the file');"),
+    ],
+  },
+  {
+    name: 'properties are written out',
+    check: spreadLiterals,
+    broken: [
+      file('src/store.ts', 'const options = { id, ...{ host, port } };'),
+      file('test/a.test.ts', 'const options = {\n  ...{\n    host,\n  },\n};'),
+    ],
+    kept: [file('src/store.ts', 'const options = { ...defaults, ...(tls && { tls }) };')],
   },
   {
     name: 'files can be read',

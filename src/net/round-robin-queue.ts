@@ -1,8 +1,3 @@
-/**
- * A queue of frames for one connection, in which the shards take turns. So a shard never waits until all frames
- * of another one are sent (rule G3).
- */
-
 /** A frame, and a function that is called when it is written or lost. */
 export interface QueuedFrame {
   readonly frame: Uint8Array;
@@ -12,7 +7,10 @@ export interface QueuedFrame {
 /** Position of the shard number in a frame. */
 const SHARD_OFFSET = 6;
 
-/** See the comment at the top of the file. */
+/**
+ * A queue of frames for one connection, in which the shards take turns. So a shard never waits until all frames
+ * of another one are sent (rule G3).
+ */
 export class RoundRobinQueue {
   /** The frames of each shard, in the order of their turns. Shards without frames are removed. */
   readonly #shards = new Map<number, QueuedFrame[]>();

@@ -1,4 +1,3 @@
-/** A real Redis and a keyspace, side by side: every request goes to both. */
 import { Keyspace } from 'holdfast';
 import { Redis as Client } from 'ioredis';
 import type { Redis, ServerKind } from '../support/redis.js';
@@ -22,7 +21,11 @@ export interface Answers {
 /** Verdict of equal replies. */
 export const EQUAL = 'equal';
 
-/** See the module. Both are empty at first. */
+/**
+ * A real Redis and a keyspace, side by side: every request goes to both.
+ *
+ * Both are empty at first.
+ */
 export class Pair implements AsyncDisposable {
   readonly #client: Client;
   readonly #server: ServerKind;

@@ -88,6 +88,30 @@ export function leftovers(file: SourceFile): string[] {
   });
 }
 
+/**
+ * Comments that refer to the header of their file instead of describing an item. An editor shows only the comment
+ * of the item, so a reader in another file would learn nothing.
+ */
+export function headerPointers(file: SourceFile): string[] {
+  if (!CODE.test(file.path) || isRule(file.path)) return [];
+  const pointer = /\bsee (the )?(module|(file )?header|comment above)\b|\btop of (the|this) (file|module)\b/i;
+  return linesOf(file).flatMap((line, i) => {
+    const found = /^\s*(\/\/|\/?\*)/.test(line) ? pointer.exec(line) : null;
+    return found === null ? [] : [`${file.path}:${i + 1}: "${found[0]}"; describe the item itself`];
+  });
+}
+
+/**
+ * Object literals that are spread into another literal. They only keep the formatter from giving each property a
+ * line, and so hide the size of a function. A conditional spread starts with a parenthesis, and is allowed.
+ */
+export function spreadLiterals(file: SourceFile): string[] {
+  if (!/\.(ts|mjs)$/.test(file.path) || isRule(file.path)) return [];
+  return linesOf(file).flatMap((line, i) =>
+    /\.\.\.\{/.test(line) ? [`${file.path}:${i + 1}: spreads a literal; write its properties out`] : [],
+  );
+}
+
 /** Files that are too long to be read. */
 export function longFiles(file: SourceFile): string[] {
   if (!CODE.test(file.path)) return [];

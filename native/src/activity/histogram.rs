@@ -3,7 +3,7 @@
 /// Each power of two has 16 buckets, so the error of a percentile is at most 6.25 %.
 const PRECISION_BITS: u32 = 4;
 
-/// See the module. It grows with the longest duration, to less than 1,000 buckets.
+/// Counts durations in logarithmic buckets. It grows with the longest duration, to less than 1,000 buckets.
 #[derive(Debug, Default)]
 pub struct Histogram(Vec<u64>);
 

@@ -1,5 +1,4 @@
-//! What the Redis clients of a store have done in this process: calls, errors, traffic and slow commands.
-//! All threads with clients share these statistics. They are not replicated.
+//! What the Redis clients of a store have done in this process.
 
 mod histogram;
 mod slow;
@@ -152,7 +151,8 @@ pub struct Recorded {
     pub traces: Traces,
 }
 
-/// See the module.
+/// The statistics of a store's Redis clients: calls, errors, traffic and slow commands. All threads with
+/// clients share them under one lock. They are not replicated.
 #[derive(Debug, Default)]
 pub struct Activity(Mutex<Recorded>);
 

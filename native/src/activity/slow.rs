@@ -54,7 +54,7 @@ pub struct Spike {
     pub ms: u64,
 }
 
-/// See the module.
+/// The recent slow commands and latency spikes of this process, as `SLOWLOG` and `LATENCY` report them.
 #[derive(Debug, Default)]
 pub struct SlowCommands {
     /// The settings.

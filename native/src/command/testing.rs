@@ -11,7 +11,8 @@ use std::cell::Cell;
 /// check visits all keys.
 const VERIFIED_REQUESTS: u64 = 200;
 
-/// See the module. The clock starts at one million milliseconds; the seed changes with every request.
+/// A keyspace that executes commands at a time that the test sets. The clock starts at one million
+/// milliseconds, and the seed changes with every request.
 pub struct TestDb {
     /// The keyspace under test.
     pub keyspace: Keyspace,

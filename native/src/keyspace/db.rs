@@ -1,6 +1,4 @@
-//! The interface between commands and a keyspace. A [`Db`] contains the locked segments of a command's keys.
-//!
-//! Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
+//! The interface between commands and a keyspace.
 
 use super::blocking::ChangedKeys;
 use super::changes::notify::Expired;
@@ -34,7 +32,8 @@ pub enum Expiry {
     At(i64),
 }
 
-/// See the module.
+/// A command's access to a keyspace: it holds the locked segments of the command's keys until it is dropped.
+/// Memory accounting, expiry and the removal of empty collections are implemented here for all commands.
 pub struct Db<'k> {
     pub(super) keyspace: &'k Keyspace,
     pub(super) locked: LockedSegments<'k>,

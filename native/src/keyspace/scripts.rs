@@ -15,7 +15,7 @@ const USUAL_SEGMENTS: usize = 32;
 /// A script that has run for this time may well need seconds.
 const LONG_SCRIPT_NS: u64 = 100_000_000;
 
-/// See the module.
+/// The engine that runs the scripts of a keyspace, and the state that those scripts use besides the keys.
 #[derive(Default)]
 pub struct Scripts {
     /// Runs the scripts.

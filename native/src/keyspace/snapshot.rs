@@ -102,7 +102,8 @@ pub enum SnapshotItem<'a> {
 /// A segment that was removed from the table before all of its entries were saved.
 pub struct RemovedSegment(Box<Segment>);
 
-/// The snapshot of one keyspace. See the module.
+/// The state of one keyspace at the time of [`begin`]. Encoder threads take each key exactly once: from the
+/// table if the key is unchanged, and otherwise from the queue in which a writer has stored its pre-image.
 pub struct KeyspaceSnapshot {
     /// The offset of the first command after the snapshot in the stream for Redis replicas.
     pub backlog_offset: u64,

@@ -1,12 +1,12 @@
 //! The state of a keyspace that follows a Redis server. With a log it is replicated, and exact snapshots contain it.
-//!
-//! Only that server changes the keys. So other writes are refused, and no key expires or is evicted.
 
 use super::{Db, Keyspace};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// See the module.
+/// Whether a keyspace follows a Redis server, and its position in the command stream of that server.
+///
+/// Only that server changes the keys. So other writes are refused, and no key expires or is evicted.
 #[derive(Default)]
 pub struct Upstream {
     position: Mutex<Vec<u8>>,

@@ -11,7 +11,8 @@ type Job<T> = Box<dyn FnOnce() -> T + Send>;
 /// As on a main thread, for deep recursion in scripts.
 const STACK_BYTES: usize = 8 << 20;
 
-/// See the module. The thread ends after the last job when this is dropped. Jobs must not panic.
+/// Executes jobs in order on a thread of its own, so that a caller can stop waiting for a slow one. When this
+/// is dropped, the thread ends after the last job. Jobs must not panic.
 pub struct Background<T> {
     jobs: Sender<Job<T>>,
     results: Mutex<Results<T>>,

@@ -1,5 +1,4 @@
-//! The scripts and function libraries of a shard. They are replicated state, like its keys: a log entry with
-//! `EVALSHA` must find the same script on every peer, and after a snapshot.
+//! The stored code of scripts and functions.
 
 use super::source::{Flags, Library, Script, Sha};
 use crate::status::Status;
@@ -11,7 +10,8 @@ const BYTES_MAX: usize = 32 << 20;
 /// The size of a script without its code, or of a function without its texts.
 const ENTRY_BYTES: usize = 256;
 
-/// See the module.
+/// The scripts and function libraries of a shard. They are replicated state, like its keys: a log entry with
+/// `EVALSHA` must find the same script on every peer, and after a snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     scripts: BTreeMap<Sha, Arc<Script>>,

@@ -1,8 +1,4 @@
 //! Runs scripts.
-//!
-//! A script starts in the shared state of the engine, which keeps compiled code. If it exceeds the low limits
-//! of that state, it starts again in a new one (see [`super::meter`]). Its commands do not run twice: the
-//! second run receives their recorded replies.
 
 use super::library::{JsonSettings, Rand48};
 use super::lua::{self, Error, Lua, REGISTRY, State, Value};
@@ -114,7 +110,11 @@ struct Shared {
     live_bytes: usize,
 }
 
-/// See the module.
+/// Runs the scripts and functions of one keyspace.
+///
+/// A script starts in the shared state of the engine, which keeps compiled code. If it exceeds the low limits
+/// of that state, it starts again in a new one (see [`super::meter`]). Its commands do not run twice: the
+/// second run receives their recorded replies.
 #[derive(Default)]
 pub struct Engine {
     /// Created on first use. A thread takes it out for a run, so no thread waits for this lock.

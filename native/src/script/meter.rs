@@ -1,8 +1,4 @@
 //! Counts the work and the memory of a script, and stops it at a limit.
-//!
-//! The memory of a reused Lua state depends on earlier scripts, so peers would reach a limit at different
-//! points. Therefore the shared state has low limits, which scripts cannot observe. A script that exceeds them
-//! starts again in a new state, where all peers count the same.
 
 use crate::status::Status;
 use std::cell::Cell;
@@ -124,7 +120,11 @@ impl Stop {
     }
 }
 
-/// See the module.
+/// The steps and bytes that a Lua state has used, and their limits.
+///
+/// The memory of a reused Lua state depends on earlier scripts, so peers would reach a limit at different
+/// points. Therefore the shared state has low limits, which scripts cannot observe. A script that exceeds them
+/// starts again in a new state, where all peers count the same.
 #[derive(Debug)]
 pub struct Meter {
     limits: Limits,

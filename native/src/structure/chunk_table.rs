@@ -1,13 +1,4 @@
 //! A hash table that mostly reads a single cache line before the entry itself.
-//!
-//! A chunk of 64 bytes contains seven entries of eight bytes, a tag byte for each, and an overflow count. If a
-//! chunk is full, its entries go to a later one, and all chunks that they pass count them. A search ends at a
-//! chunk without overflow. A removal decrements the counts that the insertion has incremented, so no tombstones
-//! are necessary (as in F14). The upper half of the low 32 bits of a hash selects the chunk. The lowest seven
-//! bits are the tag.
-//!
-//! An entry of eight bytes needs 9.1 bytes in a full table, and 10.7 at the maximum load. Every operation is
-//! O(1). The table grows by a half or a third at a time, which moves every entry.
 
 use crate::structure::prefetch;
 use std::mem::MaybeUninit;
@@ -141,7 +132,16 @@ pub trait Element {
     fn prefetch(&self) {}
 }
 
-/// See the module.
+/// A hash table of small entries, in chunks of one cache line.
+///
+/// A chunk of 64 bytes contains seven entries of eight bytes, a tag byte for each, and an overflow count. If a
+/// chunk is full, its entries go to a later one, and all chunks that they pass count them. A search ends at a
+/// chunk without overflow. A removal decrements the counts that the insertion has incremented, so no tombstones
+/// are necessary (as in F14). The upper half of the low 32 bits of a hash selects the chunk. The lowest seven
+/// bits are the tag.
+///
+/// An entry of eight bytes needs 9.1 bytes in a full table, and 10.7 at the maximum load. Every operation is
+/// O(1). The table grows by a half or a third at a time, which moves every entry.
 pub struct ChunkTable<T> {
     chunks: Box<[Chunk<T>]>,
     len: usize,

@@ -1,5 +1,4 @@
-//! A vector that consists of chunks, so that growing moves at most one small chunk. Frozen copies share the
-//! full chunks.
+//! A vector that consists of chunks.
 
 use crate::structure::cow_part::{CowPart, box_bytes, is_last_owner};
 use crate::structure::prefetch;
@@ -14,7 +13,8 @@ const CHUNK: usize = 512;
 /// A processor can load this number of bytes while it continues with other work.
 const FETCHED_BYTES_MAX: usize = 4 * prefetch::LINE_BYTES;
 
-/// See the module.
+/// A vector that grows without long pauses, because growing moves at most one small chunk. Frozen copies
+/// share the full chunks.
 #[derive(Debug)]
 pub struct Chunks<T> {
     /// Full if there are others. Never shared.

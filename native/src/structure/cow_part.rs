@@ -1,15 +1,15 @@
 //! A part of a large structure that frozen copies can share until it changes (copy-on-write).
-//!
-//! Freezing shares all parts, and the first change of a part copies it. A part that was never shared needs no
-//! additional memory. Sharing moves only the header of the content to a reference-counted allocation.
-//!
-//! The live structure counts the memory of shared parts ([`CowPart::box_bytes`]). When it has replaced or
-//! removed a part, the frozen copy counts it ([`is_last_owner`]).
 
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// See the module.
+/// A `T` that is either owned, or shared with frozen copies.
+///
+/// Freezing shares all parts, and the first change of a part copies it. A part that was never shared needs no
+/// additional memory. Sharing moves only the header of the content to a reference-counted allocation.
+///
+/// The live structure counts the memory of shared parts ([`CowPart::box_bytes`]). When it has replaced or
+/// removed a part, the frozen copy counts it ([`is_last_owner`]).
 #[derive(Debug)]
 pub enum CowPart<T> {
     /// Not shared.

@@ -1,9 +1,5 @@
 //! Expiry times of some elements in a sequence, by position. Elements are appended, and a removal moves the
 //! last element to the free position.
-//!
-//! Needs 8 bytes for each position up to the last one with a time, and about 24 bytes for each time from
-//! [`SCANNED_POSITIONS_MAX`] positions on. Reading the earliest time is O(1). A change is O(log n), or a scan
-//! of a few positions.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +12,11 @@ const ORDERED_BYTES: usize = 24;
 /// Means "no time". Not a valid time.
 const NEVER: i64 = i64::MAX;
 
-/// See the module.
+/// The expiry time of each position that has one, with fast access to the earliest.
+///
+/// Needs 8 bytes for each position up to the last one with a time, and about 24 bytes for each time from
+/// [`SCANNED_POSITIONS_MAX`] positions on. Reading the earliest time is O(1). A change is O(log n), or a scan
+/// of a few positions.
 #[derive(Clone, Debug)]
 pub struct Deadlines {
     /// [`NEVER`] for positions without a time. Positions after the end have none.

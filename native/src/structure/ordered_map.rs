@@ -1,8 +1,4 @@
 //! An ordered map for keys that mostly arrive in ascending order. It consists of sorted runs of entries.
-//!
-//! Each run contains up to [`RUN_ENTRIES_MAX`] entries. Runs are full after ascending insertions, and at
-//! least half full otherwise. A search is O(log n), and access to both ends is O(1). An insertion or removal
-//! moves at most one run of entries, and sometimes the pointers to all runs. Frozen copies share the runs.
 
 #[cfg(test)]
 mod tests;
@@ -17,7 +13,11 @@ const RUN_ENTRIES_MIN: usize = RUN_ENTRIES_MAX / 4;
 
 type Run<K, V> = Vec<(K, V)>;
 
-/// See the module. No run is empty.
+/// A map that keeps its entries in the order of their keys, in runs. No run is empty.
+///
+/// Each run contains up to [`RUN_ENTRIES_MAX`] entries. Runs are full after ascending insertions, and at
+/// least half full otherwise. A search is O(log n), and access to both ends is O(1). An insertion or removal
+/// moves at most one run of entries, and sometimes the pointers to all runs. Frozen copies share the runs.
 #[derive(Debug)]
 pub struct OrderedMap<K, V> {
     runs: VecDeque<CowPart<Run<K, V>>>,

@@ -1,8 +1,4 @@
 //! A reference-counted byte string with a handle of one word.
-//!
-//! The allocation starts with the reference count and the length: two bytes for short texts, six for long
-//! ones. This saves eight bytes compared to `Box<[u8]>`. If the count reaches its maximum of 255, further
-//! copies get their own allocation.
 
 use crate::heap;
 use crate::structure::prefetch;
@@ -17,7 +13,11 @@ const LONG_HEAD: usize = SHORT_HEAD + size_of::<u32>();
 /// The marker of a long text, used instead of its length.
 const LONG: u8 = u8::MAX;
 
-/// See the module. The bytes change only while they are not shared.
+/// A byte string that copies can share. The bytes change only while they are not shared.
+///
+/// The allocation starts with the reference count and the length: two bytes for short texts, six for long
+/// ones. This saves eight bytes compared to `Box<[u8]>`. If the count reaches its maximum of 255, further
+/// copies get their own allocation.
 pub struct Text(NonNull<u8>);
 
 // SAFETY: changes need `&mut` and a single reference, and the count is atomic.

@@ -1,15 +1,5 @@
 //! Unchanging copies of large collections. Encoder threads read them without a lock, and they preserve the
 //! old content of a collection that is about to change.
-//!
-//! A frozen copy shares the chunks of the collection. The first change of a chunk (512 entries of a table, or
-//! a node of a list or stream) copies it. The texts of table entries remain shared, so the additional memory
-//! is far below the size of the collection, even if everything changes. New scores in a sorted set need 8
-//! bytes for each member.
-//!
-//! The live collection counts all of its memory, including shared chunks ([`super::Collection::memory`]). The
-//! frozen copy counts the chunks that the live collection has replaced ([`Frozen::memory`]).
-//!
-//! Strings have no chunks. They are copied completely before a change in place.
 
 use super::hash::FrozenHash;
 use super::set::FrozenSet;
@@ -20,7 +10,17 @@ use crate::structure::listpack::Listpack;
 /// Minimum heap memory of a collection that is frozen. Encoding or copying a smaller one is fast enough.
 pub const FREEZE_BYTES_MIN: usize = 64 * 1024;
 
-/// See the module.
+/// The content that a large collection had when it was frozen.
+///
+/// A frozen copy shares the chunks of the collection. The first change of a chunk (512 entries of a table, or
+/// a node of a list or stream) copies it. The texts of table entries remain shared, so the additional memory
+/// is far below the size of the collection, even if everything changes. New scores in a sorted set need 8
+/// bytes for each member.
+///
+/// The live collection counts all of its memory, including shared chunks ([`super::Collection::memory`]). The
+/// frozen copy counts the chunks that the live collection has replaced ([`Frozen::memory`]).
+///
+/// Strings have no chunks. They are copied completely before a change in place.
 #[derive(Debug)]
 pub enum Frozen {
     /// A hash that is a table.

@@ -24,7 +24,10 @@ export interface VersionChangesDeps {
   readonly groupClock: GroupClock;
 }
 
-/** See the comment at the top of the file. */
+/**
+ * Raises the cluster version of one shard (rule V4). The leader of shard 0 begins the rollback window and
+ * decides the rise. The leaders of the other shards follow its committed decision (rule C7).
+ */
 export class VersionChanges {
   readonly #deps: VersionChangesDeps;
 

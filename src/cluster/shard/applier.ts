@@ -1,7 +1,3 @@
-/**
- * Applies the committed entries of one shard in order. The state machine may execute an entry on another
- * thread. Meanwhile the host continues with heartbeats and votes (rule G4), and later entries wait here.
- */
 import type { Entry, LogIndex } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import type { SessionId } from '../entry-payload.js';
@@ -34,7 +30,10 @@ interface Executing {
   slowAtMs: number;
 }
 
-/** See the comment at the top of the file. */
+/**
+ * Applies the committed entries of one shard in order. The state machine may execute an entry on another
+ * thread. Meanwhile the host continues with heartbeats and votes (rule G4), and later entries wait here.
+ */
 export class Applier {
   readonly #options: ApplierOptions;
   #waiting: Entry[] = [];

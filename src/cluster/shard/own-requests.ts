@@ -1,4 +1,3 @@
-/** The writes and read barriers of this process in one shard: sends them to the leader, repeats and ends them. */
 import type { Milliseconds, ReadState } from '../../raft/types.js';
 import { decodeOutcomes } from '../entry-payload.js';
 import { Barriers } from './barriers.js';
@@ -11,7 +10,11 @@ const READ_STALL_MS = 1_000;
 /** How often an idle session reports that it is in use, so that it does not expire. */
 const TOUCH_EVERY_MS = 120_000;
 
-/** See the comment at the top of the file. After each call, the host handles proposals and the output of Raft. */
+/**
+ * The writes and read barriers of this process in one shard: sends them to the leader, repeats and ends them.
+ *
+ * After each call, the host handles proposals and the output of Raft.
+ */
 export class OwnRequests {
   readonly #deps: ShardHostDeps;
   readonly #proposals: Proposals;

@@ -1,9 +1,3 @@
-/**
- * One shard on one peer. Runs on the worker thread of the shard and never blocks.
- *
- *     requests, messages, ticks  ->  Raft  ->  Ready: lease, messages, log, apply, reads
- */
-
 import type { ShardId } from '../../engine/router.js';
 import { type Configuration, votersOf } from '../../raft/configuration.js';
 import type { Raft } from '../../raft/raft.js';
@@ -73,7 +67,11 @@ export interface ShardHostDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** See the comment at the top of the file. */
+/**
+ * One shard on one peer. Runs on the worker thread of the shard and never blocks.
+ *
+ *     requests, messages, ticks  ->  Raft  ->  Ready: lease, messages, log, apply, reads
+ */
 export class ShardHost {
   readonly shard: ShardId;
   readonly raft: Raft;

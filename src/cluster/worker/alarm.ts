@@ -1,14 +1,13 @@
-/**
- * The only timer of the shards of a thread. It sleeps until the earliest time that a shard has asked for, or until
- * the next maintenance. Maintenance covers snapshots, members, versions, and timeouts of a second or more.
- */
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
 /** The time until the next maintenance after a change, and without one. */
 const MAINTENANCE_MS = { changed: 25, idle: 400 } as const;
 
-/** See the comment at the top of the file. */
+/**
+ * The only timer of the shards of a thread. It sleeps until the earliest time that a shard has asked for, or until
+ * the next maintenance. Maintenance covers snapshots, members, versions, and timeouts of a second or more.
+ */
 export class Alarm {
   readonly #clock: Clock;
   readonly #tick: (maintains: boolean) => void;

@@ -1,4 +1,3 @@
-/** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
 import { open, rename, rm } from 'node:fs/promises';
 import type { VersionRange } from '../../log/entry-version.js';
 import { native } from '../../native/addon.js';
@@ -38,7 +37,7 @@ export interface SnapshotIo {
   load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
 }
 
-/** See the comment at the top of the file. */
+/** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
 export interface Platform {
   readonly clock: Clock;
   readonly io: SnapshotIo;

@@ -1,9 +1,3 @@
-/**
- * Exchanges the numbers of subscribers with the other processes, for `PUBLISH` and `PUBSUB`. The numbers of a
- * process end with its connection. Replicas are not connected to each other, so members relay their sum.
- *
- *     body: (u32 own | u32 relayed | u32 length | u8 topic | name)*
- */
 import { protocolError } from '../../errors.js';
 import { type NativeSubscriber, Topic } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
@@ -50,7 +44,12 @@ export function decodeCounts(body: Buffer): Map<Name, Counts> {
   return counts;
 }
 
-/** See the comment at the top of the file. */
+/**
+ * Exchanges the numbers of subscribers with the other processes, for `PUBLISH` and `PUBSUB`. The numbers of a
+ * process end with its connection. Replicas are not connected to each other, so members relay their sum.
+ *
+ *     body: (u32 own | u32 relayed | u32 length | u8 topic | name)*
+ */
 export class SubscriberCounts {
   readonly #network: Pick<Network, 'hasCapacity' | 'send'>;
   readonly #subscriber: NativeSubscriber;

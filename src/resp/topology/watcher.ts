@@ -1,4 +1,3 @@
-/** Keeps the topology of the port's thread up to date, and publishes its changes as Sentinel does. */
 import { native } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -15,7 +14,7 @@ interface Instance {
 
 const placeOf = ({ host, port }: Node): string => `${host} ${port}`;
 
-/** See the comment at the top of the file. */
+/** Keeps the topology of the port's thread up to date, and publishes its changes as Sentinel does. */
 export class TopologyWatcher {
   /** `undefined` before the first {@link refresh}, and after a fault. */
   topology: Topology | undefined;

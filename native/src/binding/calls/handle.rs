@@ -1,6 +1,4 @@
 //! Handles: functions bound to the keyspaces of a store.
-//!
-//! Each function has a reference to its handle as data pointer, so calls need no lookup.
 
 use crate::binding::runtime::env::{CLOSED, FAULTED, Failure, Outcome, check, make, throw};
 use crate::binding::runtime::guard::{Unwound, caught, release};
@@ -27,7 +25,10 @@ pub enum Mode {
     Leased,
 }
 
-/// See the module. Only the thread that created it uses it.
+/// The keyspaces of a store, with the mode in which the functions of this handle access them. Only the thread
+/// that created the handle uses it.
+///
+/// Each function has a reference to its handle as data pointer, so calls need no lookup.
 pub struct Handle {
     /// Empty after `release`.
     shards: RefCell<Vec<Arc<Registered>>>,

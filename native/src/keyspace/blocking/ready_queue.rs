@@ -1,11 +1,11 @@
 //! A queue of items for a thread that has to be woken.
-//!
-//! The caller that adds the first item after a [`ReadyQueue::take`] must wake the thread. No item may remain
-//! without a wake-up: `native/loom` checks all interleavings.
 
 use crate::sync::{AtomicBool, Mutex, Ordering};
 
-/// See the module.
+/// Items that other threads add for one thread, with a flag that prevents needless wake-ups.
+///
+/// The caller that adds the first item after a [`ReadyQueue::take`] must wake the thread. No item may remain
+/// without a wake-up: `native/loom` checks all interleavings.
 #[derive(Debug)]
 pub struct ReadyQueue<T> {
     /// Items with their times, in order of arrival.

@@ -1,7 +1,4 @@
 //! The replication backlog: the newest bytes of the command stream for Redis replicas.
-//!
-//! All shards of a store append to the same backlog. It is inactive until a replica attaches. Writers never
-//! wait for a replica: if its next byte was dropped, it has to start again with a snapshot.
 
 use crate::keyspace::Database;
 use crate::keyspace::changes::broker::Inbox;
@@ -88,7 +85,11 @@ impl Stream {
     }
 }
 
-/// See the module.
+/// A bounded buffer with the end of the command stream, from which each Redis replica reads at its own
+/// offset.
+///
+/// All shards of a store append to the same backlog. It is inactive until a replica attaches. Writers never
+/// wait for a replica: if its next byte was dropped, it has to start again with a snapshot.
 #[derive(Debug)]
 pub struct Backlog {
     is_active: AtomicBool,

@@ -1,8 +1,4 @@
 //! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
-//!
-//! Each peer delivers a message to its own subscribers when it applies the `PUBLISH`. The broker knows only the
-//! number of subscribers on other peers. These numbers differ between peers, so a script of the log uses those
-//! that its request contains.
 
 mod inbox;
 
@@ -166,7 +162,11 @@ impl Table {
     }
 }
 
-/// See the module.
+/// Delivers published messages and invalidated keys to the subscribers in this process.
+///
+/// Each peer delivers a message to its own subscribers when it applies the `PUBLISH`. The broker knows only the
+/// number of subscribers on other peers. These numbers differ between peers, so a script of the log uses those
+/// that its request contains.
 #[derive(Debug, Default)]
 pub struct Broker {
     table: Mutex<Table>,

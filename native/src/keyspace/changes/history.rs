@@ -1,11 +1,4 @@
 //! The names of recently changed keys, in the order of their changes, for `store.changes`.
-//!
-//! A replica records them for the entries in its log, and so again when it replays the log after a restart. Other
-//! keyspaces start to record with their first reader.
-//!
-//! All peers record the same writes, so a [`Stamp`] identifies a write everywhere. But each peer removes expired
-//! keys at its own time. A reader from another process therefore receives the expired keys since its last sweep
-//! again. A sweep is a complete search for expired keys.
 
 mod reader;
 
@@ -118,7 +111,14 @@ impl Records {
     }
 }
 
-/// See the module.
+/// The recent changes of one keyspace, which each feed reads from its own position.
+///
+/// A replica records them for the entries in its log, and so again when it replays the log after a restart. Other
+/// keyspaces start to record with their first reader.
+///
+/// All peers record the same writes, so a [`Stamp`] identifies a write everywhere. But each peer removes expired
+/// keys at its own time. A reader from another process therefore receives the expired keys since its last sweep
+/// again. A sweep is a complete search for expired keys.
 #[derive(Debug)]
 pub struct History {
     records: Mutex<Records>,

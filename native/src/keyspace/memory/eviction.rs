@@ -1,4 +1,4 @@
-//! Eviction by sampling, as in Redis. A pool keeps the best candidates of previous samples.
+//! Eviction by sampling, as in Redis.
 
 use crate::keyspace::changes::notify::Expired;
 use crate::keyspace::memory::access::{self, Tracking};
@@ -35,7 +35,8 @@ struct Candidate {
     key: DatabaseKey,
 }
 
-/// See the module.
+/// The best candidates for eviction from previous samples. With them, small samples still find good keys to
+/// evict.
 #[derive(Debug)]
 pub(in crate::keyspace) struct Pool {
     /// In ascending order of scores.

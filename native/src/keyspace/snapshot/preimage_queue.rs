@@ -1,18 +1,4 @@
 //! The queue of pre-images between writers and encoder threads.
-//!
-//! The capacity is 1/40 of the data, and at least 4 MiB. If the queue is more than half full, a writer that
-//! added to it waits after its command, for at most 1 ms. It holds no lock then. So the rates of writes and
-//! evictions adapt to the encoders. A writer waits for at most half of its time, because an event loop runs
-//! many commands in one turn. Above 125 %, it waits after every command. The pre-images of a single command
-//! always fit.
-//!
-//! A thread that applies a log waits for at most a fifth of its time, because other peers need its
-//! heartbeats. If the disk of the snapshot is stuck, the pre-images can therefore grow to the size of all
-//! changed data.
-//!
-//! The size of the queue does not include memory that frozen collections and shared strings keep alive. So
-//! encoders take these first. Pre-images do not count for `maxMemory`, because a save must not cause
-//! evictions.
 
 use super::shared_string::SharedString;
 use super::{FrozenEntry, KeyspaceSnapshot, Record, RemovedSegment, SnapshotItem, visit_entry};
@@ -144,7 +130,21 @@ impl Queues {
     }
 }
 
-/// See the module.
+/// The old values that writers have stored, until an encoder takes them.
+///
+/// The capacity is 1/40 of the data, and at least 4 MiB. If the queue is more than half full, a writer that
+/// added to it waits after its command, for at most 1 ms. It holds no lock then. So the rates of writes and
+/// evictions adapt to the encoders. A writer waits for at most half of its time, because an event loop runs
+/// many commands in one turn. Above 125 %, it waits after every command. The pre-images of a single command
+/// always fit.
+///
+/// A thread that applies a log waits for at most a fifth of its time, because other peers need its
+/// heartbeats. If the disk of the snapshot is stuck, the pre-images can therefore grow to the size of all
+/// changed data.
+///
+/// The size of the queue does not include memory that frozen collections and shared strings keep alive. So
+/// encoders take these first. Pre-images do not count for `maxMemory`, because a save must not cause
+/// evictions.
 pub(super) struct PreimageQueue {
     queues: Mutex<Queues>,
     has_capacity: Condvar,

@@ -1,10 +1,4 @@
 //! A long string that a snapshot reads without a copy under the segment lock.
-//!
-//! An encoder copies the string in slices, and releases the lock in between. A writer first copies the pages
-//! that it changes. If the entry is removed from the table, it moves to the shared string. If `RENAME` moves
-//! the entry, the string stays shared under the new key.
-//!
-//! Lock order: the segment, then [`SharedString::state`].
 
 use crate::keyspace::Entry;
 use parking_lot::Mutex;
@@ -24,7 +18,13 @@ pub fn is_long(entry: &Entry) -> bool {
     entry.bytes().is_some_and(|bytes| bytes.len() >= LONG_BYTES_MIN)
 }
 
-/// See the module.
+/// The content that a long string had at the start of the snapshot, while the string stays in the table.
+///
+/// An encoder copies the string in slices, and releases the lock in between. A writer first copies the pages
+/// that it changes. If the entry is removed from the table, it moves to the shared string. If `RENAME` moves
+/// the entry, the string stays shared under the new key.
+///
+/// Lock order: the segment, then [`SharedString::state`].
 pub struct SharedString {
     /// The key at the start of the snapshot.
     pub key: Box<[u8]>,

@@ -5,7 +5,8 @@ use crate::structure::ordered_map::OrderedMap;
 /// Time of the expiry in Unix milliseconds, and hash of the key.
 pub type Expiration = (i64, u64);
 
-/// See the module. A pair needs 16 bytes after ascending insertions, and about 24 bytes otherwise.
+/// Pairs of expiry time and key hash in ascending order, so that due keys are found without a scan. A pair
+/// needs 16 bytes after ascending insertions, and about 24 bytes otherwise.
 #[derive(Debug, Default)]
 pub struct ExpiryIndex(OrderedMap<Expiration, ()>);
 

@@ -1,14 +1,4 @@
 //! The hash function for keys.
-//!
-//! Clients often choose keys, for example URLs or user names. With a known hash function, an attacker could
-//! create many keys with the same hash. Each access to one of them would compare all of them under a segment
-//! lock. So the function uses secrets. A secret seed is not enough, because some keys collide for all seeds.
-//!
-//! The peers of a cluster derive the secrets from a shared one in the founding record. So a SCAN cursor stays
-//! valid after a failover, and peers can compare digests of segments. The other keyspaces of a process share
-//! secrets that are chosen at its start.
-//!
-//! Clients that can use SCAN can learn something about the hashes. They could do harm in simpler ways.
 
 use parking_lot::Mutex;
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
@@ -41,7 +31,17 @@ fn secrets([seed, others]: [u64; 2]) -> RapidSecrets {
     }
 }
 
-/// The hash function of a keyspace. See the module.
+/// The hash function of a keyspace, with its secrets.
+///
+/// Clients often choose keys, for example URLs or user names. With a known hash function, an attacker could
+/// create many keys with the same hash. Each access to one of them would compare all of them under a segment
+/// lock. So the function uses secrets. A secret seed is not enough, because some keys collide for all seeds.
+///
+/// The peers of a cluster derive the secrets from a shared one in the founding record. So a SCAN cursor stays
+/// valid after a failover, and peers can compare digests of segments. The other keyspaces of a process share
+/// secrets that are chosen at its start.
+///
+/// Clients that can use SCAN can learn something about the hashes. They could do harm in simpler ways.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyHasher(&'static RapidSecrets);
 

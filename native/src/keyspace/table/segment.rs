@@ -59,7 +59,8 @@ fn has_due_field(hasher: KeyHasher, at: i64, hash: u64) -> impl Fn(&Entry) -> bo
     move |entry| entry.next_due_field() == Some(at) && hasher.hash(entry.key()) == hash
 }
 
-/// See the module. The first fields share a cache line with the lock, because every lookup needs them.
+/// The keys of one range of hashes: a directory of pages, and the indexes of their expiries. The first fields
+/// share a cache line with the lock, because every lookup needs them.
 #[repr(C)]
 pub struct Segment {
     /// Number of bits of the hash that select the directory element. No page has a larger depth.

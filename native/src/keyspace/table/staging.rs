@@ -1,5 +1,4 @@
-//! Staging tables contain loaded keys before they replace the content of a keyspace. Each thread fills one of
-//! them without locks. Finally, they are joined.
+//! Staging tables contain loaded keys before they replace the content of a keyspace.
 
 use crate::keyspace::memory::access::Tracking;
 use crate::keyspace::memory::usage::access_bits;
@@ -81,7 +80,8 @@ impl StagingPlan {
     }
 }
 
-/// See the module.
+/// The loaded keys of one partition. One thread at a time fills the table, so it needs no locks. At the end
+/// of the load, the tables of all partitions are joined.
 pub struct StagingTable {
     plan: StagingPlan,
     part: usize,

@@ -1,5 +1,4 @@
-//! A long string that arrives in pieces. It is built in its final allocation, and its compressed form is
-//! never complete in memory.
+//! Loads long strings piece by piece.
 
 use super::batch::Key;
 use crate::keyspace::{STRING_BYTES_MAX, StagingTable, StringBuilder};
@@ -7,7 +6,8 @@ use crate::rdb::cursor::Cursor;
 use crate::rdb::format;
 use crate::rdb::lzf::{self, Inflater, Output};
 
-/// See the module.
+/// A long string that arrives in pieces. It is built in its final allocation, and its compressed form is
+/// never complete in memory.
 #[derive(Debug)]
 pub struct LongString {
     builder: StringBuilder,

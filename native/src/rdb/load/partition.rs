@@ -21,7 +21,8 @@ pub struct Counts {
     pub empty: u64,
 }
 
-/// See the module.
+/// Decodes the values of one partition of a load, and adds them to its [`StagingTable`]. It keeps only the
+/// first error.
 #[derive(Debug)]
 pub struct PartitionBuilder {
     reader: Reader,

@@ -1,15 +1,4 @@
 //! The worker threads that build values, and their queues.
-//!
-//! The reader only finds the end of each value. The hash of the key selects a partition, and the encoded
-//! value goes to the queue of this partition. So duplicates of a key meet in one partition, in the order of
-//! the file, and partitions need no locks between them.
-//!
-//! There are more partitions than threads. Each thread repeatedly takes a batch from the longest queue of a
-//! free partition. The reader's thread does the same when the queues are full. This keeps all processors
-//! busy, even if the partitions have different sizes. Small files need no other thread.
-//!
-//! The number and the size of batches are limited. A larger value continues in the next batch. After an
-//! error, the remaining batches are still processed, so the result is always the first error in the file.
 
 use super::batch::{Batch, Key};
 use super::partition::{Counts, PartitionBuilder};
@@ -177,7 +166,18 @@ impl Drop for PanicGuard<'_> {
     }
 }
 
-/// See the module.
+/// Distributes the encoded values of a file over the partitions, and runs the threads that build them.
+///
+/// The reader only finds the end of each value. The hash of the key selects a partition, and the encoded
+/// value goes to the queue of this partition. So duplicates of a key meet in one partition, in the order of
+/// the file, and partitions need no locks between them.
+///
+/// There are more partitions than threads. Each thread repeatedly takes a batch from the longest queue of a
+/// free partition. The reader's thread does the same when the queues are full. This keeps all processors
+/// busy, even if the partitions have different sizes. Small files need no other thread.
+///
+/// The number and the size of batches are limited. A larger value continues in the next batch. After an
+/// error, the remaining batches are still processed, so the result is always the first error in the file.
 pub struct WorkerPool {
     plan: StagingPlan,
     shared: Arc<Shared>,

@@ -109,7 +109,7 @@ impl OutputBuffer<'_> {
 /// Both pointers are valid for [`BLOCK`] bytes, which do not overlap.
 #[inline(always)]
 unsafe fn copy_block(from: *const u8, to: *mut u8) {
-    // SAFETY: see above.
+    // SAFETY: the caller guarantees that both blocks are valid and do not overlap.
     unsafe { std::ptr::copy_nonoverlapping(from, to, BLOCK) }
 }
 

@@ -123,7 +123,8 @@ struct Output {
     ended: bool,
 }
 
-/// See the module.
+/// An RDB file in the making. Any number of threads encode chunks with [`Snapshot::encode`], and
+/// [`Snapshot::read`] returns them as the bytes of the file.
 pub struct Snapshot<S: Source> {
     sources: Vec<(S, Arc<KeyspaceSnapshot>)>,
     /// The database that the head selects, if no other has keys.

@@ -1,8 +1,4 @@
 //! A step of a scan over one or several maps.
-//!
-//! A cursor is a position in the order of hashes. The hash of a key is constant for the lifetime of the
-//! process. Therefore a scan visits each entry that exists during the whole scan at least once. This also
-//! applies to entries that were removed and inserted again, or moved between the maps.
 
 use super::positions::rank_of;
 use super::{Entry, IndexMap};
@@ -17,7 +13,11 @@ struct Found {
     at: u32,
 }
 
-/// See the module.
+/// Collects the entries that one step of a scan returns, and the cursor of the next step.
+///
+/// A cursor is a position in the order of hashes. The hash of a key is constant for the lifetime of the
+/// process. Therefore a scan visits each entry that exists during the whole scan at least once. This also
+/// applies to entries that were removed and inserted again, or moved between the maps.
 pub struct Page {
     from: u64,
     count: usize,

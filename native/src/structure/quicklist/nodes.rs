@@ -1,4 +1,4 @@
-//! The nodes of a list. A single node is stored in place, several in a deque. Frozen copies share the nodes.
+//! The nodes of a list.
 
 use crate::structure::cow_part::{CowPart, is_last_owner};
 use crate::structure::listpack::Listpack;
@@ -9,7 +9,8 @@ use std::slice;
 /// A node. Sharing does not change its size.
 pub(super) type Node = CowPart<Listpack>;
 
-/// See the module. The number of nodes determines the variant.
+/// The sequence of a list's nodes. A single node is stored in place, and several in a deque, so the number of
+/// nodes determines the variant. Frozen copies share the nodes.
 #[derive(Debug)]
 pub(super) enum Nodes {
     /// The only node. An empty node means an empty list.

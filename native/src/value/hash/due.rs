@@ -59,7 +59,8 @@ impl HashValue {
     }
 
     /// Removes at most `limit` fields that expire at or before `now_ms`. A table also hides the remaining
-    /// ones. Returns the number of removed fields. See the module.
+    /// ones, so that no command sees them until a later call removes them. Returns the number of removed
+    /// fields.
     pub fn remove_due(&mut self, now_ms: i64, limit: usize) -> usize {
         match &mut self.encoding {
             Encoding::Plain(_) => 0,

@@ -1,11 +1,4 @@
 //! Fields of a table that have an expiry, or had one in the past.
-//!
-//! They are in an index map, and a B+ tree sorts them by expiry time and name. Expired fields are therefore a
-//! prefix of the tree. Hiding them changes only the length of this prefix, in O(log n). Hidden fields are
-//! removed later in small steps, or all together if few other fields remain.
-//!
-//! A field needs 8 bytes for its expiry time, and about 18 for the tree. `get` is O(1). Inserting, removing,
-//! changing an expiry and `nth` are O(log n).
 
 use crate::lazy_free::drop_lazily;
 use crate::structure::index_map::{Entry as _, FrozenEntries, IndexMap, Page, Pair};
@@ -50,7 +43,14 @@ impl Members for Pairs {
     }
 }
 
-/// See the module.
+/// The fields of a large hash that have or had an expiry, with access by name and by time.
+///
+/// They are in an index map, and a B+ tree sorts them by expiry time and name. Expired fields are therefore a
+/// prefix of the tree. Hiding them changes only the length of this prefix, in O(log n). Hidden fields are
+/// removed later in small steps, or all together if few other fields remain.
+///
+/// A field needs 8 bytes for its expiry time, and about 18 for the tree. `get` is O(1). Inserting, removing,
+/// changing an expiry and `nth` are O(log n).
 #[derive(Debug)]
 pub(super) struct Expiring {
     pairs: Pairs,

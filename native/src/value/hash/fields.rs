@@ -1,7 +1,4 @@
 //! Fields with values in insertion order, without expiries.
-//!
-//! A small hash is a listpack of alternating fields and values, and a larger one is an index map. It never
-//! returns to a listpack. In both, a removal moves the last field to the free position.
 
 use super::expiring;
 use crate::structure::chunks;
@@ -67,7 +64,10 @@ fn has_duplicate_field(pack: &Listpack) -> bool {
     false
 }
 
-/// See the module.
+/// The fields and values of a hash, in the encoding that suits their number and size.
+///
+/// A small hash is a listpack of alternating fields and values, and a larger one is an index map. It never
+/// returns to a listpack. In both, a removal moves the last field to the free position.
 #[derive(Debug)]
 pub(super) enum Fields {
     Packed(Listpack),

@@ -1,10 +1,4 @@
 //! A node of a stream: consecutive entries in a listpack, in the format of RDB files.
-//!
-//! A node begins with `live deleted names name… 0`. An entry consists of `flags ms seq`, its fields, and the
-//! number of its elements for reading backwards. Times and sequence numbers are relative to the id of the
-//! first entry, the master id. An entry with the same field names as the first contains only values. Others
-//! contain `count field value…`. Deleted entries are marked by a flag, and remain until the whole node is
-//! removed.
 
 use super::StreamId;
 use crate::structure::cow_part::{CowPart, is_last_owner};
@@ -15,7 +9,13 @@ use crate::value::Element;
 const DELETED: i64 = 1;
 const SAME_NAMES: i64 = 2;
 
-/// See the module. Frozen streams share their nodes.
+/// Consecutive entries of a stream in one listpack. Frozen streams share their nodes.
+///
+/// A node begins with `live deleted names name… 0`. An entry consists of `flags ms seq`, its fields, and the
+/// number of its elements for reading backwards. Times and sequence numbers are relative to the id of the
+/// first entry, the master id. An entry with the same field names as the first contains only values. Others
+/// contain `count field value…`. Deleted entries are marked by a flag, and remain until the whole node is
+/// removed.
 #[derive(Debug)]
 pub struct Node(CowPart<Listpack>);
 

@@ -1,4 +1,4 @@
-//! Builds a sorted set from members in any order. They are sorted once at the end.
+//! Builds a sorted set from many members at once.
 
 use super::packed::Packed;
 use super::scores::Scores;
@@ -6,7 +6,8 @@ use super::{Encoding, LimitsRef, Tree, ZSetValue};
 use crate::structure::order_tree::{Entry, Members, OrderTree, Slot};
 use std::cmp::Ordering;
 
-/// See the module. The result has the same encoding as a [`ZSetValue`] with the same members.
+/// Collects members in any order, and sorts them once at the end. The result has the same encoding as a
+/// [`ZSetValue`] with the same members.
 #[derive(Debug)]
 pub struct ZSetBuilder {
     scores: Box<Scores>,

@@ -1,10 +1,11 @@
-//! An unchanging copy of a large sorted set. It is unordered, and sorted when it is read.
+//! An unchanging copy of a large sorted set.
 
 use crate::structure::chunks::FrozenChunks;
 use crate::structure::index_map::{Entry as _, FrozenEntries, Member};
 use crate::value::Element;
 
-/// See the module.
+/// The members and scores that a large sorted set had when it was frozen. They are unordered, and sorted when
+/// they are read.
 #[derive(Debug)]
 pub struct FrozenZSet {
     /// Members by slot.

@@ -1,13 +1,13 @@
-//! Small sorted sets: a listpack of alternating members and scores, in order.
-//!
-//! Integer scores are stored as integers, others as their shortest decimal text.
+//! The encoding of small sorted sets.
 
 use super::{Bounds, Element};
 use crate::structure::listpack::{self, Listpack, Position};
 use std::io::Write;
 use std::ops::Range;
 
-/// See the module.
+/// A listpack of alternating members and scores, in the order of the sorted set.
+///
+/// Integer scores are stored as integers, others as their shortest decimal text.
 #[derive(Debug, Default)]
 pub(super) struct Packed {
     pack: Listpack,

@@ -1,14 +1,14 @@
 //! The members of a large sorted set, and their scores, by slot.
-//!
-//! Scores are stored separately, because they change and members do not. If the sorted set is frozen, a new
-//! score copies only a chunk of scores.
 
 use super::FrozenZSet;
 use crate::structure::chunks::Chunks;
 use crate::structure::index_map::{Entry as _, IndexMap, Member};
 use crate::structure::order_tree::{Entry, Members, Slot};
 
-/// See the module. The slots are `0..len`.
+/// Assigns a slot in `0..len` to each member, and stores the score of each slot.
+///
+/// Scores are stored separately, because they change and members do not. If the sorted set is frozen, a new
+/// score copies only a chunk of scores.
 #[derive(Debug, Default)]
 pub(super) struct Scores {
     members: IndexMap<Member>,

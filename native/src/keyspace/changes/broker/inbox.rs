@@ -45,7 +45,7 @@ thread_local! {
     static MUTED: Cell<Option<WaiterId>> = const { Cell::new(None) };
 }
 
-/// See the module.
+/// A bounded queue of the messages for one subscriber, with the socket that wakes the subscriber's thread.
 #[derive(Debug)]
 pub struct Inbox {
     id: WaiterId,
