@@ -1,5 +1,6 @@
 /**
- * The configuration of a Raft group: its members and their votes (rules C1 and C2). It is part of the log. A configuration takes effect when its entry is appended, committed or not.
+ * The configuration of a Raft group: its members and their votes (rules C1 and C2). It is part of the log. A
+ * configuration takes effect when its entry is appended, committed or not.
  */
 import { invariant } from './invariant.js';
 import { quorumValue } from './quorum.js';
@@ -110,7 +111,13 @@ export function quorumOf(
   return Math.min(value, ofSet(configuration.outgoing.map(reachedBy)));
 }
 
-/** C1: checks that `next` may follow `current`. Voters change only in a joint configuration. */
+/**
+ * Throws an `InvariantError` unless `next` may follow `current` (rule C1).
+ *
+ * Peers learn of a change at different times. If the voters changed in a single step, a majority of the old
+ * voters and one of the new could each elect a leader. So the first entry of a change must name the present
+ * voters as `outgoing`. Every other entry must leave the voters as they are.
+ */
 export function checkChange(current: Configuration, next: Configuration): void {
   const before = current.outgoing.length === 0 && next.outgoing.length > 0 ? next.outgoing : votersOf(next);
   invariant(equal(before, votersOf(current)), 'C1: voters change only in a joint configuration');
@@ -133,6 +140,7 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
   return JSON.parse(new TextDecoder().decode(data));
 }
 
+/** A configuration, and the index from which it applies. */
 interface Point {
   readonly index: LogIndex;
   readonly configuration: Configuration;
@@ -157,6 +165,9 @@ export class ConfigurationHistory {
     return this.#at(this.#points.findLastIndex((point) => point.index <= index)).configuration;
   }
 
+  /**
+   * Adds the configuration of the entry at `index`. If it has no version, it keeps that of its predecessor.
+   */
   append(index: LogIndex, configuration: Configuration): void {
     const { version } = this.newest.configuration;
     this.#points.push({ index, configuration: { ...(version && { version }), ...configuration } });
@@ -167,7 +178,9 @@ export class ConfigurationHistory {
     this.#points = this.#points.filter((point) => point.index < index);
   }
 
-  /** The log now starts after `index`. */
+  /**
+   * Forgets the configurations before `index`, except the one that still applies at the new start of the log.
+   */
   compact(index: LogIndex): void {
     const first = this.#points.findLastIndex((point) => point.index <= index);
     this.#points = this.#points.slice(first);

@@ -20,7 +20,11 @@ export class Contacts {
     this.#core = core;
   }
 
-  /** A message that needs a reply was sent to `id`. The reply may wait for two syncs (E2). */
+  /**
+   * Records that a message which needs a reply was sent to `id`. Only the oldest such message counts, or each
+   * heartbeat would move the deadline. The deadline allows for two syncs, because a reply in a new term waits
+   * for the disk (rule E2).
+   */
   asked(id: MemberId): void {
     const { now, delay, output, connected } = this.#core;
     if (this.#unanswered.has(id) || !connected.has(id)) return;
@@ -43,13 +47,18 @@ export class Contacts {
     return now - (this.#unanswered.get(id)?.sentAt ?? now);
   }
 
+  /** When the next peer becomes unreachable, unless a message from it arrives first. */
   get wakeAt(): Milliseconds {
     let at = Number.POSITIVE_INFINITY;
     for (const { dueAt } of this.#unanswered.values()) at = Math.min(at, dueAt);
     return at;
   }
 
-  /** G4: peers become unreachable only in a tick, when waiting messages have been read. */
+  /**
+   * Marks the peers with overdue replies as unreachable. After a pause of this thread, a reply can be overdue
+   * although it already waits in the socket. So `isolated` does not compare times itself: the host reads the
+   * sockets before it calls `tick` (rule G4).
+   */
   tick(): void {
     for (const request of this.#unanswered.values()) {
       if (this.#core.now >= request.dueAt) request.dueAt = Number.POSITIVE_INFINITY;

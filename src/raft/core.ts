@@ -44,12 +44,15 @@ export class Core {
   leader: MemberId = 0;
   /** The highest index known to be committed. `applied <= applying <= commit`. */
   commit: LogIndex;
-  /** The highest commit index reported by a leader. The log of this peer may still be shorter. */
+  /**
+   * The highest commit index that a leader has reported. The log of this peer may still be shorter. A log
+   * that ends before this index lacks committed entries, so it must not win an election (rule I4).
+   */
   reportedCommit: LogIndex = 0;
   /** The highest index passed to the host to be applied. */
   applying: LogIndex;
   applied: LogIndex;
-  /** Processes with an open connection. They are voters and replicas. */
+  /** The voters and replicas to which this process has an open connection. */
   readonly connected: Set<MemberId>;
   readonly contacts: Contacts = new Contacts(this);
   readonly delay: Delay = new Delay(this);
@@ -92,14 +95,23 @@ export class Core {
     return electorateOf(this.configuration).includes(this.id);
   }
 
-  /** C5: whether this process voted before the newest configuration, which may not be committed. */
+  /**
+   * Whether this process was a voter before the newest configuration, and does not know that it is committed.
+   *
+   * Suppose that the leader fails when only a leaving voter has the last entry of a change. The others still
+   * need the vote of that process, but it refuses them because its log is longer. If it did not campaign
+   * either, no leader could be elected. So it campaigns, without counting its own vote (rule C5).
+   */
   get mayBeNeeded(): boolean {
     const { configurations } = this.log;
     const { index } = configurations.newest;
     return index > this.commit && electorateOf(configurations.at(index - 1)).includes(this.id);
   }
 
-  /** W2: the leader that accepts requests. 0 if the leader is unknown or a witness. */
+  /**
+   * The leader to which requests can be sent, or 0 if there is none. A witness that has won an election only
+   * passes its log and the leadership on, so it does not count (rule W2).
+   */
   get servingLeader(): MemberId {
     const { id, leader, isWitness, configuration } = this;
     return (leader === id ? isWitness : leader === witnessOf(configuration)) ? 0 : leader;
@@ -115,7 +127,11 @@ export class Core {
     return from + this.random() * (to - from);
   }
 
-  /** R6: the commit index that is reported to other peers. It includes only entries applied by this peer. */
+  /**
+   * The commit index that is reported to other peers. It includes only entries that this peer has applied
+   * (rule R6). Otherwise a follower could apply a write and resolve its caller, and a later leased read on
+   * the leader would miss it.
+   */
   get announced(): LogIndex {
     return this.applied;
   }

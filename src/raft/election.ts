@@ -16,7 +16,10 @@ import type {
 /** The result of a round of votes or pre-votes. `won` and `lost` are final. */
 export type VoteResult = 'pending' | 'won' | 'lost';
 
-/** The state of a vote, in an order in which the lowest one of a quorum decides. */
+/**
+ * The states of a vote. They are ordered so that the highest value that a quorum has reached is the result of
+ * the round. It is `PENDING` while the missing replies could still complete a quorum.
+ */
 const [REFUSED, PENDING, GRANTED] = [0, 1, 2];
 
 /** Campaigns and votes (E1 to E6). Returns the result of a round; `Raft` changes the role. */
@@ -43,22 +46,32 @@ export class Election {
   /** Lost campaigns since the last message of a leader. Each one doubles the delay before the next. */
   #attempts = 0;
   #deadline: Milliseconds;
+  /** Whether {@link extendAfterPause} has already moved the deadline since the last message of a leader. */
   #isExtended = false;
 
   constructor(core: Core, promises: Promises, recovery: Recovery) {
     this.#core = core;
     this.#promises = promises;
     this.#recovery = recovery;
+    // A single voter has no leader to wait for, so it campaigns in its first tick.
     this.#deadline = core.votes && core.peers.length === 0 ? core.now : this.#timeout();
   }
 
-  /** When to campaign. E2: after a campaign has started, not before its own vote is durable. */
+  /**
+   * When to begin the next campaign. A candidate has no deadline until its own vote is durable, because its
+   * requests leave only then. If a sync took longer than the election timeout, it would otherwise begin term
+   * after term without ever winning (rule E2).
+   */
   get deadline(): Milliseconds {
     const syncing = this.#phase === 'vote' && !this.#votes.has(this.#core.id);
     return syncing ? Number.POSITIVE_INFINITY : this.#deadline;
   }
 
-  /** E6: the commit barrier of the leader that wins this election. */
+  /**
+   * The commit barrier of the leader that wins this election (rule E6). After a transfer there is none. The
+   * previous leader has waited for its own barrier and has ended its lease, so the promises protect no reads
+   * (rule E9).
+   */
   get barrierUntil(): Milliseconds {
     return this.#transfer ? Number.NEGATIVE_INFINITY : this.#barrierUntil;
   }
@@ -71,7 +84,12 @@ export class Election {
   }
 
   /**
-   * E2, I4, P2: whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
+   * Whether a log that ends at `last` can contain all committed entries, as far as this peer knows.
+   *
+   * Raft only compares it with the log of the voter (rule E2). That is not enough if the voter has lost
+   * entries, because it would then accept a candidate that lacks them, too. So the log must also reach each
+   * commit index that a leader has reported (rule I4). After a power failure, the voter first accepts no log
+   * at all (rule P2).
    */
   #isComplete(last: SnapshotMark): boolean {
     const { rules, log, reportedCommit } = this.#core;
@@ -97,7 +115,7 @@ export class Election {
     this.#silentLeader = leader;
   }
 
-  /** Called for each message of any peer. */
+  /** Called for each message of any peer. A leader that had timed out can vote again if it is heard. */
   heard(from: MemberId): void {
     if (from === this.#silentLeader) this.#silentLeader = 0;
   }
@@ -114,8 +132,11 @@ export class Election {
   }
 
   /**
-   * G4: a late timer shows a pause, which may have stopped the leader or the thread with the sockets as well. The
-   * leader gets the time for another heartbeat, but only once.
+   * Moves the deadline if this thread has noticed it late (rule G4).
+   *
+   * A late timer shows that the thread was paused. The same pause may have stopped the leader, or the thread
+   * that reads the sockets, so the silence proves nothing. The leader gets the time for one more heartbeat.
+   * This happens only once, or a follower that is always late would never replace a dead leader.
    */
   extendAfterPause(): void {
     const { now, timers, delay, connected, leader } = this.#core;
@@ -130,7 +151,8 @@ export class Election {
   }
 
   /**
-   * A peer is reachable again while no leader is known. Earlier campaigns may have failed because it was not.
+   * Campaigns after the shortest delay, because a peer has connected while no leader is known. Earlier
+   * campaigns may have failed only for lack of that peer, so their doubled delay no longer applies.
    */
   retrySoon(): void {
     this.#attempts = 0;
@@ -142,16 +164,20 @@ export class Election {
     return this.#core.now + this.#core.between(electionTimeoutMs, 2 * electionTimeoutMs);
   }
 
-  /** E2: voters reply after a sync of their disks, and another sync may already be running there. */
+  /**
+   * Like the election timeout, with the time for two syncs. A voter replies when its vote is durable, and
+   * that write may have to wait for a sync that is already running (rule E2).
+   */
   #voteTimeout(): Milliseconds {
     return this.#timeout() + 2 * this.#core.output.syncMs(this.#core.now);
   }
 
   /**
-   * Short at first, so a split vote costs little time. Doubles, so a peer that cannot win sends little.
+   * Returns a random delay before the next campaign. It is short at first, so that a split vote costs little
+   * time. It doubles with each lost round, so that a peer that cannot win sends few messages.
    *
-   * @param roundMs - How long the lost round took. Two candidates split the vote again unless their next
-   * campaigns are further apart than the way of a message. So the range covers two such rounds.
+   * `roundMs` is the duration of the lost round. Two candidates split the vote again unless the request of
+   * one arrives before the other begins. So the range covers two such rounds.
    */
   #retryDelay(roundMs: Milliseconds = 0): Milliseconds {
     const { timers, delay } = this.#core;
@@ -160,7 +186,11 @@ export class Election {
     return this.#core.between(least, Math.max(most, 2 * Math.min(roundMs, delay.ms)));
   }
 
-  /** Starts a round of pre-votes. */
+  /**
+   * Asks the voters whether this peer could win the next term, without starting that term (rule E1). A peer
+   * that is cut off would otherwise raise its term with each timeout, and depose a working leader when it
+   * returns.
+   */
   preCampaign(): VoteResult {
     const core = this.#core;
     this.#begin('preVote');
@@ -206,6 +236,7 @@ export class Election {
   }
 
   #begin(phase: 'preVote' | 'vote'): void {
+    // The previous round is still open, so it has timed out. `#lateReply` measures the delay from its start.
     if (this.#phase !== 'none') this.#expiredAt = this.#beganAt;
     this.#beganAt = this.#core.now;
     this.#phase = phase;
@@ -222,12 +253,17 @@ export class Election {
     return this.#granted(id, this.#promises.remaining);
   }
 
-  /** E1: a pre-vote changes no state of the voter. `isInContact`: this peer leads, and a quorum replies to it. */
+  /**
+   * Replies to a pre-vote, which changes no state of the voter (rule E1). The voter refuses while it has a
+   * working leader, so a peer that has lost only its own connection cannot force an election. `isInContact`
+   * is true if this peer is that leader, and a quorum replies to it.
+   */
   onPreVote(message: PreVote, isInContact: boolean): void {
     const core = this.#core;
     const candidate = { index: message.lastIndex, term: message.lastTerm };
     const free = !isInContact && !this.#hasLeader() && !this.#electing;
-    // W2: a witness has to win only if it has entries that this peer lacks.
+    // A witness that wins must pass the leadership on, which costs a second election. That is only worth it
+    // if the witness has entries that this peer lacks (rule W2).
     const needless =
       message.from === witnessOf(core.configuration) && core.rules.upToDate(core.log.last, candidate);
     const granted = message.term > core.term && this.#isComplete(candidate) && free && !needless;
@@ -241,7 +277,11 @@ export class Election {
     });
   }
 
-  /** E1: a second election would interrupt one that waits for disks. */
+  /**
+   * Whether this peer is a candidate, or has cast a vote that is not durable yet. On slow disks, another peer
+   * can time out during such an election. If its pre-vote were granted, its higher term would end the first
+   * election, and this could repeat for ever (rule E1).
+   */
   get #electing(): boolean {
     const { vote, output } = this.#core;
     return this.#phase === 'vote' || (vote !== 0 && !output.hardStateDurable);
@@ -273,7 +313,14 @@ export class Election {
     return 'pending';
   }
 
-  /** E2: one vote in each term, for a candidate with an up-to-date log. No promise forbids a vote. */
+  /**
+   * Grants at most one vote in each term, to a candidate with an up-to-date log (rule E2). A repeated request
+   * of the same candidate is granted again. The reply leaves when the vote is durable, or the voter could
+   * vote twice after a crash.
+   *
+   * A promise to an earlier leader does not forbid the vote. The reply reports the rest of the promise
+   * instead, and the winner waits for it before it commits (rule E5).
+   */
   onVote(message: Vote): void {
     const core = this.#core;
     const candidate = { index: message.lastIndex, term: message.lastTerm };
@@ -302,6 +349,7 @@ export class Election {
     return this.#granted(message.from, message.promiseRemaining);
   }
 
+  /** Counts a granted vote, and moves the commit barrier past the promise that the vote reports (rule E6). */
   #granted(from: number, remaining: Milliseconds): VoteResult {
     const { rules, now, timers } = this.#core;
     this.#barrierUntil = Math.max(this.#barrierUntil, rules.barrierEnd(now, remaining, timers));
@@ -323,6 +371,10 @@ export class Election {
     const stateOf = (voter: MemberId): number => {
       const vote = this.#votes.get(voter);
       if (vote !== undefined) return vote ? GRANTED : REFUSED;
+      // A voter that cannot reply counts as refusing. Suppose that the leader has crashed, and the other two
+      // peers have each voted for themselves. If the vote of the leader counted as pending, both would wait
+      // for a whole election timeout. Instead the round is lost at once, and they retry after a short delay
+      // (rule E1).
       const mayReply = connected.has(voter) && voter !== this.#silentLeader;
       return mayReply || voter === this.#core.id ? PENDING : REFUSED;
     };

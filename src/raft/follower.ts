@@ -40,7 +40,10 @@ export class Follower {
     this.#freshAt = Math.max(this.#freshAt, at);
   }
 
-  /** In a new term, nothing is known about the leader's log. */
+  /**
+   * Forgets what this peer knew about the leader of the previous term. The next leader can have another log
+   * and clock.
+   */
   reset(): void {
     this.#matched = 0;
     this.#leaderSentAt = 0;
@@ -48,10 +51,16 @@ export class Follower {
     this.#confirmedCommit = undefined;
   }
 
+  /**
+   * Appends the entries of `message` if the log contains the entry before them, and otherwise refuses with a
+   * hint (rules R1 and R2). The acknowledgement leaves when the entries are durable (rule R7).
+   */
   onAppend(message: Append): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { log, output, installing, commit, unsynced } = this.#core;
-    // The snapshot determines where the log starts. The leader will probe again.
+    // The host is installing a snapshot, and has already been told whether to keep the log. New entries could
+    // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
+    // leader probes again.
     if (installing !== undefined) return;
     log.checkCommitted(message.prevIndex, message.prevTerm, commit);
     if (!this.#matches(message.prevIndex, message.prevTerm)) {
@@ -60,7 +69,9 @@ export class Follower {
       return;
     }
     log.merge(message.entries, commit);
-    // P4: a snapshot can contain entries that the leader has lost, so only compared entries count.
+    // A snapshot contains only committed entries, so the log normally matches the leader's up to its base.
+    // But without syncs, a majority can lose committed entries in a power failure. The snapshot may then
+    // contain entries that the leader lacks, so only the entries of this message count (rule P4).
     const last = Math.max(message.prevIndex + message.entries.length, unsynced ? 0 : log.base.index);
     this.#matched = Math.max(this.#matched, last);
     this.#raiseCommit(message.commit);
@@ -88,7 +99,11 @@ export class Follower {
     } as const;
   }
 
-  /** Raises the commit index, but only over entries that match the leader's log. */
+  /**
+   * Raises the commit index, but only over entries that are known to match the leader's log. The end of this
+   * log can still contain entries of a deposed leader. If the reported index were taken as it is, this peer
+   * would apply those entries.
+   */
   #raiseCommit(commit: LogIndex): void {
     const { rules, log } = this.#core;
     this.#core.reportedCommit = Math.max(this.#core.reportedCommit, commit);
@@ -101,6 +116,8 @@ export class Follower {
     this.#raiseCommit(message.commit);
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
+      // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that
+      // always lags by one heartbeat would never reach the index, and `freshAt` would stand still.
       this.#confirmedCommit ??= { commit: message.commit, at: message.echoAt };
       this.updateFreshAt();
     }
@@ -116,9 +133,10 @@ export class Follower {
   }
 
   /**
-   * E13: on a fast network, each heartbeat has a new `echoAt`, which is one heartbeat old. With a lease, its age
-   * shows the round trip. Without one, the leader needs a round trip to confirm each new value, so the time
-   * between two values shows it. That time also contains each stall of either process.
+   * Measures the delay of the rounds from the heartbeats (rule E13). On a fast network, each heartbeat has a
+   * new `echoAt`, which is one heartbeat old. While the leader has a lease, the additional age of `echoAt` is
+   * the round trip. Without a lease, the leader needs a round trip to confirm each new value, so the time
+   * between two values is used. That time also contains each stall of either process.
    */
   #measureDelay({ echoAt, leased }: Heartbeat): void {
     const { now, timers, delay } = this.#core;
@@ -153,7 +171,10 @@ export class Follower {
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
     if (mark.index <= core.commit) {
       core.log.checkCommitted(mark.index, mark.term, core.commit);
-      // The committed part of the log matches the leader's. Only its durable part is acknowledged.
+      // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
+      // refusal still reports how far the log matches, so that the leader continues with entries. Only
+      // durable entries are acknowledged (rule R7). Without syncs, the leader may have lost entries after
+      // `mark`, so those do not count (rule P4).
       this.#replySnapshot(false, Math.min(core.unsynced ? mark.index : core.commit, core.log.durable));
       return 'refused';
     }

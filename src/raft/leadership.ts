@@ -35,6 +35,7 @@ export class Leadership {
     this.#core = core;
     this.#reads = reads;
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
+    // Entries of earlier terms commit together with the no-op entry, and `commit` subtracts their sizes, too.
     for (let index = core.commit + 1; index <= core.log.lastIndex; index++) {
       this.#uncommittedBytes += core.log.entry(index)?.data.length ?? 0;
     }
@@ -61,9 +62,13 @@ export class Leadership {
 
   propose(data: Uint8Array, senders: Iterable<MemberId>): LogIndex | ProposalRefusal {
     if (this.#core.isWitness) return 'notLeader';
+    // A transfer waits until its target has the whole log, which might never happen if the log kept growing
+    // (rule E9).
     if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
     const { uncommittedBytesMax } = this.#core.limits;
     const bytes = this.#uncommittedBytes;
+    // With nothing uncommitted, an entry of any size is accepted. An entry above the limit could otherwise
+    // never be written (rule R8).
     if (bytes > 0 && bytes + data.length > uncommittedBytesMax) return 'busy';
     const index = this.#append('normal', data);
     for (const id of senders) this.replication.awaits(id, index);
@@ -90,9 +95,15 @@ export class Leadership {
   }
 
   /**
-   * C11: returns to the previous voters if a change has cost this leader the support of a quorum. The end of the
-   * lease does not show that: on a slow network there is never a lease, and each change would be aborted. Half
-   * of `stepDownMs` leaves the other half for the previous voters to reply.
+   * Returns to the previous voters if a change has cost this leader the support of a quorum (rule C11).
+   *
+   * Suppose that one of three members is removed, and another one fails before the change commits. The two
+   * new voters have no majority, so the shard would stop although two of the old three are alive. Only the
+   * leader that appended the change may undo it. A later leader cannot know whether the second entry of the
+   * change exists on some peer.
+   *
+   * The end of the lease is not the trigger, because a slow network never has a lease, and each change would
+   * be aborted. Half of `stepDownMs` leaves the other half for the previous voters to reply.
    */
   #abortChange(): void {
     const { log, commit, delay } = this.#core;
@@ -132,6 +143,7 @@ export class Leadership {
   /** The time of the next tick. Timeouts of several heartbeats are checked with each heartbeat. */
   get wakeAt(): Milliseconds {
     const { barrierUntil } = this.lease;
+    // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
     return Math.min(this.#heartbeatAt, barrierAt, this.replication.wakeAt, this.#transferEndsAt);
   }
@@ -150,6 +162,8 @@ export class Leadership {
     this.#abortChange();
     this.commit();
     this.replication.tick();
+    // The timeout for commits runs only while entries wait. It detects a leader that gets replies to its
+    // heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
     if (this.#core.isWitness) this.#transferToCopy();
     else if (log.lastIndex === commit) this.#commitMovedAt = now;
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
@@ -160,9 +174,12 @@ export class Leadership {
   }
 
   /**
-   * G4: a heartbeat that is overdue shows that this thread has not run. The followers may have been stopped as
-   * well, as in a container at its CPU limit. Or their replies may wait on the thread with the sockets. So the
-   * pause does not count towards a resignation. The next heartbeat shows whether there is another leader.
+   * Keeps a pause of this thread from counting towards a resignation (rule G4).
+   *
+   * An overdue heartbeat shows that the thread has not run. The followers may have been stopped as well, as
+   * in a container at its CPU limit, or their replies may wait on another thread. A resignation would then
+   * cause a needless election. If another leader was elected meanwhile, the replies to the next heartbeat
+   * contain its term.
    */
   #notePause(): void {
     const { now } = this.#core;
@@ -192,7 +209,9 @@ export class Leadership {
     return 8 * delay.electionTimeoutMs + 4 * output.syncMs(now) + this.#uncommittedBytes / MIN_BYTES_PER_MS;
   }
 
-  /** G2: a multiple of `heartbeatMs`, so that the heartbeats of all shards leave together. */
+  /**
+   * Returns the next multiple of `heartbeatMs`, so that the heartbeats of all shards share a frame (rule G2).
+   */
   #nextHeartbeat(): Milliseconds {
     const { heartbeatMs } = this.#core.timers;
     return (Math.floor(this.#core.now / heartbeatMs) + 1) * heartbeatMs;
@@ -223,7 +242,11 @@ export class Leadership {
     }
   }
 
-  /** E7: reads wait for the commit barrier and for the no-op entry. */
+  /**
+   * Whether the commit index of this leader covers every acknowledged write. A new leader has all committed
+   * entries, but does not know which ones they are until its no-op entry commits. A read before that could
+   * miss a write that the previous leader has acknowledged (rules E7 and E8).
+   */
   get #canServeReads(): boolean {
     return this.lease.barrierOver && this.#core.applied >= this.lease.noopIndex;
   }
@@ -253,8 +276,13 @@ export class Leadership {
   }
 
   /**
-   * E9: waits until the target has the whole log, ends the lease for the rest of the term, then sends
-   * `timeoutNow`. If the target does not win in time, the old leader campaigns without a commit barrier, too.
+   * Advances a transfer (rule E9): waits until the target has the whole log, ends the lease, and sends
+   * `timeoutNow`.
+   *
+   * Before `timeoutNow` is sent, a transfer that takes too long is simply dropped. Afterwards the lease must
+   * not resume in this term. The message may only be delayed, and its receiver would then commit without a
+   * barrier while this peer serves reads. So if the target does not win in time, this peer campaigns for a
+   * new term, also without a barrier.
    */
   #tickTransfer(): TickResult {
     const { log, now, output, id, term } = this.#core;

@@ -9,7 +9,11 @@ import type { LogIndex, MemberId, Milliseconds } from './types.js';
 export class Promises {
   readonly #core: Core;
   #until: Milliseconds = Number.NEGATIVE_INFINITY;
-  /** E5: the latest possible end of promises made before a restart, which this process does not know. */
+  /**
+   * The latest possible end of the promises that were made before a restart (rule E5). Promises are not
+   * stored. A voter that restarted quickly and reported none would let a new leader commit while the old one
+   * still serves reads.
+   */
   readonly #forgottenUntil: Milliseconds;
 
   constructor(core: Core, restarted: boolean) {
@@ -51,8 +55,11 @@ export class Lease {
   }
 
   /**
-   * E8: `ackedAt` returns the send time that a voter has acknowledged. The leader itself counts with the
-   * current time, if it is a voter.
+   * Moves the start of the lease to the latest send time that a quorum has acknowledged (rule E8). `ackedAt`
+   * returns this time for one voter. The leader itself counts with the current time, if it is a voter.
+   *
+   * The lease counts from the sending of a message, not from the arrival of its reply. A promise begins
+   * somewhere between the two, so a lease that counted from a late reply could outlast the promise.
    */
   extend(ackedAt: (id: MemberId) => Milliseconds): void {
     const { configuration, rules, id, now, delay, timers } = this.#core;
@@ -67,12 +74,15 @@ export class Lease {
     this.#waitingSince = Math.max(this.#waitingSince, base);
   }
 
-  /** G4: this thread has not run for `ms`. That is no silence of the followers. The lease still ends in time. */
+  /**
+   * Records that this thread has not run for `ms`, which is not the fault of the followers (rule G4). This
+   * only delays `overdueMs`. The end of the lease does not move, because the promises have run out meanwhile.
+   */
   paused(ms: Milliseconds): void {
     this.#waitingSince = Math.min(this.#core.now, this.#waitingSince + ms);
   }
 
-  /** When the support of a majority ends. The lease may still not serve reads before this time. */
+  /** When the support of a majority ends. Reads also need the other conditions of {@link until}. */
   get supportedUntil(): Milliseconds {
     const length = this.#core.rules.leaseLength(this.#core.timers);
     return this.#supported ? this.#base + length : Number.NEGATIVE_INFINITY;

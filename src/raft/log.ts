@@ -26,8 +26,8 @@ export class Log {
   /** The highest index passed to the host to be written. Truncation lowers it. */
   #submitted: LogIndex;
   /**
-   * R7: the highest index on disk. Truncation lowers it, because a finished write may contain a replaced
-   * entry.
+   * The highest index on disk (rule R7). Truncation lowers it, because the disk then has the replaced
+   * entries, and not yet their successors.
    */
   #durable: LogIndex;
   readonly #inFlight: InFlight[] = [];
@@ -112,7 +112,12 @@ export class Log {
     }
   }
 
-  /** P4: throws if an entry of the leader's log contradicts the committed part of this log. */
+  /**
+   * Throws a `LostCommitError` if the leader's entry at `index` contradicts the committed part of this log
+   * (rule P4). This happens if a majority has lost entries in a power failure, and this peer has already
+   * applied them. The terms of compacted entries are unknown, but none of them can be higher than the term of
+   * the base.
+   */
   checkCommitted(index: LogIndex, term: Term, commit: LogIndex): void {
     if (index > commit) return;
     const agrees = index < this.#base.index ? term <= this.#base.term : term === this.term(index);
@@ -124,10 +129,16 @@ export class Log {
     this.#configurations.truncate(from);
     this.#submitted = Math.min(this.#submitted, from - 1);
     this.#durable = Math.min(this.#durable, from - 1);
+    // Suppose that entry 7 is being written when a new leader replaces it. The end of that write must not
+    // make index 7 count as durable, because the disk has the old entry (rule R7).
     for (const write of this.#inFlight) write.last = Math.min(write.last, from - 1);
   }
 
-  /** R2: returns the last entry at or before `index` with a term of at most `term`. */
+  /**
+   * Returns the last entry at or before `index` with a term of at most `term`, or else the base (rule R2).
+   * Terms never fall within a log. So if another log has `term` at `index`, the skipped entries cannot match
+   * it, and need no probes.
+   */
   findConflictByTerm(index: LogIndex, term: Term): SnapshotMark {
     for (let at = Math.min(index, this.lastIndex); at > this.#base.index; at--) {
       const own = this.term(at) ?? 0;
@@ -221,6 +232,8 @@ export class Log {
     this.#base = mark;
     this.#submitted = mark.index;
     this.#durable = mark.index;
+    // Unfinished writes contain entries of the dropped log. Their end must not raise `#durable` above the
+    // snapshot.
     for (const write of this.#inFlight) write.last = mark.index;
   }
 }

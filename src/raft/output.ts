@@ -7,6 +7,7 @@ const SYNC_DECAY = 0.9;
 /** Upper limit of the measured sync time. A write can take much longer if the host was suspended. */
 const SYNC_MS_MAX = 3_000;
 
+/** A message that must not leave before the write with the number `seq` is durable. */
 interface Held {
   readonly seq: number;
   readonly message: Message;
@@ -58,7 +59,11 @@ export class Output {
     return Math.min(SYNC_MS_MAX, Math.max(this.#syncMs, oldest === undefined ? 0 : now - oldest.at));
   }
 
-  /** Term and vote are one record, durable before any message of that term leaves. */
+  /**
+   * Adds term and vote to the next write, as one record. From now on, `send` holds messages back until that
+   * write is durable. Otherwise a peer could reply in a term, crash, and then accept an older leader or vote
+   * a second time.
+   */
   setHardState(hardState: HardState): void {
     this.#hardState = hardState;
     this.#hardSeq = this.nextSeq;
@@ -145,6 +150,7 @@ function supersedes(newer: Message, older: Message): boolean {
   );
 }
 
+/** Replaces the last of `messages` by `message` if that makes it redundant. Returns whether it did. */
 function merges(messages: Message[], message: Message): boolean {
   const last = messages.length - 1;
   const before = messages[last];

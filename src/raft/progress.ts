@@ -53,8 +53,9 @@ export class Progress {
   /** The index of the next entry to send. */
   next: LogIndex;
   state: FollowerStatus['state'] = 'probe';
-  /** When the next probe may be sent. Only the first one contains entries. */
+  /** In the state `probe`: when the next probe may be sent. */
   probeAt: Milliseconds = 0;
+  /** Whether a probe was sent since the state became `probe`. Only the first one contains entries. */
   probed = false;
   readonly inflights = new Inflights();
   /**
@@ -76,6 +77,10 @@ export class Progress {
   sentCommit: LogIndex = 0;
   /** R10: the highest index for which a caller on the follower waits. */
   awaited: LogIndex = 0;
+  /**
+   * Whether the follower has lost entries that it had acknowledged (rule I4). For the rest of this term it
+   * receives no entries, and its replies count for no quorum.
+   */
   lostState = false;
   /** The follower may be loading a snapshot until this time, so no other one is sent. */
   loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;
@@ -87,6 +92,10 @@ export class Progress {
     this.waitingSince = now;
   }
 
+  /**
+   * Begins to search for the last matching entry, with a first probe for `next` at the time `at`. The search
+   * never goes below `match`, because the follower has acknowledged those entries.
+   */
   becomeProbe(next: LogIndex, at: Milliseconds): void {
     this.state = 'probe';
     this.next = Math.max(next, this.match + 1);
@@ -95,7 +104,10 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** Continues after `match`, because later messages may be lost. */
+  /**
+   * Begins to send entries without waiting for replies. It continues after `match`, because the entries of an
+   * earlier probe may not have arrived.
+   */
   becomeReplicate(now: Milliseconds): void {
     this.state = 'replicate';
     this.next = this.match + 1;
@@ -109,7 +121,10 @@ export class Progress {
     this.inflights.clear();
   }
 
-  /** The follower has all entries up to `index` on disk. */
+  /**
+   * Records that the follower has all entries up to `index` on disk. Replies can be repeated or reordered, so
+   * a lower index than `match` changes neither `match` nor `next`.
+   */
   acknowledge(index: LogIndex, now: Milliseconds): void {
     this.inflights.removeUpTo(index);
     this.waitingSince = now;
@@ -119,7 +134,11 @@ export class Progress {
     this.next = Math.max(this.next, index + 1);
   }
 
-  /** A heartbeat reply has arrived that contains the time `repliedAt` of the follower's clock. */
+  /**
+   * Records a heartbeat reply with the time `repliedAt` of the follower's clock. The oldest unconfirmed reply
+   * is kept. On a slow network, a newer one always arrives before the confirmation, so the newest would never
+   * be confirmed.
+   */
   replied(repliedAt: Milliseconds, now: Milliseconds): void {
     this.repliedAt = Math.max(this.repliedAt, repliedAt);
     this.#unconfirmed ??= { repliedAt: this.repliedAt, arrivedAt: now };
@@ -139,7 +158,11 @@ export class Progress {
     return this.#echoAt;
   }
 
-  /** The follower's host may reboot before it connects again, and then has another clock. */
+  /**
+   * Forgets all times of the follower's clock when its connection closes. Its host may reboot before it
+   * connects again, and the clock then starts anew. An echo of an old time could make the follower take stale
+   * data for fresh.
+   */
   forgetClock(): void {
     this.repliedAt = 0;
     this.#echoAt = 0;

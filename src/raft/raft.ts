@@ -28,8 +28,8 @@ import type {
 } from './types.js';
 
 /**
- * Whether a higher term in this message is adopted. Pre-votes and their grants contain a proposed term, so
- * they are not.
+ * Whether the receiver adopts a higher term in this message. A pre-vote and its grant contain a term that is
+ * only proposed. Adopting it would depose the leader, which is what pre-votes are meant to avoid (rule E1).
  */
 function adoptsTerm(message: Message): boolean {
   return message.type !== 'preVote' && !(message.type === 'preVoteReply' && message.granted);
@@ -94,7 +94,11 @@ export class Raft {
     return this.#core.delay.electionTimeoutMs;
   }
 
-  /** Does nothing before `wakeAt`. G4: messages that wait in sockets are passed to `step` before. */
+  /**
+   * Handles the timers, and does nothing before `wakeAt`. The host first passes the messages that wait in its
+   * sockets to `step`. Otherwise a follower would campaign after a pause of its own, with the leader's
+   * heartbeats still unread (rule G4).
+   */
   tick(now: Milliseconds): void {
     this.#advance(now);
     if (this.#core.now < this.wakeAt) return;
@@ -111,7 +115,8 @@ export class Raft {
   step(now: Milliseconds, message: Message): void {
     this.#advance(now);
     const { id } = this.#core;
-    // C3: the configuration of this peer may be outdated, so messages of unknown peers count as well.
+    // The sender is not checked against the configuration. A peer that lags may not know yet that the sender
+    // has become a voter. If it ignored that leader, it would never receive the entry with this news.
     if (message.to !== id || message.from === id) return;
     this.#core.contacts.reset(message.from);
     this.#election.heard(message.from);
@@ -135,9 +140,9 @@ export class Raft {
   }
 
   /**
-   * Section 2.17: replaces the members without a majority, and campaigns. This is safe only if the host has ended
-   * all contact with the previous voters, and refuses them from now on. Entries that only they have are lost. Returns false while a
-   * snapshot is loaded, which would replace the new entry.
+   * Replaces the members without a majority, and campaigns (section 2.17). This is safe only if the host has
+   * ended all contact with the previous voters, and refuses them from now on. Entries that only they have are
+   * lost. Returns false while a snapshot is loaded, which would replace the new entry.
    */
   recover(now: Milliseconds, configuration: Configuration): boolean {
     this.#advance(now);
@@ -146,7 +151,8 @@ export class Raft {
     this.#becomeFollower(core.term + 1, 0);
     const data = encodeConfiguration(configuration);
     core.log.append({ index: core.log.lastIndex + 1, term: core.term, kind: 'configuration', data });
-    // I4 forbids a campaign without the entries that the previous leader has reported as committed.
+    // The previous leader may have reported commits that never reached this log. Rule I4 would keep this peer
+    // from campaigning without them, but a recovery accepts their loss.
     core.reportedCommit = 0;
     this.#campaign(false);
     return true;
@@ -221,6 +227,8 @@ export class Raft {
     this.#follower.peerDown();
     this.#onVoteResult(this.#election.peerDown());
     if (core.leader !== id) return;
+    // A closed connection usually means that the leader's process has ended. Forwarded reads will get no
+    // reply, and waiting for the election timeout would only lengthen the outage (rule E1).
     this.#reads.fail();
     this.#election.campaignSoon();
   }
@@ -233,6 +241,8 @@ export class Raft {
     core.connected.add(id);
     this.#leadership?.replication.peerUp(id);
     if (core.role === 'leader') return;
+    // If the leader itself is back, only the connection had failed, so the early campaign of `peerDown` is
+    // called off.
     if (core.leader === id) this.#election.postpone();
     else if (core.leader === 0) this.#election.retrySoon();
   }
@@ -392,10 +402,13 @@ export class Raft {
       case 'heartbeat':
       case 'append':
       case 'snapshotChunk':
+        // A deposed leader may not know of the newer term yet. The reply makes it step down (section 2.4).
         if (message.term < this.#core.term) this.#follower.sendTerm(message.from);
         else this.#fromLeader(message);
         return;
       default:
+        // A reply from an earlier term describes a log or a vote that may have changed since, so it is
+        // dropped.
         if (message.term === this.#core.term) this.#onReply(message);
     }
   }
@@ -484,12 +497,15 @@ export class Raft {
   }
 
   /**
-   * E3: only a higher term clears the vote. E10: without `#leadership`, the next `ready()` returns 0 as the
-   * end of the lease.
+   * Makes this peer a follower of `leader`, which is 0 if it is unknown. Only a higher term clears the vote.
+   * A candidate that cleared it within its term could vote a second time, and two leaders could win that term
+   * (rule E3). If this peer was the leader, the next `ready()` returns 0 as the end of the lease (rule E10).
    */
   #becomeFollower(term: Term, leader: MemberId): void {
     const core = this.#core;
     invariant(term >= core.term, 'the term never decreases');
+    // A leader does not maintain its election deadline. Without a new one, it would campaign in the next
+    // tick.
     if (this.#leadership !== undefined) this.#election.postpone();
     this.#leadership = undefined;
     if (term > core.term) {
@@ -514,6 +530,10 @@ export class Raft {
     this.#leadership.extendLease();
   }
 
+  /**
+   * Returns the end of the lease if it has changed since the last call. On a leader, it also advances
+   * `freshAt`.
+   */
   #leaseChange(): Milliseconds | undefined {
     const lease = this.#leadership?.lease;
     const until = lease?.until ?? 0;
@@ -523,6 +543,11 @@ export class Raft {
     return until;
   }
 
+  /**
+   * Returns the next committed entries for the host, up to `applyBytesMax` of unapplied data. It returns none
+   * while a snapshot is installed, because the host must not execute entries in a keyspace that is being
+   * replaced.
+   */
   #takeCommitted(): Entry[] {
     const core = this.#core;
     const bytesLeft = core.limits.applyBytesMax - this.#applyBytes;

@@ -13,8 +13,11 @@ interface PendingRead {
 
 /**
  * Read barriers (section 2.10). The leader notes its commit index, proves that it is still the leader, and
- * returns the index. A valid lease is a proof, and so is a round of heartbeats. A read always waits for the
- * next round, never for the current one.
+ * returns the index. A valid lease is a proof, and so is a round of heartbeats.
+ *
+ * A read always waits for the next round, never for the current one. The followers may have replied to the
+ * current round before the read arrived. Another leader could have been elected and have acknowledged a write
+ * in between.
  */
 export class Reads {
   readonly #core: Core;
@@ -58,7 +61,10 @@ export class Reads {
     else this.#pending.push({ id: message.id, from: message.from, index: -1, round: 0 });
   }
 
-  /** The index is valid under any leader: it was the commit index at some time after the request. */
+  /**
+   * Ends a read that was sent to the leader. The term of the reply does not matter: its sender has proved
+   * that the index was the commit index at some time after the request.
+   */
   onReadIndexReply(message: ReadIndexReply): void {
     if (this.#forwarded.delete(message.id)) this.#reply(this.#core.id, message.id, message.index);
   }

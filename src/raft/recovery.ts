@@ -3,7 +3,14 @@ import type { Core } from './core.js';
 import { RECOVERY_TIMEOUTS } from './limits.js';
 import type { MemberId, Milliseconds } from './types.js';
 
-/** Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them. */
+/**
+ * Keeps a peer that may have lost acknowledged entries out of elections, as long as others may have them.
+ *
+ * With `fsync: 'everysec'`, a follower can acknowledge an entry and lose it in a power failure. If it voted
+ * at once, it could help to elect a peer without that entry, although a third peer still has it. But if a
+ * majority has lost power, waiting for ever would stop the shard. So the peer takes part after a quorum has
+ * been connected without a leader for some time.
+ */
 export class Recovery {
   readonly #core: Core;
   #incomplete: boolean;
@@ -16,26 +23,35 @@ export class Recovery {
     this.#leaderlessSince = core.now;
   }
 
-  /** P2: peers with complete logs first have time to elect a leader among themselves. */
+  /**
+   * Whether this peer may vote. Peers with complete logs first get time to elect a leader among themselves
+   * (rule P2).
+   */
   get mayVote(): boolean {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.vote);
   }
 
-  /** P3: a single peer with a complete log still has time to win, so that it keeps its entries. */
+  /**
+   * Whether this peer may campaign. That begins later than voting (rule P3). A single peer with a complete
+   * log can thus win with the votes of the others, and keeps its entries.
+   */
   get mayCampaign(): boolean {
     return !this.#incomplete || this.#waited(RECOVERY_TIMEOUTS.campaign);
   }
 
-  /** Called after each input. */
+  /** Updates the state from `Core`. Called for each tick and each `ready()`. */
   update(): void {
     const core = this.#core;
     if (!core.unsynced) return;
     const { id, servingLeader: leader, log, commit, term, rules, configuration, connected } = core;
+    // A committed entry of the current term comes after all entries that earlier terms have kept. With it and
+    // with every reported commit, the log is complete again.
     if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;
     const isConnected = (voter: MemberId) => Number(voter === id || connected.has(voter));
     const isLeaderless = leader === 0 && rules.quorum(configuration, isConnected) > 0;
     this.#leaderlessSince = isLeaderless ? (this.#leaderlessSince ?? core.now) : undefined;
-    // I4 would wait for ever for entries that all other peers have lost.
+    // This peer may have heard of a commit that the power failure has removed from all logs. Rule I4 would
+    // then refuse every candidate for ever, so the reported index is dropped (rule P3).
     if (this.#waited(RECOVERY_TIMEOUTS.vote)) core.reportedCommit = 0;
   }
 

@@ -42,7 +42,13 @@ export class Replication {
     if (progress !== undefined) progress.awaited = Math.max(progress.awaited, index);
   }
 
-  /** E12: without a quorum, a follower that does not reply gets no messages. They would keep it from campaigning. */
+  /**
+   * Whether heartbeats and entries may be sent to `id` (rule E12).
+   *
+   * Suppose that the leader can send, but receives nothing. It cannot commit, yet its heartbeats would keep
+   * the followers from electing another leader. So a leader without contact to a quorum stops sending to each
+   * follower that does not reply. Any message from that follower ends this.
+   */
   maySendTo(id: MemberId): boolean {
     const { connected, contacts, timers } = this.#core;
     return connected.has(id) && (contacts.silentMs(id) < timers.leaseMs / 2 || this.#lease.isInContact);
@@ -112,6 +118,8 @@ export class Replication {
   sendEntries(): void {
     const { announced, now } = this.#core;
     if (announced > this.#commit.index) {
+      // If commits follow each other closely, the next entry will probably leave soon and can carry the
+      // commit index. That saves a message for each write. A lone commit is reported at once (rule R10).
       const isSeries = now - this.#commit.at <= COMMIT_DELAY_MS;
       this.#commit = { index: announced, at: now, sendAt: isSeries ? now + COMMIT_DELAY_MS : now };
     }
@@ -123,7 +131,11 @@ export class Replication {
     }
   }
 
-  /** The first probe contains entries, since the logs usually match. Later probes are empty. */
+  /**
+   * Sends a probe, at most once in two heartbeats. The first one contains entries, because the logs usually
+   * match and this saves a round trip. Repetitions are empty, so that a slow follower does not get the same
+   * entries again and again.
+   */
   #probe(progress: Progress): void {
     const { now, timers } = this.#core;
     if (now < progress.probeAt) return;
@@ -145,18 +157,22 @@ export class Replication {
       const first = progress.next;
       if (!this.#send(progress, 'entries') || progress.next === first) return;
     }
+    // No entry has carried the newest commit index. It leaves alone if a caller on the follower waits for it,
+    // or if its delay is over (rule R10).
     if (progress.sentCommit >= announced) return;
     if (progress.awaited > progress.sentCommit || now >= this.#commit.sendAt) this.#send(progress, 'commit');
     else this.#isCommitDelayed = true;
   }
 
-  /** Returns false if the follower needs a snapshot. */
+  /** Sends one `append` from `progress.next` on. Returns false if the follower needs a snapshot instead. */
   #send(progress: Progress, purpose: 'entries' | 'probe' | 'commit'): boolean {
     const { log, output, limits, id, term, announced, now } = this.#core;
     const prevIndex = progress.next - 1;
     const prevTerm = log.term(prevIndex);
     if (prevTerm === undefined) {
-      // The follower may still be loading a snapshot, while this log was compacted further.
+      // The entry before `next` is compacted. If a snapshot was just sent, the follower may still be loading
+      // it, and ignores probes meanwhile. Another snapshot would only make it start again, so the leader
+      // waits for its reply.
       if (now < progress.loadingUntil) return true;
       progress.becomeSnapshot();
       this.#snapshots.push(progress.id);
@@ -211,6 +227,8 @@ export class Replication {
   #accepted(progress: Progress, index: LogIndex): void {
     const { log, now } = this.#core;
     progress.acknowledge(Math.min(index, log.lastIndex), now);
+    // A successful probe ends the search. In the state `snapshot`, a delayed acknowledgement can show that
+    // the follower reaches the start of the log after all. Entries are then enough.
     if (progress.state === 'probe' || (progress.state === 'snapshot' && progress.match >= log.base.index)) {
       progress.becomeReplicate(now);
     }
@@ -219,14 +237,22 @@ export class Replication {
   #refused(progress: Progress, message: AppendReply): void {
     const { log, now } = this.#core;
     if (message.index <= progress.match) {
-      // I4: the follower acknowledged this index before the refused message was sent, so it has lost data.
+      // The follower refuses an index that it has acknowledged. Usually the refusal is just older than the
+      // acknowledgement, and is ignored. But if the refused message was sent after the acknowledgement
+      // arrived, the follower has lost data, for example to a restored disk. Commits may rest on `match`, so
+      // it is not lowered: the follower stops counting instead (rule I4).
       if (message.sentAt > progress.matchedAt && message.hintIndex < progress.match)
         progress.lostState = true;
       return;
     }
+    // When one message is lost, the follower refuses all later ones in flight. The first refusal has already
+    // started a probe or a snapshot, and the others must not restart it.
     if (progress.state === 'snapshot') return;
     if (progress.state === 'probe' && progress.next - 1 !== message.index) return;
     progress.loadingUntil = Number.NEGATIVE_INFINITY;
+    // The hint skips the follower's entries that cannot match, and this search skips the leader's (rule R2).
+    // If the hint is before the start of this log, `next` points to a compacted entry, so `#send` requests a
+    // snapshot.
     const meets = log.findConflictByTerm(message.hintIndex, message.hintTerm);
     const next = Math.min(meets.index + 1, message.index);
     progress.becomeProbe(message.hintIndex < log.base.index ? message.hintIndex + 1 : next, now);
@@ -256,6 +282,10 @@ export class Replication {
     progress.loadingUntil = this.#core.now + 20 * this.#core.delay.timeoutFor(progress.roundTripMs);
   }
 
+  /**
+   * Returns to probing after a pause of four heartbeats. The next probe requests the snapshot again if it is
+   * still needed.
+   */
   snapshotFailed(id: MemberId): void {
     const progress = this.progress(id);
     if (progress?.state !== 'snapshot') return;

@@ -26,7 +26,11 @@ export class Rules {
     return Math.max(0, until - now, forgottenUntil - now);
   }
 
-  /** E6: the end of the commit barrier that results from one vote. Both clocks may drift. */
+  /**
+   * Returns the end of the commit barrier that results from one vote (rule E6). The voter has measured
+   * `remaining` with its own clock, which may run slow while that of the candidate runs fast. The factor
+   * covers both.
+   */
   barrierEnd(receivedAt: Milliseconds, remaining: Milliseconds, timers: Timers): Milliseconds {
     return receivedAt + (remaining * (1 + timers.drift)) / (1 - timers.drift);
   }
@@ -37,8 +41,10 @@ export class Rules {
   }
 
   /**
-   * C2: a leader changes the members after it has committed an entry of its term, and when no other change
-   * is in progress. `changedAt`: the index of the newest configuration.
+   * Whether a leader may change the members (rule C2). `changedAt` is the index of the newest configuration,
+   * which must be committed. The leader must also have committed an entry of its own term. Before that,
+   * another peer may have an uncommitted configuration that this leader lacks, and could still win an
+   * election with it.
    */
   mayChange(commit: LogIndex, noopIndex: LogIndex, changedAt: LogIndex): boolean {
     return commit >= noopIndex && commit >= changedAt;
@@ -61,7 +67,11 @@ export class Rules {
     return !view.relinquished && now >= view.barrierUntil && view.applied >= view.noopIndex;
   }
 
-  /** E9: a leader transfers leadership only when no earlier leader can have a lease. */
+  /**
+   * Whether a leader may transfer its leadership (rule E9). The target will not wait for a commit barrier. If
+   * this leader had not waited for its own either, the target could commit while the leader before both still
+   * serves reads.
+   */
   mayTransfer(barrierUntil: Milliseconds, now: Milliseconds): boolean {
     return now >= barrierUntil;
   }
@@ -72,7 +82,12 @@ export class Rules {
   }
 
   /**
-   * R5: only entries of the current term commit by counting. E7: nothing commits before the commit barrier.
+   * Whether the leader may commit an entry that a quorum has on disk.
+   *
+   * An entry of an earlier term is not safe on a quorum. A peer with a later last term could still be elected
+   * and replace it (thesis, 3.6.2). So it commits only together with an entry of the current term (rule R5).
+   * Nothing commits before the commit barrier, because an earlier leader may still serve reads that would
+   * miss the write (rule E7).
    */
   mayCommit(entryTerm: Term, term: Term, barrierUntil: Milliseconds, now: Milliseconds): boolean {
     return entryTerm === term && now >= barrierUntil;

@@ -58,6 +58,10 @@ export interface PreVote extends Envelope {
   /** The number of the pre-vote round. Late replies to an earlier round are ignored. */
   readonly round: number;
 }
+/**
+ * The reply to a {@link PreVote}. A grant repeats the proposed term, and a refusal contains the voter's own
+ * term.
+ */
 export interface PreVoteReply extends Envelope {
   readonly type: 'preVoteReply';
   readonly granted: boolean;
@@ -71,6 +75,7 @@ export interface Vote extends Envelope {
   /** E9: the leader of `term - 1` has transferred leadership, so there is no commit barrier. */
   readonly transfer: boolean;
 }
+/** The reply to a {@link Vote}. A grant is sent only when it is durable. */
 export interface VoteReply extends Envelope {
   readonly type: 'voteReply';
   readonly granted: boolean;
@@ -96,6 +101,10 @@ export interface Heartbeat extends Envelope {
   /** D3: the leader's clocks, which the core does not read. */
   readonly time: Uint8Array;
 }
+/**
+ * Repeats `sentAt` and `readRound` of a {@link Heartbeat}, so that the leader knows which one is
+ * acknowledged.
+ */
 export interface HeartbeatReply extends Envelope {
   readonly type: 'heartbeatReply';
   readonly sentAt: Milliseconds;
@@ -103,6 +112,10 @@ export interface HeartbeatReply extends Envelope {
   /** The follower's clock when it replied. The leader returns it as `echoAt`. */
   readonly repliedAt: Milliseconds;
 }
+/**
+ * Entries of the leader's log. The follower accepts them only if its log has `prevTerm` at `prevIndex`
+ * (rule R1). Without entries, the message is a probe or reports the commit index.
+ */
 export interface Append extends Envelope {
   readonly type: 'append';
   readonly prevIndex: LogIndex;
@@ -113,6 +126,7 @@ export interface Append extends Envelope {
   readonly quiet: boolean;
   readonly entries: readonly Entry[];
 }
+/** Acknowledges or refuses an {@link Append}, and repeats its `sentAt`. */
 export interface AppendReply extends Envelope {
   readonly type: 'appendReply';
   readonly ok: boolean;
@@ -146,6 +160,7 @@ export interface ReadIndex extends Envelope {
   /** Never reused by the process that sends it. */
   readonly id: number;
 }
+/** The reply to a {@link ReadIndex} with the same `id`. */
 export interface ReadIndexReply extends Envelope {
   readonly type: 'readIndexReply';
   readonly id: number;
@@ -153,6 +168,7 @@ export interface ReadIndexReply extends Envelope {
   readonly index: LogIndex;
 }
 
+/** Any message between the Raft cores of two peers. */
 export type Message =
   | PreVote
   | PreVoteReply
