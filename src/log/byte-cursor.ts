@@ -80,6 +80,7 @@ export class ByteReader {
     return this.#bytes.readUInt32LE(this.#take(4));
   }
 
+  /** Reads an integer of {@link ByteWriter.count}. */
   count(): number {
     const low = this.u32();
     const value = this.u32() * HIGH_WORD + low;

@@ -11,8 +11,11 @@ const fileName = 'lock';
 
 /**
  * An exclusive lock on a data directory. The kernel holds it (`flock`), so it excludes other stores,
- * processes and containers, and ends with the process. The lock file remains after a release, because another
- * process may be about to lock it.
+ * processes and containers, and ends with the process.
+ *
+ * The lock file remains after a release. Another process may have opened it and be about to lock it. If the
+ * file were removed, a third process could lock a new file of the same name, and both would use the
+ * directory.
  */
 export class DirectoryLock {
   /** The locked file. */
@@ -42,7 +45,7 @@ export class DirectoryLock {
     return new DirectoryLock({ path, fd });
   }
 
-  /** Idempotent. */
+  /** Releases the lock by closing its file. Further calls do nothing. */
   release(): void {
     if (!this.#held) return;
     this.#held = false;

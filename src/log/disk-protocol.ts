@@ -15,12 +15,17 @@ export type FsyncMode = 'always' | 'everysec';
 /** Options of the disk thread. */
 export interface DiskThreadData {
   readonly fsync: FsyncMode;
+  /** The time between two periodic checks of the logs. With `everysec`, each one also syncs. */
   readonly syncMs: number;
+  /** The size from which no further requests are added to a block. */
   readonly blockBytes: number;
   readonly segmentBytes: number;
   readonly lock: OpenFile | undefined;
   readonly syncDurations: Durations | undefined;
-  /** The only element becomes 1 when writes must no longer wait for the end of a shortage. */
+  /**
+   * Shared memory with one element, which becomes 1 when writes must no longer wait for the end of a
+   * shortage. A message could not do this, because the waiting thread does not read its ports.
+   */
   readonly stopWaiting: Int32Array;
 }
 

@@ -70,7 +70,10 @@ export class DiskThread {
     return port1;
   }
 
-  /** Writes now fail during a shortage, instead of waiting. Otherwise the logs could not be closed. */
+  /**
+   * Makes writes fail during a shortage, instead of waiting. On a full disk, closing the logs would otherwise
+   * never end.
+   */
   stopWaiting(): void {
     Atomics.store(this.#stopWaiting, 0, 1);
     Atomics.notify(this.#stopWaiting, 0);

@@ -36,7 +36,9 @@ function setLacking(shortage: Shortage | undefined): void {
 /** Waits before the next attempt of an operation. Returns false if the store is closing. */
 function waitFor(shortage: Shortage): boolean {
   setLacking(shortage);
-  // A shortage can last for hours. Writes that have succeeded are acknowledged now.
+  // This wait blocks the thread, so its timer does not run, and a shortage can last for hours. Earlier writes
+  // of all shards have succeeded. They are synced and acknowledged here, or their callers would wait just as
+  // long.
   for (const handler of handlers) {
     handler.checkDirectory();
     handler.sync();
@@ -60,8 +62,12 @@ class ShardHandler {
   #queued = 0;
   #written = 0;
   #reported = 0;
+  /** Whether records were written since the last sync. */
   #dirty = false;
-  /** The number of the newest request that is synced before its acknowledgement in every mode. */
+  /**
+   * The number of the newest request with a vote, a no-op entry or a configuration. Such a request is synced
+   * before its acknowledgement even with `everysec` (rule P1).
+   */
   #mustSync = 0;
   /** Whether anything was written since the last {@link tick}. */
   #busy = false;
@@ -76,8 +82,8 @@ class ShardHandler {
   }
 
   /**
-   * Writes the requests that wait in the port. Stops after one block, so that continuous writes are
-   * acknowledged, too.
+   * Writes the requests that wait in the port. It stops after one block, because a shard that never stops
+   * sending would otherwise get no acknowledgement, and keep the other shards waiting.
    */
   write(): void {
     while (!this.#closed && this.#recordBytes < blockBytes) {
@@ -88,7 +94,7 @@ class ShardHandler {
     this.#try(() => this.#flush());
   }
 
-  /** Makes the written records durable and acknowledges them. */
+  /** Acknowledges the written records. They are synced first, unless `everysec` allows that to wait. */
   acknowledge(): void {
     if (fsync === 'always' || this.#mustSync > this.#reported) this.sync();
     if (this.#failed || this.#written === this.#reported) return;
@@ -104,7 +110,10 @@ class ShardHandler {
     if (syncDurations !== undefined) addDuration(syncDurations, stopwatchMs() - startedAtMs);
   }
 
-  /** Nothing is acknowledged after the log was removed from its directory. */
+  /**
+   * Fails the log if it was removed from its directory. Writes to the open file would still succeed and be
+   * acknowledged, but the next start would not find them.
+   */
   checkDirectory(): void {
     this.#try(() => this.#log?.checkDirectory());
   }
@@ -113,6 +122,8 @@ class ShardHandler {
   tick(): void {
     this.checkDirectory();
     if (fsync === 'everysec') this.sync();
+    // Syncing the watermark of a busy log would cost a further sync, so it waits for a whole interval without
+    // writes.
     if (!this.#busy) this.#try(() => this.#log?.syncWatermark());
     this.#busy = false;
   }
@@ -158,7 +169,8 @@ class ShardHandler {
       return;
     }
     this.#log?.setMark(request.mark);
-    // The caller then removes the previous snapshot. Without this mark, the log would need it.
+    // The mark is synced even with `everysec`, because the caller removes the previous snapshot next. After a
+    // power failure, a log with the previous mark would refer to a file that no longer exists (rule S2).
     this.#log?.sync();
     this.#busy = true;
     this.#written = request.seq;
@@ -174,6 +186,8 @@ class ShardHandler {
       fsync,
       lock,
       disk: new WaitingDisk({
+        // On a full disk, the first remedy is this run's part of the reserve. Only a log that is open waits
+        // after that: a start reports the shortage instead of hanging.
         wait: (shortage) =>
           (shortage === 'space' && reserve.release()) || (this.#log !== undefined && waitFor(shortage)),
         resumed: () => setLacking(undefined),
@@ -181,6 +195,7 @@ class ShardHandler {
     });
     this.#log = log;
     reserve.fill();
+    // The entries are views of the segment files in memory, which are transferred without a copy.
     const files = new Set<TransferListItem>(entries.map(({ data }) => data.buffer as ArrayBuffer));
     this.#reply({ type: 'opened', recovered: { hardState, mark, entries, droppedBytes } }, [...files]);
   }
@@ -190,6 +205,7 @@ class ShardHandler {
     const records = this.#records;
     this.#records = [];
     this.#recordBytes = 0;
+    // As in `#handle`, the previous block must be durable before the next one is written.
     if (fsync === 'always') this.sync();
     const seq = this.#queued;
     this.#log?.appendEncoded(records);
@@ -198,7 +214,10 @@ class ShardHandler {
     this.#busy = true;
   }
 
-  /** The first error is reported. Nothing is acknowledged afterwards. */
+  /**
+   * Runs an operation on the log, unless an earlier one has failed. Only the first error is reported, and
+   * nothing is acknowledged after it.
+   */
   #try(run: () => void): void {
     if (this.#failed) return;
     try {
@@ -220,6 +239,7 @@ class ShardHandler {
   }
 }
 
+/** Writes for all shards before it syncs any, so that the disk can work on all files at once. */
 function handleAll(): void {
   for (const handler of handlers) handler.write();
   for (const handler of handlers) handler.acknowledge();

@@ -28,7 +28,10 @@ export interface Disk {
   retrying?<T>(operation: () => T): T;
 }
 
-/** Runs a single system call that changes nothing if it fails. It waits if the writes of `disk` do. */
+/**
+ * Runs a single system call that changes nothing if it fails. If `disk` waits during a shortage, the call is
+ * repeated in the same way.
+ */
 export function onDisk<T>(disk: Disk, operation: () => T): T {
   return disk.retrying === undefined ? operation() : disk.retrying(operation);
 }
@@ -108,8 +111,8 @@ export function makeDirectory(path: string): void {
 }
 
 /**
- * The option `recursive` of `mkdirSync` would never return if a parent such as `/proc` exists but cannot contain
- * directories.
+ * Creates `path` and its missing parents, one at a time. The option `recursive` of `mkdirSync` would never
+ * return if a parent such as `/proc` exists but cannot contain directories.
  */
 function createMissing(path: string): void {
   if (isDirectory(path)) return;
@@ -168,7 +171,8 @@ function syncAndClose(fd: number): void {
 /**
  * Replaces a file. After a crash, the path contains either the old or the new file.
  *
- * @throws HoldfastError `IO`. The old file is unchanged.
+ * @throws HoldfastError `IO`. The old file is unchanged, unless only the final sync of the directory has
+ * failed.
  */
 export function replaceFile(path: string, content: string | Uint8Array): void {
   const temporary = `${path}.tmp`;

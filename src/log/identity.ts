@@ -149,6 +149,8 @@ export class Identity {
       const { version = 0 } = found;
       if (version > native.clusterVersions.newest) throw versionError(version, native.clusterVersions, dir);
       refuseForeign(dir, found, options);
+      // A single voter has no peer from which it could repair itself, so it continues with the data that it
+      // has.
       checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
     const { name, isWitness = false } = options;
@@ -165,8 +167,9 @@ export class Identity {
       writeRecord(path, record);
     } catch (error) {
       if (found === undefined || shortageOf(error) === undefined) throw error;
-      // Without the new boot id, the next start assumes that the system has restarted. The last process may not
-      // have synced the entry of the old record.
+      // The disk is full, but an existing store must still start. Without the new boot id, the next start
+      // assumes that the system has restarted. The old record is now relied on, and the last process may have
+      // ended between its rename and the sync of the directory.
       syncDirectory(dir);
     }
     return new Identity(path, record, found);
@@ -184,7 +187,8 @@ export class Identity {
   ): { identity: Identity; lostPath: string } {
     const path = join(dir, fileName);
     const before = readableFounding(path);
-    // The cluster may have been recovered from another survivor: with a new cluster id, but with the same log.
+    // Only `logId` is compared. If the cluster was recovered from another survivor, it has a new cluster id,
+    // but it still continues this log.
     if (before !== undefined && before.logId !== founding.logId) throw otherCluster(dir, before, founding);
     const lostPath = moveLostFiles(dir, nowMs);
     const record = {
@@ -240,7 +244,10 @@ export class Identity {
     return this.#record.incomplete === true;
   }
 
-  /** This peer has caught up in all shards. */
+  /**
+   * Records that this peer has caught up in all shards, so that it votes at once after its next start
+   * (rule P2).
+   */
   caughtUp(): void {
     if (this.incomplete) this.#update({ incomplete: false });
   }
@@ -260,7 +267,7 @@ export class Identity {
   #writeAgain(): void {
     this.#retry = undefined;
     try {
-      // The directory may belong to another store by now.
+      // The directory may have been removed and created again by another store, which must keep its identity.
       if (readRecord(this.#path)?.incarnation === this.incarnation) writeRecord(this.#path, this.#record);
     } catch (error) {
       // A timer has no caller for other errors. The next change, or the next write of the log, reports a broken disk.
@@ -282,6 +289,8 @@ export class Identity {
       if (before.clusterId === founding.clusterId) return;
       throw otherCluster(dirname(this.#path), before, founding);
     }
+    // The logs come first. After a crash in between, the identity has no founding record, and the unused logs
+    // are accepted and replaced. In the other order, the directory would look as if it had lost its logs.
     const { logId, shards } = founding;
     for (let shard = 0; shard < shards; shard += 1) {
       LogFile.create(shardDirectory(dirname(this.#path), shard), { shard, clusterId: logId });
@@ -291,7 +300,10 @@ export class Identity {
     this.#record = record;
   }
 
-  /** After a recovery from a lost majority: the logs now belong to a new cluster, which accepts their losses. */
+  /**
+   * Stores the founding record of a recovery from a lost majority. The logs now belong to a new cluster,
+   * which accepts their losses, so an earlier call of {@link lose} no longer applies.
+   */
   refound(founding: FoundingRecord, members: readonly Member[]): void {
     const { lost: _, ...before } = this.#record;
     const record = { ...before, founding, members };
@@ -300,8 +312,9 @@ export class Identity {
   }
 
   /**
-   * Acknowledged data is missing, so the next {@link open} throws `LOST_STATE` with this reason (rule I4). If it
-   * cannot be stored, the leader has to notice it again.
+   * Records that acknowledged data is missing, so that the next {@link open} throws `LOST_STATE` with this
+   * reason (rule I4). Errors are ignored, because the store is already faulted. Without the record, the
+   * leader has to notice the loss again.
    */
   lose(reason: string): void {
     if (this.#closed) return;
@@ -381,15 +394,17 @@ function readableFounding(path: string): FoundingRecord | undefined {
   try {
     return readRecord(path)?.founding ?? undefined;
   } catch (error) {
-    // The file may be intact, and belong to another cluster.
+    // A lack of descriptors or memory is no damage. The file may be intact and belong to another cluster, and
+    // its logs must then not be moved away.
     if (shortageOf(error) !== undefined) throw error;
     return undefined;
   }
 }
 
 /**
- * Moves identity and logs to a new directory inside `dir`, and returns its path. The identity is moved first: logs
- * without an identity are always refused.
+ * Moves identity and logs to a new directory inside `dir`, and returns its path. Sorting puts the identity
+ * first, and each move is synced before the next. A crash meanwhile leaves logs without an identity, which
+ * are always refused, so the next start repeats the repair (rule C10).
  */
 function moveLostFiles(dir: string, nowMs: number): string {
   const lost = join(dir, `lost-${new Date(nowMs).toISOString().replaceAll(/[-:.]/g, '')}`);
@@ -408,8 +423,9 @@ function moveLostFiles(dir: string, nowMs: number): string {
 }
 
 /**
- * Refuses the directory if `matters` returns true for any log, or for old files of {@link Identity.replace}. The
- * identity does not mention them.
+ * Throws `CORRUPT` if `matters` returns true for any log, or for old files of {@link Identity.replace}. The
+ * caller has found no identity that accounts for them. Such a directory must not pass for an empty one,
+ * because its peer could then help to found a new, empty cluster.
  */
 function refuseLogs(dir: string, reason: string, matters: (log: string) => boolean): void {
   const logs = readdirSync(dir).filter((name) => shardName.test(name) || lostName.test(name));
@@ -417,7 +433,10 @@ function refuseLogs(dir: string, reason: string, matters: (log: string) => boole
   if (log !== undefined) throw corrupt(join(dir, fileName), 0, `${reason}, but ${log} exists`);
 }
 
-/** Such a directory would start an empty cluster, although the operator expects the data of the backup. */
+/**
+ * Throws if `holdfast recover --backup` was interrupted in `dir`. The directory would otherwise start an
+ * empty cluster, although the operator expects the data of the backup.
+ */
 function refuseUnfinishedRecovery(dir: string): void {
   const staging = join(dir, RECOVERY_STAGING);
   if (!existsSync(staging)) return;
@@ -425,13 +444,22 @@ function refuseUnfinishedRecovery(dir: string): void {
   throw new HoldfastError('IO', `${text}: repeat that command, or use an empty directory`);
 }
 
-/** With `fsync: 'everysec'`, the last second can be lost if the system has restarted. */
+/**
+ * Whether the logs may lack acknowledged entries (rule P2). With `fsync: 'everysec'`, the watermark of an
+ * open log contains the boot id, and a clean close removes it. If it names an earlier boot, the system went
+ * down with writes in the page cache. The stored flag keeps this result until the peer has caught up, because
+ * opening a log overwrites the boot id.
+ */
 function isIncomplete(dir: string, { founding, incomplete }: IdentityRecord, bootId: string): boolean {
   const bootOf = (shard: number) => readWatermark(shardDirectory(dir, shard)).unsyncedBoot ?? bootId;
   return incomplete || (founding !== null && shardsOf(founding).some((shard) => bootOf(shard) !== bootId));
 }
 
-/** Compares the watermarks of all logs with the identity. Recovery then compares each log with its watermark. */
+/**
+ * Compares the watermarks of all logs with their ends at the last clean shutdown. Recovery compares each log
+ * only with its own watermark. It would not notice that both were replaced by an older copy of the shard's
+ * directory.
+ */
 function checkLogs(dir: string, { founding, ends, lost }: IdentityRecord, isLossy: boolean): void {
   if (lost !== undefined && !isLossy) throw new HoldfastError('LOST_STATE', lost);
   if (founding === null) {

@@ -76,9 +76,11 @@ export class LogFile {
   readonly #segments: Segment[];
   readonly #state: LogState;
   readonly #watermark: Watermark;
+  /** With `everysec`, the boot id that the watermark contains while the log is open. */
   readonly #unsyncedBoot: string | undefined;
   #fd: number;
   #salt: number;
+  /** The CRC of the last block, or of the segment header. The next block contains it. */
   #crc: number;
   #unsynced = false;
   /** Whether nothing may be written any more: a sync has failed, or another store may use the directory. */
@@ -99,14 +101,19 @@ export class LogFile {
     this.#fd = openSync(this.#active().path, 'r+');
     this.#rewriteEnd(recovered);
     this.#watermark = new Watermark(dir, this.#disk);
+    // With `everysec`, the boot id must be on the disk before the first unsynced write is acknowledged.
+    // Otherwise a start after a power failure would take the log for complete (rule P2).
     this.#writeWatermark(this.#unsyncedBoot);
     this.#watermark.sync();
   }
 
   /**
-   * Makes the recovered end of the log durable, and removes incomplete writes. After a failed sync, the system
-   * can regard data as written that are not on the disk, so a sync alone is not sufficient. The bytes do not
-   * change, so this needs no space, and a crash meanwhile does no harm.
+   * Makes the recovered end of the log durable, and removes incomplete writes.
+   *
+   * The last run may have ended with a failed sync. The kernel then regards the pages as written, and
+   * recovery has read them from the page cache, although they are not on the disk. Another sync would skip
+   * them, so they are written again. The bytes do not change, so this needs no space, and a crash meanwhile
+   * does no harm.
    */
   #rewriteEnd({ unsynced, droppedBytes }: RecoveredLog): void {
     if (unsynced.length === 0 && droppedBytes === 0) return;
@@ -127,6 +134,8 @@ export class LogFile {
     const state = new LogState({ term: 0, vote: 0 }, { index: 0, term: 0 }, 0);
     const header = newHeader(options, state, newSalt(), { sequence: 0, bytes: 0, crc: 0 });
     try {
+      // The watermark comes first, because `createSegment` syncs the directory and so makes both names
+      // durable.
       const watermark = new Watermark(dir, disk, 'w');
       const position = { sequence: 1, bytes: header.length, crc: headerCrc(header) };
       watermark.write({ position, unsyncedBoot: undefined });
@@ -248,8 +257,9 @@ export class LogFile {
   }
 
   /**
-   * Makes the watermark durable. Called when the log becomes idle. After a power failure, recovery then
-   * recognizes damage at the end of the log, instead of assuming an incomplete write.
+   * Makes the watermark durable. It is called when the log becomes idle, because a busy log would need two
+   * syncs for each write. After a power failure, recovery then recognizes damage at the end of the log,
+   * instead of dropping it as an incomplete write.
    */
   syncWatermark(): void {
     this.#checkOpen();
@@ -291,7 +301,9 @@ export class LogFile {
     this.#checkOpen();
     const upTo = Math.min(index, this.#state.mark.index);
     if (this.#segments.length === 1 || (this.#segments[0]?.maxIndex ?? 0) > upTo) return;
-    // After a crash, neither an earlier mark nor an earlier watermark may refer to a removed segment.
+    // Recovery needs the segment of the watermark, and all entries after the mark. If a power failure kept
+    // the removal but lost the newest mark or watermark, the log would be refused as damaged. So both are
+    // synced first.
     this.sync();
     this.syncWatermark();
     for (let first = this.#segments[0]; first !== undefined; first = this.#segments[0]) {
@@ -308,8 +320,8 @@ export class LogFile {
   }
 
   /**
-   * Syncs the log, unless a sync or {@link checkDirectory} has failed, and closes it. Data of a failed write is not part of the log.
-   * Idempotent.
+   * Syncs the log and closes it. If a sync or {@link checkDirectory} has failed, it writes nothing more. Data
+   * of a failed write is not part of the log. Idempotent.
    */
   close(): void {
     if (this.#closed) return;
@@ -317,6 +329,8 @@ export class LogFile {
       if (this.#isAbandoned) return;
       this.#checkDirectory();
       this.#sync();
+      // All writes are durable now. Without the boot id, a later restart of the system does not count as a
+      // loss.
       this.#writeWatermark(undefined);
       this.#watermark.sync();
     } finally {
@@ -347,6 +361,8 @@ export class LogFile {
   #startSegmentIfFull(): void {
     const full = this.#active();
     if (full.bytes < (this.#options.segmentBytes ?? limits.logSegmentBytes)) return;
+    // The new header records where this segment ends. Recovery accepts an incomplete write only in the last
+    // segment, so this one must be durable before the next one exists.
     this.sync();
     const { sequence, bytes } = full;
     const salt = newSalt();
@@ -373,7 +389,8 @@ export class LogFile {
     } catch (error) {
       throw this.#fail('write', error);
     }
-    // Updated only after the write. While the disk is full, the caller can sync the previous blocks.
+    // The position moves only after the whole block is written. While the write waits for a full disk, the
+    // disk thread syncs the previous blocks, and the watermark must not include this one.
     this.#unsynced = true;
     segment.bytes += bytes;
     this.#crc = crc;

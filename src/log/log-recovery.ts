@@ -63,7 +63,8 @@ export interface RecoveredLog {
 }
 
 /**
- * Reads all segments of a log without changing them. Drops only writes after the watermark (section 2.12).
+ * Reads all segments of a log without changing them, and drops only writes after the watermark (section
+ * 2.12). It removes the files that an interrupted compaction or creation of a segment has left.
  *
  * @throws HoldfastError `CORRUPT` with file and offset, `VERSION`, `FOREIGN`, `IO`.
  */
@@ -79,8 +80,12 @@ export function recoverLog(options: RecoveryOptions): RecoveredLog {
 }
 
 /**
- * Returns the sequence numbers of the segments. `needed` starts with the first one that leads to the
- * watermark without a gap. `old` contains earlier ones, which a crash during a compaction can leave.
+ * Returns the sequence numbers of the segments. `marked` is the segment of the watermark: it and all later
+ * ones must exist without a gap. `needed` also contains the earlier ones, back to the first gap.
+ *
+ * A compaction removes several files and syncs the directory once, so a power failure can bring back any of
+ * them. Those before a gap are returned as `old`. If they were needed after all, `finish` notices the missing
+ * entries.
  */
 function listSegments(dir: string, marked: number): { needed: number[]; old: number[] } {
   const sequences = readSequences(dir);
@@ -107,6 +112,10 @@ function readSequences(dir: string): number[] {
   }
 }
 
+/**
+ * Replays the segments of a log in order, and checks that each block and each segment continues the previous
+ * one.
+ */
 class Recovery {
   readonly #options: RecoveryOptions;
   readonly #segments: Segment[] = [];
@@ -156,6 +165,10 @@ class Recovery {
     this.#unsynced = file.subarray(syncedBytes, segment.bytes);
   }
 
+  /**
+   * Notes whether the log has been read exactly up to the watermark. The CRC must match there, too, because a
+   * log from another copy of the directory could have a block that ends at the same byte.
+   */
   #compareWatermark({ sequence, bytes, path }: Segment): void {
     const { watermark } = this.#options;
     if (sequence !== watermark.sequence || bytes !== watermark.bytes) return;
@@ -195,6 +208,8 @@ class Recovery {
     const visitor: RecordVisitor = {
       entry: (index, term, entry) => {
         state.append(index, term);
+        // A follower never rewrites its file when a new leader replaces entries. It appends the new ones, so
+        // a record with an earlier index removes all entries from that index on (rule R1).
         const first = this.#entries[0]?.index ?? index;
         this.#entries.length = Math.max(0, index - first);
         this.#entries.push(entry);
@@ -213,7 +228,15 @@ class Recovery {
     }
   }
 
-  /** Ignores all bytes from the first invalid block on, if they can belong to an incomplete write. */
+  /**
+   * Ignores all bytes from the first invalid block on, if they can belong to an incomplete write. Otherwise
+   * it throws, because dropping a damaged block would silently lose acknowledged entries.
+   *
+   * The block is damaged if it was once durable. That is so in any segment but the last, and before the
+   * watermark. It is also so if a valid block follows, because blocks are written in order. The exception is
+   * a power failure with `everysec` (`lossy`), where the disk may have stored any part of the unsynced
+   * blocks.
+   */
   #dropEnd({ path, bytes }: Segment, file: Buffer, last: boolean): void {
     const { shard, lossy } = this.#options;
     const isDamage =
@@ -222,7 +245,10 @@ class Recovery {
     this.#droppedBytes = file.length - bytes;
   }
 
-  /** `before` is the path of the file that would contain missing entries. */
+  /**
+   * Returns the content of the log, after a check that it has all entries after the mark. `before` is the
+   * path of the segment before the first one that was read, which the error names as missing.
+   */
   finish(before: string): RecoveredLog {
     const state = this.#state;
     if (state === undefined) throw new Error('no segment was read');

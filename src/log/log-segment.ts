@@ -93,7 +93,12 @@ export function headerCrc(file: Buffer): number {
   return file.readUInt32LE(CRC_OFFSET);
 }
 
-/** @throws HoldfastError `CORRUPT`, `VERSION` */
+/**
+ * Decodes the header at the start of `file`. The CRC is checked before the version, so that damage is never
+ * reported as a newer format (rule V7).
+ *
+ * @throws HoldfastError `CORRUPT`, `VERSION`
+ */
 export function decodeHeader(path: string, file: Buffer): SegmentHeader {
   if (file.length < segmentHeaderBytes) throw corrupt(path, 0, 'the header of the log file is cut short');
   if (!file.subarray(0, MAGIC.length).equals(MAGIC)) throw corrupt(path, 0, 'this is not a log file');

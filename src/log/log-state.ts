@@ -1,5 +1,6 @@
 import type { HardState, LogIndex, SnapshotMark, Term } from '../raft/types.js';
 
+/** Consecutive entries of one term, from the index `first` to the next range. */
 interface TermRange {
   readonly first: LogIndex;
   readonly term: Term;
@@ -59,6 +60,7 @@ export class LogState {
     return this.#terms.findLast(({ first }) => first <= mark.index)?.term === mark.term;
   }
 
+  /** Records a snapshot. Unless `keepsLog` is true, the log is empty after `mark` (rule S3). */
   setMark(mark: SnapshotMark, keepsLog: boolean): void {
     if (mark.index < this.#mark.index) {
       throw new RangeError(`a snapshot at ${mark.index} follows one at ${this.#mark.index}`);

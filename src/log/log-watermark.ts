@@ -101,7 +101,9 @@ export class Watermark {
   }
 
   /**
-   * Writes a position that is already durable. After a power failure, the file can contain an earlier one.
+   * Writes a position up to which the log is already durable. The file itself is not synced, so it can
+   * contain an earlier position after a power failure. That is harmless, because recovery also reads the
+   * blocks after it.
    */
   write(record: WatermarkRecord): void {
     this.#synced = false;

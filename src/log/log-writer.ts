@@ -55,7 +55,7 @@ export class LogWriter {
   }
 
   /**
-   * Opens or creates the log of the shard in `dir`.
+   * Opens the existing log of the shard in `dir`.
    *
    * Rejects with the errors of `LogFile.open`. `onError` is not called for them.
    */
@@ -97,7 +97,9 @@ export class LogWriter {
     this.#accept(seq);
     const encoded = encodeRecords(records);
     this.#queued(seq, encoded.length);
-    // P1: a power failure may remove commands, but no vote, start of a term or change of the members.
+    // With `everysec`, a power failure may remove commands, but no vote, start of a term or change of the
+    // members. A peer that forgot one of these could help to elect a second leader in the same term
+    // (rule P1).
     const sync = records.some((record) => record.type !== 'entry' || record.entry.kind !== 'normal');
     this.#send({ type: 'append', seq, records: encoded, sync }, [encoded.buffer as ArrayBuffer]);
   }
@@ -183,6 +185,7 @@ export class LogWriter {
     const opened = this.#opened;
     this.#opened = undefined;
     if (opened !== undefined) opened.reject(error);
+    // While the log closes, an error matters only if queued records have not become durable.
     else if (this.#closing === undefined || this.#queue.length > 0) this.#options.onError(error);
     if (opened !== undefined) void this.close();
   }

@@ -6,12 +6,15 @@ import { realDisk, writeAll } from './durable-file.js';
 
 /** Size of the file. */
 const RESERVE_BYTES = 128 * 1024;
-/** What one run can use. Some elections fit. */
+/** The part of the file that one run can free. It is enough for the records of several elections. */
 const RUN_BYTES = 8 * 1024;
 
 /**
- * The file `reserve` of a log. A store writes some records when it starts, and a full disk has no space for them.
- * So each run can take a part of this file. The log works without it, so errors are ignored.
+ * The file `reserve` of a log, which keeps disk space for a start on a full disk.
+ *
+ * A store can only serve reads after an election, which writes a vote and a no-op entry. Without any space, a
+ * restarted store could not even be read. So each run can free a part of this file, and the rest remains for
+ * later runs. The log works without the file, so errors are ignored.
  */
 export class SpaceReserve {
   readonly #path: string;
@@ -28,12 +31,13 @@ export class SpaceReserve {
     try {
       const fd = openPrivateSync(this.#path, 'a');
       try {
-        // Random bytes need their space on file systems with compression, too.
+        // Zeros would take no space on a file system with compression, so the bytes are random.
         writeAll(realDisk, fd, [randomBytes(Math.max(0, RESERVE_BYTES - before))], before);
       } finally {
         closeSync(fd);
       }
     } catch {
+      // A partial write has taken the last free space, which the log needs now.
       this.#truncate(before);
     }
   }
