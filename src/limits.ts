@@ -10,6 +10,12 @@ const MiB = 1024 * KiB;
 export const limits = {
   /** Number of databases that Redis clients can select. */
   databases: 16,
+  /** Calls without a result. Further ones are rejected with `BUSY`. A peer counts them for each shard. */
+  pendingCallsMax: 200_000,
+  /** The same limit for the size of their requests. A single request may be larger. */
+  pendingBytesMax: 256 * MiB,
+  /** How long `close()` waits for pending calls, and on a peer also for new leaders. */
+  closeDrainMs: 3_000,
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */
   frameBytesMax: 520 * MiB,
   /**

@@ -7,6 +7,7 @@
 import type { Argument, Encoded } from '../native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../net/codec/frame.js';
 import type { Entry } from '../raft/types.js';
+import { RequestEncoder } from '../resp-codec/request-encoder.js';
 import type { GroupTime } from './shard/group-clock.js';
 
 const REQUESTS = 1;
@@ -18,15 +19,6 @@ const KIND_OFFSET = 2;
 const FLAGS_OFFSET = 3;
 const RUN_HEADER_BYTES = 28;
 const LENGTH_BYTES = 4;
-
-const DOLLAR = 0x24;
-const STAR = 0x2a;
-const ZERO = 0x30;
-const LINE_END_BYTES = 2;
-/** Size of a RESP header: its type, a length with up to 17 digits, and the line end. */
-const HEADER_BYTES_MAX = 20;
-/** Strings up to this length are written character by character. */
-const SHORT_CHARACTERS = 48;
 
 /**
  * The id of a session: 48 random bits, which a JavaScript number represents exactly. 0 is used for requests
@@ -46,14 +38,9 @@ const readU64 = (buffer: Buffer, at: number): number =>
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
-/** Initial size of the buffer of a writer, and its largest size between two turns of the event loop. */
-const FIRST_BYTES = 1024;
-const KEPT_BYTES_MAX = 4 * 1024 * 1024;
-
 /** Encodes a request chunk: the requests of one turn of the event loop, each as `length, RESP array(s)`. */
 export class RequestWriter {
-  #buffer: Buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
-  #at = 0;
+  readonly #encoder = new RequestEncoder();
   #count = 0;
 
   /** Number of requests in the chunk. */
@@ -63,40 +50,33 @@ export class RequestWriter {
 
   /** Size of the chunk. */
   get bytes(): number {
-    return this.#at;
+    return this.#encoder.bytes;
   }
 
   /** Adds a request. */
   write(argv: readonly Argument[]): void {
-    const start = this.#begin();
-    this.#array(argv);
+    const start = this.#encoder.skip(LENGTH_BYTES);
+    this.#encoder.command(argv);
     this.#end(start);
   }
 
   /** Adds several commands as one request, which is atomic. */
   writeTransaction(requests: readonly (readonly Argument[])[]): void {
-    const start = this.#begin();
-    this.#array(['MULTI']);
-    for (const argv of requests) this.#array(argv);
-    this.#array(['EXEC']);
+    const start = this.#encoder.skip(LENGTH_BYTES);
+    this.#encoder.transaction(requests);
     this.#end(start);
   }
 
   /** Adds a request that is already encoded as RESP. */
   writeEncoded(resp: Uint8Array): void {
-    const start = this.#begin();
-    this.#reserve(resp.byteLength);
-    this.#buffer.set(resp, this.#at);
-    this.#at += resp.byteLength;
+    const start = this.#encoder.skip(LENGTH_BYTES);
+    this.#encoder.append(resp);
     this.#end(start);
   }
 
   /** Adds the `count` requests of another request chunk. */
   writeChunk(requests: Encoded, count: number): void {
-    this.#reserve(requests.length);
-    if (typeof requests === 'string') this.#buffer.write(requests, this.#at, 'latin1');
-    else this.#buffer.set(requests, this.#at);
-    this.#at += requests.length;
+    this.#encoder.append(requests);
     this.#count += count;
   }
 
@@ -105,103 +85,25 @@ export class RequestWriter {
    * requests before it. Returns its RESP as a view, which the next request overwrites.
    */
   removeLast(bytes: number, count: number): Buffer {
-    const request = this.#buffer.subarray(bytes + LENGTH_BYTES, this.#at);
-    this.#at = bytes;
+    const request = this.#encoder.view(bytes + LENGTH_BYTES);
+    this.#encoder.truncate(bytes);
     this.#count = count;
     return request;
   }
 
   /** Returns the chunk in its own memory, and starts a new one. */
   take(): Uint8Array<ArrayBuffer> {
-    const chunk = new Uint8Array(this.#at);
-    chunk.set(this.#buffer.subarray(0, this.#at));
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES);
-    this.#at = 0;
+    const chunk = new Uint8Array(this.#encoder.bytes);
+    chunk.set(this.#encoder.view(0));
+    this.#encoder.clear();
     this.#count = 0;
     return chunk;
   }
 
-  #begin(): number {
-    this.#reserve(LENGTH_BYTES);
-    this.#at += LENGTH_BYTES;
-    return this.#at;
-  }
-
+  /** Writes the length of the request that begins at `start` into the space before it. */
   #end(start: number): void {
-    this.#buffer.writeUInt32LE(this.#at - start, start - LENGTH_BYTES);
+    this.#encoder.setUint32(start - LENGTH_BYTES, this.#encoder.bytes - start);
     this.#count++;
-  }
-
-  #array(argv: readonly Argument[]): void {
-    this.#header(STAR, argv.length);
-    for (const argument of argv) this.#bulk(argument);
-  }
-
-  #bulk(argument: Argument): void {
-    if (typeof argument === 'object') {
-      this.#header(DOLLAR, argument.byteLength);
-      this.#reserve(argument.byteLength + LINE_END_BYTES);
-      this.#buffer.set(argument, this.#at);
-      this.#at += argument.byteLength;
-    } else {
-      const text = typeof argument === 'string' ? argument : String(argument);
-      if (text.length > SHORT_CHARACTERS || !this.#short(text)) this.#long(text);
-    }
-    this.#lineEnd();
-  }
-
-  /**
-   * Writes a short ASCII string. A loop is faster than a native call here. Returns false for other strings.
-   */
-  #short(text: string): boolean {
-    const start = this.#at;
-    this.#header(DOLLAR, text.length);
-    this.#reserve(SHORT_CHARACTERS + LINE_END_BYTES);
-    const buffer = this.#buffer;
-    let at = this.#at;
-    for (let i = 0; i < text.length; i++) {
-      const code = text.charCodeAt(i);
-      if (code > 0x7f) {
-        this.#at = start;
-        return false;
-      }
-      buffer[at++] = code;
-    }
-    this.#at = at;
-    return true;
-  }
-
-  #long(text: string): void {
-    const length = Buffer.byteLength(text);
-    this.#header(DOLLAR, length);
-    this.#reserve(length + LINE_END_BYTES);
-    this.#at += this.#buffer.write(text, this.#at, length, length === text.length ? 'latin1' : 'utf8');
-  }
-
-  #header(kind: number, length: number): void {
-    this.#reserve(HEADER_BYTES_MAX);
-    this.#buffer[this.#at++] = kind;
-    let digits = 1;
-    for (let rest = length; rest >= 10; rest = Math.floor(rest / 10)) digits++;
-    let rest = length;
-    for (let at = this.#at + digits - 1; at >= this.#at; at--) {
-      this.#buffer[at] = ZERO + (rest % 10);
-      rest = Math.floor(rest / 10);
-    }
-    this.#at += digits;
-    this.#lineEnd();
-  }
-
-  #lineEnd(): void {
-    this.#buffer[this.#at++] = 13;
-    this.#buffer[this.#at++] = 10;
-  }
-
-  #reserve(bytes: number): void {
-    if (this.#at + bytes <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(this.#buffer.length * 2, this.#at + bytes));
-    this.#buffer.copy(grown, 0, 0, this.#at);
-    this.#buffer = grown;
   }
 }
 

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
-import { checkRdb, LIBRARY_SLOT, type RequestStats, requests } from '../rdb/index.js';
+import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import { performance } from '../timers.js';
 import type { ShardId } from './router.js';
@@ -10,8 +10,6 @@ import { shardOfSlot } from './router.js';
 
 /** Size of the pending requests above which reading waits. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024;
-const RECORD_HEADER_BYTES = 6;
-const ARRAY = '*'.charCodeAt(0);
 
 /** The progress of a load. */
 export interface LoadProgress {
@@ -39,12 +37,6 @@ export interface StoreLoadResult {
   readonly bytes: number;
   /** Duration in milliseconds. */
   readonly durationMs: number;
-}
-
-/** The request for one key. */
-interface KeyRequest {
-  readonly slot: number;
-  readonly resp: Buffer;
 }
 
 /**
@@ -135,30 +127,4 @@ class PendingRequests {
     this.done += keys;
     this.#wake?.();
   }
-}
-
-/** Returns the records in a chunk of `requests`. */
-export function* records(piece: Buffer): Generator<KeyRequest> {
-  let at = 0;
-  while (at < piece.length) {
-    const start = at + RECORD_HEADER_BYTES;
-    const end = start + piece.readUInt32LE(at + 2);
-    yield { slot: piece.readUInt16LE(at), resp: piece.subarray(start, end) };
-    at = end;
-  }
-}
-
-/** Returns the arguments of an encoded request. For a transaction, those of all its commands follow each other. */
-export function argvOfRequest(resp: Buffer): Buffer[] {
-  const argv: Buffer[] = [];
-  let at = 0;
-  while (at < resp.length) {
-    if (resp[at] === ARRAY) at = resp.indexOf('\n', at) + 1;
-    const start = resp.indexOf('\n', at) + 1;
-    if (start <= at) break;
-    const end = start + Number(resp.toString('latin1', at + 1, start - 2));
-    argv.push(resp.subarray(start, end));
-    at = end + 2;
-  }
-  return argv;
 }

@@ -7,8 +7,9 @@ import { HoldfastError } from '../errors.js';
 import { localSources } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import type { CheckedOptions } from '../options.js';
+import { decodeArguments } from '../resp-codec/request-parser.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
-import { argvOfRequest, loadKeys } from './load.js';
+import { loadKeys } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
 
 /** No other release reads this data. */
@@ -33,7 +34,8 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
     keyspaces: [id],
     sources: () => localSources([id]),
     start: async () => {},
-    load: (path, options) => loadKeys(path, 1, async (_, resp) => buffers.call(argvOfRequest(resp)), options),
+    load: (path, options) =>
+      loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options),
     writeShard: async (_, argv) => answered(strings.call(argv)),
     status: async () => {
       native.statistics(id);

@@ -3,6 +3,7 @@
  * connection closes, the client connects to the next address. Then it repeats reads, and writes that the peer has refused
  * because it is closing. Another write without a reply is not sent again, because it may have taken effect.
  */
+import { backoffMs, type PauseRange } from '../backoff.js';
 import { copyError, HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
@@ -11,12 +12,7 @@ import { Call, type CallOptions } from './call.js';
 import { Connection } from './connection.js';
 import type { ConnectOptions } from './options.js';
 
-/** With this number of pending calls, further ones are rejected with `BUSY`. */
-const PENDING_CALLS_MAX = 200_000;
-/** The same limit for the size of their requests. A single request may be larger. */
-const PENDING_BYTES_MAX = 256 * 1024 * 1024;
-/** How long `close()` waits for pending calls. */
-const DRAIN_MS = 3_000;
+const RECONNECT_PAUSES: PauseRange = { minMs: limits.linkRetryMsMin, maxMs: limits.linkRetryMsMax };
 /** Errors of a peer that cannot serve calls. Others may be able to. */
 const UNABLE: readonly string[] = ['CLOSED', 'FAULTED', 'NO_QUORUM', 'NOT_READY'];
 
@@ -119,7 +115,7 @@ export class LightClient {
     this.#refusal = error;
     if (this.#pendingCalls > 0) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, DRAIN_MS);
+        const timer = setTimeout(resolve, limits.closeDrainMs);
         this.#onIdle = () => {
           clearTimeout(timer);
           resolve();
@@ -152,7 +148,8 @@ export class LightClient {
   }
 
   #busy(): HoldfastError | undefined {
-    const isFull = this.#pendingCalls >= PENDING_CALLS_MAX || this.#pendingBytes >= PENDING_BYTES_MAX;
+    const isFull =
+      this.#pendingCalls >= limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
     if (!isFull) return undefined;
     const text = `${this.#pendingCalls} calls with ${this.#pendingBytes} bytes are already pending; this one was not sent`;
     return new HoldfastError('BUSY', text);
@@ -251,8 +248,7 @@ export class LightClient {
     this.#connection = undefined;
     if (this.#isClosed) return;
     const rounds = Math.floor(++this.#failures / this.#options.addresses.length);
-    const delayMs =
-      rounds === 0 ? 0 : Math.min(limits.linkRetryMsMin * 2 ** (rounds - 1), limits.linkRetryMsMax);
+    const delayMs = rounds === 0 ? 0 : backoffMs(rounds - 1, RECONNECT_PAUSES);
     this.#retry = setTimeout(() => this.#connect(), delayMs);
   }
 

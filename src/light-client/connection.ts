@@ -9,18 +9,17 @@ import { parseAddress } from '../net/address.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { GOODBYE } from '../resp/connection/waits.js';
-import { thrownBy } from '../resp-codec/encode.js';
+import { OK, thrownBy } from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
 import { ReplySplitter } from '../resp-codec/reply-splitter.js';
+import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Call } from './call.js';
 import type { ConnectOptions } from './options.js';
-import { encodeCommand } from './request.js';
 
 /** The first byte of the line with the id of a wait. */
 const WAIT_ID = 0x28;
 const PUSH = 0x3e;
-const OK = '+OK\r\n';
 /** Number of settled calls that are kept at the start of the queue. */
 const SETTLED_MAX = 1024;
 
@@ -51,18 +50,33 @@ export function dial(address: string, tls: TlsSource | undefined): Socket {
 export async function prepare(socket: Socket, argv: readonly string[], what: string): Promise<void> {
   const timer = setTimeout(() => socket.destroy(), limits.linkHandshakeMs);
   socket.write(encodeCommand(argv));
-  let reply = '';
-  await new Promise<void>((resolve) => {
-    socket.once('close', resolve).on('data', (piece: Buffer) => {
-      reply += piece;
-      if (piece.includes('\n') || reply.length > limits.respLineBytesMax) resolve();
-    });
-  });
+  const reply = await firstReply(socket);
   clearTimeout(timer);
   socket.removeAllListeners('data');
-  if (reply === OK) return;
+  if (reply === 'OK') return;
   socket.destroy();
-  throw new HoldfastError(/^-(\w+)/.exec(reply)?.[1] ?? 'IO', `the peer has not accepted ${what}`);
+  throw new HoldfastError(
+    reply instanceof HoldfastError ? reply.code : 'IO',
+    `the peer has not accepted ${what}`,
+  );
+}
+
+/** Resolves to `undefined` if the socket closes, or receives something else than a short reply. */
+function firstReply(socket: Socket): Promise<ReplyValue | undefined> {
+  const { respLineBytesMax } = limits;
+  const splitter = new ReplySplitter({ lineBytesMax: respLineBytesMax, replyBytesMax: respLineBytesMax });
+  return new Promise((resolve) => {
+    socket.once('close', () => resolve(undefined));
+    socket.on('data', (piece: Buffer) => {
+      try {
+        splitter.push(piece);
+        const reply = splitter.next();
+        if (reply !== undefined) resolve(decodeReply(reply, false));
+      } catch {
+        resolve(undefined);
+      }
+    });
+  });
 }
 
 export class Connection {

@@ -12,11 +12,11 @@ import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
+import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { LightClient } from './client.js';
 import { dial, isSocketPath, prepare } from './connection.js';
 import type { ConnectOptions } from './options.js';
-import { encodeCommand, encodeTransaction } from './request.js';
 import { lightSources } from './sources.js';
 import { Waits } from './waits.js';
 

@@ -13,11 +13,11 @@ import {
 import { limits } from '../limits.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import { decodeReply } from '../resp-codec/reply.js';
+import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { clearInterval, setInterval } from '../timers.js';
 import type { Call } from './call.js';
 import { LightClient, type LightClientEvents } from './client.js';
 import type { ConnectOptions } from './options.js';
-import { encodeCommand } from './request.js';
 
 /** How often a feed checks that its peer reaches a leader. If not, it connects to the next address. */
 const PROBE_EVERY_MS = 2_000;

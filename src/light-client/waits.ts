@@ -7,8 +7,8 @@ import { requestOf } from '../commands/client-api.js';
 import type { BlockingExecutor, Request } from '../commands/executor.js';
 import { copyError, type HoldfastError } from '../errors.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
+import { encodeCommand } from '../resp-codec/request-encoder.js';
 import type { LightClient } from './client.js';
-import { encodeCommand } from './request.js';
 
 /** Returns the result of a wait that has ended without an element, or throws. */
 type Ending = () => null;

@@ -1,3 +1,4 @@
+import { backoffMs } from '../backoff.js';
 import { HoldfastError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { type Address, formatAddress } from './address.js';
@@ -124,7 +125,7 @@ export class Dialer {
 
   #backoffMs(): number {
     const { linkRetryMsMin, linkRetryMsMax } = this.#host.limits;
-    const most = Math.min(linkRetryMsMax, linkRetryMsMin * 2 ** this.#failures);
+    const most = backoffMs(this.#failures, { minMs: linkRetryMsMin, maxMs: linkRetryMsMax });
     this.#failures = Math.min(this.#failures + 1, 16);
     return most * (0.5 + this.#host.random() / 2);
   }

@@ -126,3 +126,23 @@ export async function* requests(
     yield Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
   }
 }
+
+/** A record in a chunk of {@link requests}. */
+export interface RequestRecord {
+  /** The hash slot of the key, or {@link LIBRARY_SLOT}, or {@link REFUSED_SLOT}. */
+  readonly slot: number;
+  /** The request in RESP, as a view of the chunk. */
+  readonly resp: Buffer;
+}
+
+const RECORD_HEADER_BYTES = 6;
+
+/** Returns the records in a chunk of {@link requests}. */
+export function* records(chunk: Buffer): Generator<RequestRecord> {
+  for (let at = 0; at < chunk.length; ) {
+    const start = at + RECORD_HEADER_BYTES;
+    const end = start + chunk.readUInt32LE(at + 2);
+    yield { slot: chunk.readUInt16LE(at), resp: chunk.subarray(start, end) };
+    at = end;
+  }
+}

@@ -1,20 +1,27 @@
-/** A connection to a Redis server that is read on demand: line by line, or in chunks. */
+/** A connection to a Redis server that is read on demand: as replies, line by line, or in chunks. */
+
 import { connect as connectPlain, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { HoldfastError } from '../errors.js';
+import { HoldfastError, protocolError } from '../errors.js';
 import { isError, messageOf } from '../kinds.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
 import { serverNameOf } from '../net/tls.js';
+import { decodeReply } from '../resp-codec/reply.js';
+import { type ReplyLimits, ReplySplitter } from '../resp-codec/reply-splitter.js';
+import { encodeCommands } from '../resp-codec/request-encoder.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { type RedisAddress, redisLabel } from './redis-address.js';
 
 /** Maximum length of a protocol line. */
 const LINE_BYTES_MAX = 64 * 1024;
+/** The longest expected reply is the list of the nodes of a large Redis Cluster. */
+const REPLY_LIMITS: ReplyLimits = { lineBytesMax: LINE_BYTES_MAX, replyBytesMax: 16 * 1024 * 1024 };
 
 /** How to connect to a server. */
 export interface ReachOptions {
   /** Maximum time for connecting. */
   readonly timeoutMs: number;
-  /** Maximum time without received data. */
+  /** Maximum time without received data, or 0 for no limit. */
   readonly silenceMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -70,10 +77,44 @@ export class ByteSource {
     return new ByteSource(socket, label);
   }
 
-  /** Sends a request. */
-  send(argv: readonly string[]): void {
-    const parts = argv.map((word) => `$${Buffer.byteLength(word)}\r\n${word}\r\n`);
-    this.#socket.write(`*${argv.length}\r\n${parts.join('')}`);
+  /** Whether the connection has ended. Unlike {@link hasFailed}, it also shows an end that no read has noticed. */
+  get isClosed(): boolean {
+    return !this.#socket.writable;
+  }
+
+  /** Sends one or several requests together. */
+  send(...commands: readonly (readonly Argument[])[]): void {
+    this.#socket.write(encodeCommands(commands));
+  }
+
+  /**
+   * Appends the next `count` replies to `replies`, with an error reply as a HoldfastError. The caller provides the array,
+   * so that it keeps the earlier replies if the connection fails.
+   *
+   * @throws HoldfastError `IO`; `PROTOCOL`.
+   */
+  async readReplies(count: number, replies: ReplyValue[]): Promise<void> {
+    const splitter = new ReplySplitter(REPLY_LIMITS);
+    splitter.push(this.#held);
+    for (let missing = count; missing > 0; ) {
+      const reply = this.#decodeNext(splitter);
+      if (reply === undefined) splitter.push(await this.#more());
+      else {
+        replies.push(reply);
+        missing--;
+      }
+    }
+    this.#held = splitter.rest;
+  }
+
+  /** A reply that is nested too deeply overflows the stack of the decoder, which also counts as invalid. */
+  #decodeNext(splitter: ReplySplitter): ReplyValue | undefined {
+    try {
+      const reply = splitter.next();
+      return reply && decodeReply(reply, false);
+    } catch (error) {
+      throw protocolError(messageOf(error), this.label);
+    }
   }
 
   /** Returns the next line, without its line ending. */
@@ -90,17 +131,6 @@ export class ByteSource {
       from = this.#held.length;
       this.#held = Buffer.concat([this.#held, await this.#more()]);
     }
-  }
-
-  /** Returns exactly `bytes` bytes. */
-  async exactly(bytes: number): Promise<Buffer> {
-    const parts: Buffer[] = [];
-    for (let missing = bytes; missing > 0; ) {
-      const part = await this.some(missing);
-      parts.push(part);
-      missing -= part.length;
-    }
-    return Buffer.concat(parts);
   }
 
   /** Returns the next bytes: at least one, at most `bytesMax`. */

@@ -1,6 +1,6 @@
 /** The distribution of hash slots in a Redis Cluster. */
 
-import { type RedisAddress, redisLabel } from './redis-address.js';
+import { type RedisAddress, redisLabel, serverOf } from './redis-address.js';
 import { codeOf } from './redis-client.js';
 
 /** A range of slots and its master. */
@@ -53,13 +53,68 @@ function labelOf(host: unknown, port: unknown, asked: RedisAddress): string {
   return redisLabel({ host: known ? name : asked.host, port: Number(port) });
 }
 
-/** Returns the master of a slot. */
-export function masterOfSlots(ranges: readonly SlotRange[], slot: number): string | undefined {
-  return ranges.find(({ first, last }) => first <= slot && slot <= last)?.master;
-}
-
 /** Returns each master once, ordered by its first slot. */
 export function mastersOf(ranges: readonly SlotRange[]): string[] {
   const sorted = [...ranges].sort((one, other) => one.first - other.first);
   return [...new Set(sorted.map(({ master }) => master))];
+}
+
+/** The reply `MOVED` or `ASK`: another server has the slot of the request. */
+export interface Redirection {
+  readonly slot: number;
+  /** `host:port`. */
+  readonly server: string;
+  /** True for `ASK`: `server` is still importing the slot, and accepts a request for it only directly after `ASKING`. */
+  readonly isImporting: boolean;
+}
+
+const REDIRECTION = /^(MOVED|ASK) (\d+) (\S+)$/;
+
+/** Whether an error reply is `MOVED` or `ASK`. */
+export const isRedirection = (reply: string): boolean => REDIRECTION.test(reply);
+
+/** What a client knows about the masters of a Redis Cluster. It is empty for a single server. */
+export class SlotMap {
+  #ranges: readonly SlotRange[] = [];
+  /** The masters that `MOVED` has named since the last {@link replace}, by slot. */
+  readonly #moved = new Map<number, string>();
+
+  get isCluster(): boolean {
+    return this.#ranges.length > 0;
+  }
+
+  /** Each master once, ordered by its first slot. */
+  get masters(): string[] {
+    return mastersOf(this.#ranges);
+  }
+
+  /** One slot of each master, in the order of {@link masters}. */
+  get masterSlots(): number[] {
+    return this.masters.map((label) => this.#ranges.find(({ master }) => master === label)?.first ?? 0);
+  }
+
+  /** Accepts the result of {@link slotRanges}. */
+  replace(ranges: readonly SlotRange[]): void {
+    this.#ranges = ranges;
+    this.#moved.clear();
+  }
+
+  /** Returns the master of a slot, or `undefined` for a single server and for a slot without a master. */
+  masterOf(slot: number): string | undefined {
+    return (
+      this.#moved.get(slot) ?? this.#ranges.find(({ first, last }) => first <= slot && slot <= last)?.master
+    );
+  }
+
+  /**
+   * Returns the redirection in an error reply of the server `from`, or `undefined` for another error. After `MOVED`, later
+   * requests for the slot go to the new master. `ASK` applies to one request, because the other keys may not have moved yet.
+   */
+  follow(reply: string, from: string): Redirection | undefined {
+    const [, kind, slot, to] = REDIRECTION.exec(reply) ?? [];
+    if (to === undefined) return undefined;
+    const redirection = { slot: Number(slot), server: serverOf(to, from), isImporting: kind === 'ASK' };
+    if (kind === 'MOVED' && this.isCluster) this.#moved.set(redirection.slot, redirection.server);
+    return redirection;
+  }
 }

@@ -3,12 +3,15 @@
  * connection is closed after the last byte of the file. No offset is acknowledged, so the server does not
  * count this replica.
  */
+import { backoffMs, type PauseRange } from '../backoff.js';
 import { HoldfastError, protocolError, withoutArguments } from '../errors.js';
+import type { ReplyValue } from '../native/addon.js';
 import { writeAll } from '../rdb/new-file.js';
 import { openForWriting } from '../rdb/output.js';
 import { sleep } from '../timers.js';
 import { ByteSource, type ReachOptions } from './byte-source.js';
 import { passwordWanted, type RedisAddress } from './redis-address.js';
+import { isTemporaryForReplica } from './temporary-errors.js';
 
 /** Options of a dump. */
 export interface DumpOptions extends ReachOptions {
@@ -20,17 +23,10 @@ export interface DumpOptions extends ReachOptions {
   readonly onProgress: (done: number, total: number | undefined) => void;
 }
 
-/** Errors of a server that cannot send its data yet. */
-export const PASSING: ReadonlySet<string> = new Set(['LOADING', 'NOMASTERLINK', 'MASTERDOWN', 'BUSY']);
-const RETRY_EVERY_MS = 250;
+const RETRY_PAUSES: PauseRange = { minMs: 50, maxMs: 250 };
 /** Maximum number of bytes that are read at once. */
 const PIECE_BYTES = 1024 * 1024;
 const MARK_BYTES = 40;
-
-/** Limits for replies, against servers that send something else. */
-const DEPTH_MAX = 8;
-const ITEMS_MAX = 1_000_000;
-const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The end of the file: its length, or a marker that follows it. */
 type Length = { readonly bytes: number } | { readonly mark: Buffer };
@@ -88,14 +84,16 @@ export async function patiently<T>(
   { retryMs, signal }: Pick<DumpOptions, 'retryMs' | 'signal'>,
   attempt: () => Promise<T>,
 ): Promise<T> {
-  for (let waitedMs = 0; ; waitedMs += RETRY_EVERY_MS) {
+  for (let pauses = 0, waitedMs = 0; ; pauses++) {
     try {
       return await attempt();
     } catch (error) {
-      const again = error instanceof HoldfastError && PASSING.has(error.code) && waitedMs < retryMs;
+      const again = error instanceof HoldfastError && isTemporaryForReplica(error.code) && waitedMs < retryMs;
       if (!again) throw error;
     }
-    await sleep(RETRY_EVERY_MS, undefined, { signal });
+    const pauseMs = backoffMs(pauses, RETRY_PAUSES);
+    await sleep(pauseMs, undefined, { signal });
+    waitedMs += pauseMs;
   }
 }
 
@@ -156,35 +154,13 @@ export async function statusLine(source: ByteSource): Promise<string> {
 }
 
 /** Sends a request, and returns its reply. Throws error replies. */
-export async function ask(source: ByteSource, argv: readonly string[]): Promise<unknown> {
+export async function ask(source: ByteSource, argv: readonly string[]): Promise<ReplyValue> {
   source.send(argv);
-  return reply(source, 0);
-}
-
-async function reply(source: ByteSource, depth: number): Promise<unknown> {
-  const line = await source.line();
-  const rest = line.slice(1);
-  const length = Number(rest);
-  switch (line[0]) {
-    case '+':
-      return rest;
-    case '-':
-      throw serverError(source.label, rest);
-    case ':':
-      return length;
-    case '$':
-      if (length < 0) return null;
-      if (length <= TEXT_BYTES_MAX) return (await source.exactly(length + 2)).toString('utf8', 0, length);
-      break;
-    case '*':
-      if (length < 0) return null;
-      if (length <= ITEMS_MAX && depth < DEPTH_MAX) {
-        const items: unknown[] = [];
-        for (let i = 0; i < length; i++) items.push(await reply(source, depth + 1));
-        return items;
-      }
-  }
-  throw protocolError(`unexpected reply ${JSON.stringify(line.slice(0, 80))}`, source.label);
+  const replies: ReplyValue[] = [];
+  await source.readReplies(1, replies);
+  const [reply = null] = replies;
+  if (reply instanceof HoldfastError) throw serverError(source.label, reply.message);
+  return reply;
 }
 
 /** Converts an error reply. */

@@ -1,6 +1,6 @@
 /** A store that keeps its data in Redis, Valkey or a Redis Cluster. */
 import type { Duplex } from 'node:stream';
-import { backOff } from '../commands/backoff.js';
+import { backOff } from '../backoff.js';
 import type { Executor } from '../commands/executor.js';
 import { type Engine, StoreReads } from '../engine/engine.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';

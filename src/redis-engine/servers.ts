@@ -2,29 +2,21 @@
  * Finds the server of a request, and repeats requests that are known to have had no effect. The cluster client of
  * ioredis does not fit: it repeats writes after a lost connection, and has no exclusive connections.
  */
-import { backOff } from '../commands/backoff.js';
+import { backOff } from '../backoff.js';
 import { copyError, HoldfastError } from '../errors.js';
+import { limits } from '../limits.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
-import { type RedisAddress, redisLabel, serverAt, serverOf } from '../redis-client/redis-address.js';
-import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../redis-client/redis-slots.js';
+import { type RedisAddress, redisLabel, serverAt } from '../redis-client/redis-address.js';
+import { isRedirection, SlotMap, slotRanges } from '../redis-client/redis-slots.js';
+import { isTemporaryForCall } from '../redis-client/temporary-errors.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
 import type { Exchange, RedisLink } from './link.js';
 import { RedisServer } from './server.js';
 
-/** With this number of pending calls, further ones are rejected with `BUSY`. */
-const PENDING_CALLS_MAX = 200_000;
-/** How long `close()` waits for pending calls. */
-const DRAIN_MS = 3_000;
-const REDIRECTION = /^(MOVED|ASK) \d+ (\S+)$/;
-/** Refusals of a server that is starting, has lost its role, or is moving a slot. */
-const TEMPORARY = /^(CLUSTERDOWN|MASTERDOWN|TRYAGAIN Multiple|READONLY You|UNBLOCKED force) /;
-
 /** Whether a request has had no effect, and can succeed later or on another server. */
 export function isRepeatable(error: unknown): error is HoldfastError {
   if (!(error instanceof HoldfastError) || error.mayTakeEffect) return false;
-  return (
-    ['IO', 'LOADING'].includes(error.code) || TEMPORARY.test(error.message) || REDIRECTION.test(error.message)
-  );
+  return error.code === 'IO' || isTemporaryForCall(error.message) || isRedirection(error.message);
 }
 
 export function isTimeout(error: unknown): error is HoldfastError {
@@ -44,8 +36,7 @@ export class RedisServers {
   readonly #timeoutMs: number;
   readonly #byLabel = new Map<string, RedisServer>();
   readonly #closed = new AbortController();
-  /** Empty for a single server. */
-  #ranges: readonly SlotRange[] = [];
+  readonly #slots = new SlotMap();
   #discovery: Promise<void> | undefined;
   #refusal: HoldfastError | undefined;
   #pendingCalls = 0;
@@ -57,7 +48,7 @@ export class RedisServers {
   }
 
   get isCluster(): boolean {
-    return this.#ranges.length > 0;
+    return this.#slots.isCluster;
   }
 
   /** Number of open connections. */
@@ -67,8 +58,7 @@ export class RedisServers {
 
   /** One slot of each master. */
   get masterSlots(): number[] {
-    const slotsOf = (label: string) => this.#ranges.filter(({ master }) => master === label);
-    return mastersOf(this.#ranges).map((label) => slotsOf(label)[0]?.first ?? 0);
+    return this.#slots.masterSlots;
   }
 
   /** Returns the slot of the keys, or 0 without keys or without a cluster. Throws `CROSSSLOT` for several. */
@@ -104,10 +94,10 @@ export class RedisServers {
 
   /** Calls `attempt` with the master of a slot, and again while its error allows it. */
   async run<T>(slot: number, attempt: (destination: Destination) => Promise<T>): Promise<T> {
-    if (this.#pendingCalls >= PENDING_CALLS_MAX) {
+    if (this.#pendingCalls >= limits.pendingCallsMax) {
       throw new HoldfastError(
         'BUSY',
-        `${PENDING_CALLS_MAX} calls are already pending; this one was not sent`,
+        `${limits.pendingCallsMax} calls are already pending; this one was not sent`,
       );
     }
     this.#pendingCalls++;
@@ -121,7 +111,7 @@ export class RedisServers {
   /** Rejects further calls, and waits for the pending ones. Then it closes all connections. */
   async close(error: HoldfastError): Promise<void> {
     this.#refusal = error;
-    const timer = setTimeout(() => this.#onIdle(), DRAIN_MS);
+    const timer = setTimeout(() => this.#onIdle(), limits.closeDrainMs);
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
       if (this.#pendingCalls === 0) resolve();
@@ -141,7 +131,7 @@ export class RedisServers {
     let redirected: Destination | undefined;
     for (let failures = 0; ; failures++) {
       this.#checkOpen();
-      const destination = redirected ?? this.#destination(masterOfSlots(this.#ranges, slot));
+      const destination = redirected ?? this.#destination(this.#slots.masterOf(slot));
       try {
         return await attempt(destination);
       } catch (error) {
@@ -149,9 +139,8 @@ export class RedisServers {
         // From the first failure on, because a blocked call may have waited for any time.
         deadlineMs ??= performance.now() + this.#timeoutMs;
         if (!isRepeatable(error) || performance.now() >= deadlineMs) throw error;
-        const [, kind, to] = REDIRECTION.exec(error.message) ?? [];
-        const from = redisLabel(destination.server.address);
-        redirected = to === undefined ? undefined : this.#destination(serverOf(to, from), kind === 'ASK');
+        const to = this.#slots.follow(error.message, redisLabel(destination.server.address));
+        redirected = to && this.#destination(to.server, to.isImporting);
         if (redirected === undefined || failures > 1) await backOff(failures + 1);
       }
     }
@@ -168,8 +157,8 @@ export class RedisServers {
   #server(label: string): RedisServer {
     let server = this.#byLabel.get(label);
     if (server === undefined) {
-      const limits = { timeoutMs: this.#timeoutMs, signal: this.#closed.signal };
-      server = new RedisServer(serverAt(this.#seeds[0], label), limits);
+      const connecting = { timeoutMs: this.#timeoutMs, signal: this.#closed.signal };
+      server = new RedisServer(serverAt(this.#seeds[0], label), connecting);
       this.#byLabel.set(label, server);
     }
     return server;
@@ -177,7 +166,7 @@ export class RedisServers {
 
   async #askForSlots(): Promise<void> {
     this.#checkOpen();
-    const labels = new Set([...this.#seeds.map(redisLabel), ...mastersOf(this.#ranges)]);
+    const labels = new Set([...this.#seeds.map(redisLabel), ...this.#slots.masters]);
     const replies = [...labels].map(async (label) => {
       const server = this.#server(label);
       const link = await server.shared();
@@ -188,8 +177,9 @@ export class RedisServers {
         `${label} is not part of a Redis Cluster, so it must be the only address`,
       );
     });
-    this.#ranges = await Promise.any(replies).catch(({ errors }: AggregateError) =>
+    const ranges = await Promise.any(replies).catch(({ errors }: AggregateError) =>
       Promise.reject(errors[0]),
     );
+    this.#slots.replace(ranges);
   }
 }

@@ -1,6 +1,6 @@
 /** Blocking commands. Each one waits on a connection of its own. */
 
-import { backOff } from '../commands/backoff.js';
+import { backOff } from '../backoff.js';
 import { unwatchAbort, watchAbort } from '../commands/blocking/abort-watch.js';
 import type { AttemptRunner, WaitEnd } from '../commands/blocking/blocked-clients.js';
 import { parseBlocking } from '../commands/blocking/blocking-request.js';

@@ -15,7 +15,20 @@ const ITEMS: ReadonlyMap<number, number> = new Map([
   [0x7c, 2],
 ]);
 
+/** Size of the shortest item, the null of RESP3. */
+const ITEM_BYTES_MIN = 3;
+
+/** Limits for the replies of a server that may be broken, or may speak another protocol. */
+export interface ReplyLimits {
+  readonly lineBytesMax: number;
+  readonly replyBytesMax: number;
+}
+
+const ANY_SIZE: ReplyLimits = { lineBytesMax: Infinity, replyBytesMax: Infinity };
+
+/** Collects the pieces that a connection receives, and returns each reply when it is complete. */
 export class ReplySplitter {
+  readonly #limits: ReplyLimits;
   /** The received bytes are those between `#start` and `#end`. The rest is free capacity. */
   #buffer: Buffer = Buffer.alloc(0);
   #start = 0;
@@ -24,6 +37,15 @@ export class ReplySplitter {
   #next = 0;
   /** Number of items that the current reply still needs. */
   #items = 1;
+
+  constructor(limits = ANY_SIZE) {
+    this.#limits = limits;
+  }
+
+  /** The bytes after the last reply that {@link next} has returned, as a view. */
+  get rest(): Buffer {
+    return this.#buffer.subarray(this.#start, this.#end);
+  }
 
   /** Adds received bytes. The caller must not change the buffer afterwards. */
   push(piece: Buffer): void {
@@ -43,7 +65,7 @@ export class ReplySplitter {
    * Returns the next complete reply as a view, which is valid until the next `push`. Returns `undefined` if it is not
    * complete.
    *
-   * @throws HoldfastError `PROTOCOL` if the bytes are no reply. The splitter cannot be used any more.
+   * @throws HoldfastError `PROTOCOL` if the bytes are no reply, or exceed a limit. The splitter cannot be used any more.
    */
   next(): Buffer | undefined {
     while (this.#items > 0) if (!this.#skipItem()) return undefined;
@@ -69,6 +91,7 @@ export class ReplySplitter {
   #skipItem(): boolean {
     let lineEnd = this.#next + 1;
     while (lineEnd < this.#end && this.#buffer[lineEnd] !== CARRIAGE_RETURN) lineEnd++;
+    if (lineEnd - this.#next > this.#limits.lineBytesMax) throw protocolError('a line is too long');
     if (lineEnd + 1 >= this.#end) return false;
     const kind = this.#buffer[this.#next] ?? 0;
     const content = lineEnd + LINE_END_BYTES;
@@ -85,6 +108,9 @@ export class ReplySplitter {
       this.#items += size * (items ?? 0);
     }
     this.#items--;
+    // The announced lengths count, so that a reply which is too long is refused before it has used the memory.
+    if (this.#next - this.#start + this.#items * ITEM_BYTES_MIN > this.#limits.replyBytesMax)
+      throw protocolError('a reply is too long');
     return true;
   }
 }

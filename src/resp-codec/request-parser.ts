@@ -20,10 +20,31 @@ const ANONYMOUS_BULK_BYTES_MAX = 16_384;
 const PIECE_BYTES = 64 * 1024;
 /** After this number of pieces, short ones are merged. */
 const MERGED_PIECES = 256;
+const NO_INPUT = Buffer.alloc(0);
+
+/** The largest argument, and the largest sum of the arguments of a request, that a parser accepts. */
+type SizeLimits = Readonly<Record<'respBulkBytesMax' | 'respRequestBytesMax', number>>;
+
+const ANY_SIZE: SizeLimits = { respBulkBytesMax: Infinity, respRequestBytesMax: Infinity };
+
+/**
+ * Returns the arguments of requests that this program has encoded itself, as views of `resp`. The arguments of several
+ * commands, as in a transaction, follow each other. The limits for clients do not apply, because the `RESTORE` request
+ * for a large collection in an RDB file can exceed them.
+ */
+export function decodeArguments(resp: Buffer): Buffer[] {
+  const parser = new RequestParser(ANY_SIZE);
+  parser.push(resp);
+  const all = parser.next() ?? [];
+  for (let argv = parser.next(); argv !== undefined; argv = parser.next())
+    for (const argument of argv) all.push(argument);
+  return all;
+}
 
 /** The parser of a connection. */
 export class RequestParser {
-  #buffer: Buffer = Buffer.alloc(0);
+  readonly #sizeLimits: SizeLimits;
+  #buffer: Buffer = NO_INPUT;
   /** Position of the first unread byte in `#buffer`. */
   #position = 0;
   /** Later input. It is only joined with `#buffer` when `#minBytes` are available, so a long bulk string is copied once. */
@@ -40,6 +61,10 @@ export class RequestParser {
   /** Length of the current bulk string, or -1 if its header was not read yet. */
   #bulkBytes = -1;
   #isAnonymous = false;
+
+  constructor(sizeLimits: SizeLimits = limits) {
+    this.#sizeLimits = sizeLimits;
+  }
 
   /** Bytes of input that are not parsed yet. */
   get bufferedBytes(): number {
@@ -60,7 +85,7 @@ export class RequestParser {
 
   /** Frees the input that is not parsed yet. */
   discard(): void {
-    this.#buffer = Buffer.alloc(0);
+    this.#buffer = NO_INPUT;
     this.#pieces = [];
     this.#position = this.#pieceBytes = this.#newPieces = 0;
   }
@@ -171,12 +196,12 @@ export class RequestParser {
     if (kind !== DOLLAR) throw new ProtocolError(`expected '$', got '${printable(kind)}'`);
     const line = this.#line(CARRIAGE_RETURN, 'too big bulk count string');
     if (line === undefined) return false;
-    const length = lengthIn(line.subarray(1), limits.respBulkBytesMax);
+    const length = lengthIn(line.subarray(1), this.#sizeLimits.respBulkBytesMax);
     if (length === undefined || length < 0) throw new ProtocolError('invalid bulk length');
     if (this.#isAnonymous && length > ANONYMOUS_BULK_BYTES_MAX)
       throw new ProtocolError('unauthenticated bulk length');
     this.#requestBytes += length;
-    if (this.#requestBytes > limits.respRequestBytesMax) throw new ProtocolError('too big request');
+    if (this.#requestBytes > this.#sizeLimits.respRequestBytesMax) throw new ProtocolError('too big request');
     this.#bulkBytes = length;
     return true;
   }

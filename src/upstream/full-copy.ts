@@ -1,9 +1,9 @@
 /** Replaces the data of a store by the RDB file of a full synchronization. */
-import { records } from '../engine/load.js';
+
 import { shardOfSlot } from '../engine/router.js';
 import type { StreamPosition } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
-import { LIBRARY_SLOT, type RequestsOptions, requests } from '../rdb/index.js';
+import { LIBRARY_SLOT, type RequestsOptions, records, requests } from '../rdb/index.js';
 import { readRdb } from '../rdb-tools/read.js';
 import { BATCH_BYTES, REQUEST_BYTES_MAX, type RoutedRequest, type ShardWriter } from './shards.js';
 

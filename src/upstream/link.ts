@@ -1,12 +1,15 @@
 /** The connections to a server that a store follows. They are opened again until an error needs an operator. */
+
 import { rm } from 'node:fs/promises';
+import { backoffMs, type PauseRange } from '../backoff.js';
 import { temporaryBackupPath } from '../cluster/app/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import type { ByteSource } from '../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js';
-import { ask, connectedTo, introduce, PASSING, receiveFile, statusLine } from '../redis-client/replica.js';
+import { ask, connectedTo, introduce, receiveFile, statusLine } from '../redis-client/replica.js';
+import { isTemporaryForReplica } from '../redis-client/temporary-errors.js';
 import { shortageOf } from '../shortage.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';
@@ -18,8 +21,7 @@ const CONNECT_MS = 5_000;
 const SILENCE_MS = 60_000;
 /** Interval of acknowledgements on an idle connection, and of reading the server's offset. */
 const HEARTBEAT_MS = 1_000;
-const RETRY_MS_MIN = 50;
-const RETRY_MS_MAX = 2_000;
+const RECONNECT_PAUSES: PauseRange = { minMs: 50, maxMs: 2_000 };
 const CATCH_UP_POLL_MS = 2;
 
 const HINTS: Readonly<Record<string, string>> = {
@@ -76,13 +78,13 @@ export class UpstreamLink {
     const { replace, signal } = this.#options;
     try {
       await this.#writer.open(replace);
-      for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+      for (let pauses = 0; ; pauses++) {
         const error = await this.#session();
         signal.throwIfAborted();
         if (this.#acceptedId === undefined) throw error;
-        if (this.#status.state === 'streaming') waitMs = RETRY_MS_MIN;
+        if (this.#status.state === 'streaming') pauses = 0;
         this.#report({ state: 'connecting', error: { code: error.code, message: error.message } });
-        await sleep(waitMs, undefined, { signal });
+        await sleep(backoffMs(pauses, RECONNECT_PAUSES), undefined, { signal });
       }
     } catch (thrown) {
       signal.throwIfAborted();
@@ -259,7 +261,7 @@ function isTemporary(error: unknown, source: ByteSource | undefined): error is H
   if (!(error instanceof HoldfastError)) return false;
   const shortage = shortageOf(error);
   if (shortage !== undefined) return shortage !== 'space';
-  return error.code === 'IO' ? (source?.hasFailed ?? true) : PASSING.has(error.code);
+  return error.code === 'IO' ? (source?.hasFailed ?? true) : isTemporaryForReplica(error.code);
 }
 
 /** Returns the end of the server's stream. */

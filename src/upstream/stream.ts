@@ -7,7 +7,7 @@ import { protocolError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import { excerpt, nameOf } from '../resp/command.js';
-import { array, bulk } from '../resp-codec/encode.js';
+import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { RequestParser } from '../resp-codec/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
 import { type Argv, refusal, STAND_INS, translate } from './translate.js';
@@ -75,7 +75,7 @@ export class StreamDecoder {
       if (!WITHOUT_WRITERS.has(name)) this.writeOffset = offset;
       const prefix = this.#database === 0 ? [] : ['HOLDFAST.DB', String(this.#database)];
       for (const command of translate(name, argv, this.#shards)) {
-        const resp = Buffer.from(array([...prefix, ...command].map(bulk)), 'latin1');
+        const resp = encodeCommand([...prefix, ...command]);
         this.#pending.push({ shard: shardOf(command, this.#shards), resp, offset });
       }
     }

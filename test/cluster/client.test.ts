@@ -1,10 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { decodeText, PENDING_BYTES_MAX, ShardClient } from '../../src/cluster/app/client.js';
+import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { RequestWriter } from '../../src/cluster/entry-payload.js';
 import type { ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { HoldfastError } from '../../src/errors.js';
+import { limits } from '../../src/limits.js';
 
 const open = () => {
   const posted: ToShard[] = [];
@@ -131,7 +132,7 @@ describe('a client', () => {
   it('is busy when too many bytes wait, until they are answered', async () => {
     const { client } = open();
     const value = 'x'.repeat(64 * 1024 * 1024);
-    for (let bytes = 0; bytes < PENDING_BYTES_MAX; bytes += value.length) {
+    for (let bytes = 0; bytes < limits.pendingBytesMax; bytes += value.length) {
       client.request(['SET', 'k', value], decodeText).catch(() => {});
     }
     await expect(client.request(['GET', 'k'], decodeText)).rejects.toMatchObject({ code: 'BUSY' });

@@ -60,3 +60,13 @@ test.each([1, 2, 3, 4, 5])('finds replies in random pieces, seed %i', (seed) => 
 test.each(['HTTP/1.1 400\r\n', '$x\r\n', '*1.5\r\n', '!3\r\n'])('refuses %j', (text) => {
   expect(() => split([Buffer.from(text)])).toThrow(expect.objectContaining({ code: 'PROTOCOL' }));
 });
+
+test.each([
+  ['a line without an end', `+${'x'.repeat(100)}`, 'a line is too long'],
+  ['a bulk string, before its content has arrived', '$1000\r\n', 'a reply is too long'],
+  ['an array, before its items have arrived', '*400\r\n', 'a reply is too long'],
+])('the limits refuse %s', (_, input, message) => {
+  const splitter = new ReplySplitter({ lineBytesMax: 64, replyBytesMax: 1000 });
+  splitter.push(Buffer.from(input));
+  expect(() => splitter.next()).toThrow(message);
+});

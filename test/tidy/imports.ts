@@ -8,7 +8,7 @@ import type { SourceFile } from './tree.js';
  */
 const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
-  ['raft', 'errors', 'limits', 'kinds', 'histogram'],
+  ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram'],
   ['native', 'option-checks', 'shortage', 'private-files'],
   ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],

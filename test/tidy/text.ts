@@ -15,7 +15,7 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/cluster/worker/sockets.ts': 'gives the link its dice',
   'src/engine/load.ts': 'tells how long a load took',
   'src/commands/blocking/long-timer.ts': 'never ends a wait early',
-  'src/commands/backoff.ts': 'spreads the attempts of competing callers',
+  'src/backoff.ts': 'spreads the attempts of competing callers',
   'src/commands/api/lock.ts': 'limits the wait',
   'src/redis-engine/servers.ts': 'limits the repetitions of a request',
   'src/redis-engine/waits.ts': 'passes the remaining time to the server',

@@ -2,9 +2,11 @@
  * One shard, as seen by the application's thread. Collects the requests of one turn of the event loop, sends
  * them to the worker of the shard, and settles their promises.
  */
+
 import type { Attempt, RequestBatch } from '../../commands/executor.js';
 import type { ShardId } from '../../engine/router.js';
 import { copyError, HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import { decodeReply } from '../../resp-codec/reply.js';
 import { queueMicrotask } from '../../timers.js';
@@ -15,10 +17,6 @@ import type { Abandoned } from '../shard/session.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';
 
-/** With this number of pending requests, further ones are rejected with `BUSY`. */
-export const PENDING_REQUESTS_MAX = 200_000;
-/** The same limit for their size. A single request may be larger. */
-export const PENDING_BYTES_MAX = 256 * 1024 * 1024;
 /** Maximum size of an encoded request. It must fit into a frame. */
 export const REQUEST_BYTES_MAX = 516 * 1024 * 1024;
 /** With this size, a request chunk is sent before the turn of the event loop ends. */
@@ -131,7 +129,7 @@ export class ShardClient {
   batch(batch: RequestBatch, decode: Decode<Encoded>): Promise<Encoded[]> | undefined {
     const { requests, count } = batch;
     const isFull =
-      this.#pending.size + count > PENDING_REQUESTS_MAX || this.#pendingBytes >= PENDING_BYTES_MAX;
+      this.#pending.size + count > limits.pendingCallsMax || this.#pendingBytes >= limits.pendingBytesMax;
     if (isFull || this.#refusal !== undefined) return undefined;
     this.#writer.writeChunk(requests, count);
     return new Promise((resolve) => {
@@ -211,11 +209,11 @@ export class ShardClient {
 
   #enqueue<T>(decode: Decode<T>, write: () => void, attempt?: Attempt): Promise<T> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
-    if (this.#pending.size >= PENDING_REQUESTS_MAX) {
-      const text = `${PENDING_REQUESTS_MAX} requests are already pending; this one was not sent`;
+    if (this.#pending.size >= limits.pendingCallsMax) {
+      const text = `${limits.pendingCallsMax} requests are already pending; this one was not sent`;
       return Promise.reject(new HoldfastError('BUSY', text));
     }
-    if (this.#pendingBytes >= PENDING_BYTES_MAX) {
+    if (this.#pendingBytes >= limits.pendingBytesMax) {
       const text = `${this.#pendingBytes} bytes of requests are already pending; this one was not sent`;
       return Promise.reject(new HoldfastError('BUSY', text));
     }

@@ -39,8 +39,6 @@ import { ShardClient } from './client.js';
 import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 
-/** How long `close()` waits for new leaders and pending requests. */
-const DRAIN_MS = 3_000;
 /** How long a worker may take to stop. */
 const STOP_MS = 5_000;
 
@@ -516,7 +514,7 @@ export class Peer {
 
   #drain(): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, DRAIN_MS);
+      const timer = setTimeout(resolve, limits.closeDrainMs);
       const done = () => {
         clearTimeout(timer);
         resolve();

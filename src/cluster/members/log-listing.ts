@@ -3,12 +3,12 @@
  * operator finds the index for `holdfast recover --before`.
  */
 
-import { argvOfRequest } from '../../engine/load.js';
 import { HoldfastError } from '../../errors.js';
 import { readFounding, shardDirectory } from '../../log/identity.js';
 import { recoverLog } from '../../log/log-recovery.js';
 import { readWatermark } from '../../log/log-watermark.js';
 import type { Entry } from '../../raft/types.js';
+import { decodeArguments } from '../../resp-codec/request-parser.js';
 import { requestsOf, timeOf } from '../entry-payload.js';
 
 /** Number of different commands that are shown for an entry, and characters for each of them. */
@@ -69,7 +69,7 @@ export function listEntries(shard: number, entries: readonly Entry[]): ListedEnt
 function examplesOf(requests: readonly Buffer[]): string[] {
   const byName = new Map<string, { readonly argv: readonly Buffer[]; count: number }>();
   for (const request of requests) {
-    const argv = argvOfRequest(request);
+    const argv = decodeArguments(request);
     const name = textOf(argv.slice(0, 1)).toUpperCase();
     const found = byName.get(name) ?? { argv, count: 0 };
     found.count++;

@@ -1,10 +1,10 @@
 /** Locks with a time limit and a fencing token. They consist of ordinary keys and commands. */
 import { randomUUID } from 'node:crypto';
+import { backOff } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { type Argument, native, type ReplyValue } from '../../native/addon.js';
 import { performance } from '../../timers.js';
 import { count, positive } from '../arguments.js';
-import { backOff } from '../backoff.js';
 import { failureOf } from '../call-error.js';
 import { requestOf } from '../client-api.js';
 import type { RequestRunner } from '../executor.js';

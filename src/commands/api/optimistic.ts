@@ -1,8 +1,9 @@
 /** Optimistic transactions: a function reads and writes, and runs again if a key that it has read changes. */
+
+import { backOff } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { native, type ReplyValue } from '../../native/addon.js';
 import { positive } from '../arguments.js';
-import { backOff } from '../backoff.js';
 import { failureOf } from '../call-error.js';
 import { encodeRequest, install, RUN } from '../client-api.js';
 import type { Definition } from '../definition.js';

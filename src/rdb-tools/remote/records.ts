@@ -1,9 +1,7 @@
 /** Parses the records that `requests` returns. */
-import { LIBRARY_SLOT, REFUSED_SLOT } from '../../rdb/index.js';
+import { LIBRARY_SLOT, REFUSED_SLOT, records } from '../../rdb/index.js';
+import { decodeArguments } from '../../resp-codec/request-parser.js';
 import type { SlottedKey } from './target.js';
-
-const RECORD_HEADER_BYTES = 6;
-const LINE_END_BYTES = 2;
 
 /** A key to send, or one that cannot be sent. */
 export type FileKey =
@@ -12,14 +10,10 @@ export type FileKey =
 
 /** Returns the keys in a chunk of `requests`. */
 export function* keysOf(piece: Buffer): Generator<FileKey> {
-  for (let at = 0; at < piece.length; ) {
-    const slot = piece.readUInt16LE(at);
-    const start = at + RECORD_HEADER_BYTES;
-    const end = start + piece.readUInt32LE(at + 2);
-    const argv = argvOf(piece.subarray(start, end));
+  for (const { slot, resp } of records(piece)) {
+    const argv = decodeArguments(resp);
     if (slot === REFUSED_SLOT) yield refusedOf(argv);
     else yield { kind: 'key', key: slot === LIBRARY_SLOT ? libraryOf(argv) : keyOf(slot, argv) };
-    at = end;
   }
 }
 
@@ -48,15 +42,4 @@ function keyOf(slot: number, argv: readonly Buffer[]): SlottedKey {
     throw new RangeError('a record is incomplete');
   const kind = usage?.toString() === 'FREQ' ? 'FREQ' : 'IDLETIME';
   return { slot, database, key, ttl, payload, usage: amount && { kind, amount } };
-}
-
-function argvOf(resp: Buffer): Buffer[] {
-  const argv: Buffer[] = [];
-  for (let at = resp.indexOf('\n') + 1; at < resp.length; ) {
-    const start = resp.indexOf('\n', at) + 1;
-    const end = start + Number(resp.toString('latin1', at + 1, start - LINE_END_BYTES));
-    argv.push(resp.subarray(start, end));
-    at = end + LINE_END_BYTES;
-  }
-  return argv;
 }

@@ -4,7 +4,7 @@
  */
 import { HoldfastError } from '../../errors.js';
 import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/codec/restore-codec.js';
-import { type RedisAddress, redisLabel, serverAt, serverOf } from '../../redis-client/redis-address.js';
+import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
 import {
   type ConnectLimits,
   codeOf,
@@ -14,26 +14,14 @@ import {
   type Replied,
 } from '../../redis-client/redis-client.js';
 import { RedisConnections } from '../../redis-client/redis-connections.js';
-import { masterOfSlots, mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-slots.js';
+import { SlotMap, slotRanges } from '../../redis-client/redis-slots.js';
+import { isTemporaryForRestore } from '../../redis-client/temporary-errors.js';
 import { commonFormat, formatOf } from './redis-version.js';
 import type { SlottedKey, Target, Verdict } from './target.js';
 
 /** Maximum size of a value in Redis (`proto-max-bulk-len`). */
 const KEY_BYTES_MAX = 512 * 1024 * 1024;
 
-/** Errors after which a retry can succeed. */
-const PASSING: ReadonlySet<string> = new Set([
-  'MOVED',
-  'ASK',
-  'TRYAGAIN',
-  'CLUSTERDOWN',
-  'LOADING',
-  'MASTERDOWN',
-  'READONLY',
-  'BUSY',
-  'NOREPLICAS',
-  'MISCONF',
-]);
 /** Errors of a connection that every retry would return, too. */
 const FINAL: ReadonlySet<string> = new Set(['NOAUTH', 'NOPERM', 'WRONGPASS']);
 
@@ -55,9 +43,7 @@ export class RedisTarget implements Target {
   readonly #connections: RedisConnections;
   /** Connections that belong to a single call of `restore`. */
   readonly #own = new Set<RedisConnections>();
-  /** Empty if the server is not part of a cluster. */
-  #slots: readonly SlotRange[] = [];
-  readonly #moved = new Map<number, string>();
+  readonly #slots = new SlotMap();
   #stale = false;
 
   constructor(seed: RedisAddress, limits: ConnectLimits) {
@@ -83,7 +69,7 @@ export class RedisTarget implements Target {
         version = commonFormat(version, formatOf(String(await one.call('INFO', 'server'))));
         one.close();
       }
-      this.#slots = slots;
+      this.#slots.replace(slots);
       this.version = version;
     } catch (error) {
       throw error instanceof HoldfastError ? error : failureOf(error, seed);
@@ -110,8 +96,8 @@ export class RedisTarget implements Target {
   }
 
   async #restoreBy(route: RestoreRoute, keys: readonly SlottedKey[]): Promise<readonly Verdict[]> {
-    if (keys[0]?.isLibrary && this.#slots.length > 0) {
-      const each = mastersOf(this.#slots).map((master) => this.#restoreAt(master, keys, route, false));
+    if (keys[0]?.isLibrary && this.#slots.isCluster) {
+      const each = this.#slots.masters.map((master) => this.#restoreAt(master, keys, route, false));
       return [combined((await Promise.all(each)).flat())];
     }
     const byServer = new Map<string, number[]>();
@@ -139,8 +125,7 @@ export class RedisTarget implements Target {
   }
 
   #serverOf(slot: number): string {
-    if (this.#slots.length === 0) return redisLabel(this.#seed);
-    return this.#moved.get(slot) ?? masterOfSlots(this.#slots, slot) ?? redisLabel(this.#seed);
+    return this.#slots.masterOf(slot) ?? redisLabel(this.#seed);
   }
 
   /** `asking`: the server is importing the slot, and accepts requests for it only after `ASKING`. */
@@ -154,7 +139,7 @@ export class RedisTarget implements Target {
     try {
       connection = await route.connections.to(server);
     } catch (error) {
-      this.#stale = this.#slots.length > 0;
+      this.#stale = this.#slots.isCluster;
       const { code, message } =
         error instanceof HoldfastError ? error : failureOf(error, serverAt(this.#seed, server));
       if (FINAL.has(code)) throw error;
@@ -178,19 +163,18 @@ export class RedisTarget implements Target {
     const { message } = error;
     const code = codeOf(error);
     if (code === undefined) {
-      this.#stale = this.#slots.length > 0;
+      this.#stale = this.#slots.isCluster;
       return { outcome: RestoreOutcome.unknown, isCut: true, code: 'IO', message: `${server}: ${message}` };
     }
     if (isConflict(message)) return { outcome: RestoreOutcome.exists };
-    const [, , to] = message.split(' ');
-    if (code === 'MOVED' && to !== undefined) this.#moved.set(key.slot, serverOf(to, server));
-    if (code === 'ASK' && to !== undefined) {
-      const [verdict] = await this.#restoreAt(serverOf(to, server), [key], route, true);
+    const to = this.#slots.follow(message, server);
+    if (to?.isImporting) {
+      const [verdict] = await this.#restoreAt(to.server, [key], route, true);
       return verdict ?? { outcome: RestoreOutcome.notRestored };
     }
-    if (code === 'CLUSTERDOWN' || code === 'READONLY') this.#stale = this.#slots.length > 0;
+    if (code === 'CLUSTERDOWN' || code === 'READONLY') this.#stale = this.#slots.isCluster;
     return {
-      outcome: PASSING.has(code) ? RestoreOutcome.notRestored : RestoreOutcome.refused,
+      outcome: isTemporaryForRestore(code) ? RestoreOutcome.notRestored : RestoreOutcome.refused,
       code,
       message,
     };
@@ -199,14 +183,13 @@ export class RedisTarget implements Target {
   /** Requests the current slots from any server that replies. */
   async #relearn(): Promise<void> {
     this.#stale = false;
-    const servers = new Set([...this.#slots.map(({ master }) => master), redisLabel(this.#seed)]);
+    const servers = new Set([...this.#slots.masters, redisLabel(this.#seed)]);
     for (const server of servers) {
       try {
         const connection = await this.#connections.to(server);
         const slots = await slotRanges((...argv) => connection.call(...argv), serverAt(this.#seed, server));
         if (slots.length === 0) continue;
-        this.#slots = slots;
-        this.#moved.clear();
+        this.#slots.replace(slots);
         return;
       } catch {
         // Try the next server.

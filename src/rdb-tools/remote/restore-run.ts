@@ -2,6 +2,7 @@
  * Restores the keys of a file in batches, with a limited number of bytes in flight. Keys are sent again until
  * they have a result, or until there is no progress for too long.
  */
+import { backoffMs, type PauseRange } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
@@ -49,8 +50,7 @@ const AHEAD_BYTES_MAX = limits.dataWindowBytesMax + limits.dataBatchBytes;
 const NAMED_MAX = 100;
 /** How long to wait for pending replies if the restore ends early. */
 const SETTLE_MS = 2_000;
-const RETRY_MS_MIN = 20;
-const RETRY_MS_MAX = 500;
+const RETRY_PAUSES: PauseRange = { minMs: 20, maxMs: 500 };
 /** The first RDB version of servers with function libraries. */
 const LIBRARIES_VERSION = 10;
 const WATCH_MS = 250;
@@ -237,19 +237,19 @@ export class RestoreRun {
   /** Sends keys until each of them has a result. */
   async #deliver(keys: readonly Sent[], isAlone = false): Promise<void> {
     let [left, cuts] = [keys, 0];
-    for (let waitMs = RETRY_MS_MIN; ; waitMs = Math.min(2 * waitMs, RETRY_MS_MAX)) {
+    for (let pauses = 0; ; pauses++) {
       const each = left.map(({ key }) => key);
       const verdicts = await this.#target.restore(each, this.#options.onConflict === 'replace', isAlone);
       const rest = left.filter((sent, i) => !this.#settled(sent, verdicts[i]));
       if (rest.length < left.length) {
         this.#movedAtMs = performance.now();
-        [waitMs, cuts] = [RETRY_MS_MIN, 0];
+        [pauses, cuts] = [0, 0];
       } else if (verdicts.some(({ isCut }) => isCut)) cuts++;
       if (rest.length > 0 && this.#options.retryMs === 0) this.#giveUp('retries are disabled');
       if (rest.length === 0 || this.#failure !== undefined) return;
       if (cuts >= (isAlone && rest.length > 1 ? 1 : CUTS_MAX)) return this.#deliverApart(rest, isAlone);
       left = rest;
-      await sleep(waitMs, undefined, { ref: true });
+      await sleep(backoffMs(pauses, RETRY_PAUSES), undefined, { ref: true });
     }
   }
 
