@@ -5,7 +5,6 @@
  * heartbeats and votes continue.
  */
 
-import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
 import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
@@ -21,19 +20,13 @@ import {
   type SnapshotChunk,
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
-import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
-import type { Clock } from '../clock.js';
-import type { Failure } from '../protocol.js';
-import type { ShardHost } from '../shard/shard-host.js';
-import type { ShardLog } from '../shard/shard-log.js';
-import type { Replica } from '../shard/state-machine.js';
-import type { ShardTransport } from '../transport.js';
 import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
+import type { SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
-import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
+import type { SnapshotState } from './snapshot-store.js';
 
 const CHUNK_BYTES = 256 * 1024;
 /** Bytes that may be sent before the follower has written them. */
@@ -44,58 +37,6 @@ export const RETRY_MS = 10_000;
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
 const FULL_WAIT_MS = 5;
-
-/** What snapshots need from the host of the shard. */
-export interface SnapshotsHost
-  extends Pick<
-    ShardHost,
-    'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
-  > {
-  readonly raft: Pick<
-    Raft,
-    | 'status'
-    | 'bytesAfter'
-    | 'configurationAt'
-    | 'snapshotChunk'
-    | 'snapshotSent'
-    | 'snapshotFailed'
-    | 'installSnapshot'
-    | 'snapshotAbandoned'
-  >;
-}
-
-/** Dependencies of {@link Snapshots}. */
-export interface SnapshotsDeps {
-  readonly shard: ShardId;
-  readonly self: MemberId;
-  readonly host: SnapshotsHost;
-  readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore'>;
-  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
-  readonly store: Pick<
-    SnapshotStore,
-    | 'io'
-    | 'isDurable'
-    | 'pathOf'
-    | 'draftPath'
-    | 'save'
-    | 'load'
-    | 'publish'
-    | 'keepOnly'
-    | 'remove'
-    | 'release'
-  >;
-  readonly transport: Pick<ShardTransport, 'isUp' | 'message' | 'snapshot' | 'hasCapacityForChunk'>;
-  readonly clock: Clock;
-  /** Size of the log above which a snapshot is taken. */
-  readonly logBytesMax: number;
-  /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
-  readonly isOutdated: (mark: SnapshotMark) => boolean;
-  readonly fault: (failure: Failure) => void;
-  /** A snapshot could not be written. The log is still complete, so it is tried again later. */
-  readonly failed: (failure: Failure) => void;
-  /** Runs a callback. An exception faults the store. */
-  readonly guard: (work: () => void) => void;
-}
 
 /** The transfer of a snapshot from a leader. */
 interface IncomingTransfer {

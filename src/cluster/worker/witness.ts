@@ -16,8 +16,9 @@ import { witnessBytes } from '../shard/compaction.js';
 import type { GroupTime } from '../shard/group-clock.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import { type Outcomes, Replica } from '../shard/state-machine.js';
+import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
-import { RETRY_MS, type SnapshotsDeps } from '../snapshot/snapshots.js';
+import { RETRY_MS } from '../snapshot/snapshots.js';
 
 /** Dependencies of {@link WitnessSnapshots} and {@link offerMark}. */
 export interface WitnessDeps extends SnapshotsDeps {

@@ -1,0 +1,63 @@
+/** The parts of a shard that its snapshots use. A witness, which has snapshots without keys, uses the same ones. */
+import type { ShardId } from '../../engine/router.js';
+import type { Raft } from '../../raft/raft.js';
+import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import type { Failure } from '../protocol.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { ShardLog } from '../shard/shard-log.js';
+import type { Replica } from '../shard/state-machine.js';
+import type { ShardTransport } from '../transport.js';
+import type { SnapshotStore } from './snapshot-store.js';
+
+/** What snapshots need from the host of the shard. */
+export interface SnapshotsHost
+  extends Pick<
+    ShardHost,
+    'applying' | 'holdApply' | 'releaseApply' | 'compact' | 'limitWrites' | 'snapshotLoaded'
+  > {
+  readonly raft: Pick<
+    Raft,
+    | 'status'
+    | 'bytesAfter'
+    | 'configurationAt'
+    | 'snapshotChunk'
+    | 'snapshotSent'
+    | 'snapshotFailed'
+    | 'installSnapshot'
+    | 'snapshotAbandoned'
+  >;
+}
+
+/** Dependencies of `Snapshots`. */
+export interface SnapshotsDeps {
+  readonly shard: ShardId;
+  readonly self: MemberId;
+  readonly host: SnapshotsHost;
+  readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore'>;
+  readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
+  readonly store: Pick<
+    SnapshotStore,
+    | 'io'
+    | 'isDurable'
+    | 'pathOf'
+    | 'draftPath'
+    | 'save'
+    | 'load'
+    | 'publish'
+    | 'keepOnly'
+    | 'remove'
+    | 'release'
+  >;
+  readonly transport: Pick<ShardTransport, 'isUp' | 'message' | 'snapshot' | 'hasCapacityForChunk'>;
+  readonly clock: Clock;
+  /** Size of the log above which a snapshot is taken. */
+  readonly logBytesMax: number;
+  /** Whether the cluster version has risen since `mark`. Later releases may not support older entries. */
+  readonly isOutdated: (mark: SnapshotMark) => boolean;
+  readonly fault: (failure: Failure) => void;
+  /** A snapshot could not be written. The log is still complete, so it is tried again later. */
+  readonly failed: (failure: Failure) => void;
+  /** Runs a callback. An exception faults the store. */
+  readonly guard: (work: () => void) => void;
+}
