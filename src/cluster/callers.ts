@@ -101,7 +101,7 @@ export class Callers {
     const sendUpTo = (position: number): void => {
       const [range] = this.#ranges;
       if (range === undefined || position === start) return;
-      // A view would be cloned with all of its memory.
+      // `postMessage` copies the whole memory of a view, so a part is first copied to memory of its own.
       const isWhole = position - start === outcomes.length;
       const part = isWhole ? outcomes : new Uint8Array(outcomes.subarray(start, position));
       range.caller({ type: 'outcomes', shard: this.#shard, base: base - range.offset, outcomes: part });
@@ -119,10 +119,11 @@ export class Callers {
     sendUpTo(outcomes.length);
   }
 
-  /** The requests belong to one request chunk, and so to one range. */
+  /** Passes abandoned requests to their caller. They belong to one request chunk, and so to one range. */
   #abandoned(requests: Abandoned): void {
     const { firstId, code } = requests;
-    // Only a withdrawal can overtake earlier requests.
+    // Requests fail in order, so the ranges before them are settled. A withdrawn request is the exception:
+    // earlier ones may still wait for their outcomes, and need their ranges.
     if (code !== 'WITHDRAWN') this.#dropBefore(firstId);
     const range = this.#ranges.find(({ lastId }) => lastId >= firstId);
     if (range === undefined) return;

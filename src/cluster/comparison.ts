@@ -44,7 +44,10 @@ export function lostEntryError(shard: number, index: LogIndex): HoldfastError {
 export class Comparisons {
   readonly #open = new Map<LogIndex, Map<MemberId, string>>();
 
-  /** Adds the report of a peer. Returns the peers that differ from a majority of the voters. */
+  /**
+   * Adds the report of a peer. Returns the peers that differ from a majority of the voters. Until a majority
+   * agrees, it returns none, because any of the peers could be the wrong one, including the leader.
+   */
   add(from: MemberId, { index, digest }: DigestReport, voters: readonly MemberId[]): readonly MemberId[] {
     const reports = this.#reports(index);
     reports.set(from, digest);

@@ -126,7 +126,10 @@ export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Arra
   return run;
 }
 
-/** Returns space for a header, followed by `parts`. Data that the log keeps must not come from a pool. */
+/**
+ * Returns space for a header, followed by `parts`. By default the buffer has its own memory. An entry stays
+ * in the log for a long time, and a slice of Node's pool would keep the whole pool alive.
+ */
 function withHeader(
   headerBytes: number,
   parts: readonly Uint8Array[],

@@ -10,8 +10,8 @@ const BEHIND_BYTES_MAX = 1024 * 1024;
 type View = Pick<Raft, 'followers' | 'bytesAfter' | 'members' | 'status'>;
 
 /**
- * Whether a follower has almost all committed entries. The others do not count: under load on a slow network,
- * more than the limit is always on its way, so no follower would ever be current.
+ * Whether a follower has almost all committed entries (rule C3). Uncommitted entries do not count. Under load
+ * on a slow network, more than the limit is always in flight, so no follower would ever be current.
  */
 export function isCurrent(raft: View, id: MemberId): boolean {
   const follower = raft.followers().find((other) => other.id === id);
@@ -19,7 +19,11 @@ export function isCurrent(raft: View, id: MemberId): boolean {
   return raft.bytesAfter(follower.match) - raft.bytesAfter(raft.status().commit) <= BEHIND_BYTES_MAX;
 }
 
-/** C9: the log waits for members and for processes that are to become members, not for replicas. */
+/**
+ * Returns a view of `raft` without the replicas. The log is kept, and writes slow down, only for members and
+ * for processes that may become members. Any number of replicas can connect, and a slow one must not delay
+ * the cluster (rule C9).
+ */
 export function withoutReplicas(
   raft: Raft,
   transport: Pick<ShardTransport, 'isReplica'>,

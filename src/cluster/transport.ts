@@ -50,7 +50,8 @@ export interface Network {
 }
 
 /**
- * Small messages that must not be delayed. Messages with entries and their replies use the bulk connection.
+ * The messages that use the control connection. On the bulk connection they could wait for megabytes of
+ * entries or snapshot chunks, and an election or a read would time out (rule G3).
  */
 const URGENT: ReadonlySet<Message['type']> = new Set([
   'preVote',

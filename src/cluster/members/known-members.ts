@@ -44,7 +44,10 @@ export class KnownMembers {
     return (this.committed ?? this.newest)?.members;
   }
 
-  /** This process belongs to a new cluster with these first members. What it knew of another one is void. */
+  /**
+   * Records that this process belongs to a new cluster with these first members, and forgets those of any
+   * other one.
+   */
   founded(members: readonly Member[]): void {
     this.#stored = members;
     this.#heard = undefined;
@@ -52,19 +55,27 @@ export class KnownMembers {
     this.expected = undefined;
   }
 
-  /** Another process has reported its members. */
+  /**
+   * Records the members that another process has reported, unless an earlier report has a higher revision.
+   */
   heard(from: MemberId, configuration: Configuration): void {
     const before = this.#heard?.configuration;
     if (before === undefined || revisionOf(configuration) >= revisionOf(before))
       this.#heard = { from, configuration };
   }
 
-  /** A process without a cluster forgets the members with their reporter, because that cluster may have ended. */
+  /**
+   * Called when a connection has closed. A process without a cluster forgets the members that `id` has
+   * reported. That cluster may have ended, and its members would otherwise hide the `peers` of the new one.
+   */
   down(id: MemberId): void {
     if (this.#stored === undefined && this.#heard?.from === id) this.#heard = undefined;
   }
 
-  /** Returns the processes to connect to. The options count until the log is known, because all addresses may have changed. */
+  /**
+   * Returns the processes to connect to. The option `peers` counts until the committed members are known from
+   * the log. A deployment may have changed all addresses since the members were stored.
+   */
   targets(): LinkTarget[] {
     const members = [this.newest, this.expected].flatMap((configuration) => configuration?.members ?? []);
     const all: LinkTarget[] = [...(this.committed ? [] : this.#peers), ...members];
@@ -72,7 +83,11 @@ export class KnownMembers {
     return [...byAddress.values()].filter((target) => !this.#isSelf(target));
   }
 
-  /** Another process with the name of this one counts only while it has the vote, and at another address. */
+  /**
+   * Whether this process must not connect to the target, because that would reach itself. A target with the
+   * same name is another process if it has a vote and a different address. A successor has to connect to it,
+   * because it may be the leader (rule C14).
+   */
   #isSelf({ name, address, id = 0 }: LinkTarget): boolean {
     const self = this.#self;
     return id === self.id || (name === self.name && (id === 0 || address === self.address));

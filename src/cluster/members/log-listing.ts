@@ -65,7 +65,10 @@ export function listEntries(shard: number, entries: readonly Entry[]): ListedEnt
   });
 }
 
-/** An entry can contain thousands of ordinary writes and one script, so the rarest commands come first. */
+/**
+ * Returns one example for each of the rarest commands. An entry can contain thousands of ordinary writes and
+ * one script, and the script is what the operator looks for.
+ */
 function examplesOf(requests: readonly Buffer[]): string[] {
   const byName = new Map<string, { readonly argv: readonly Buffer[]; count: number }>();
   for (const request of requests) {

@@ -60,15 +60,18 @@ export class MemberChanges {
   /** Makes the next step, if there is one. */
   tick(): void {
     const { shard, host, network, clock } = this.#deps;
+    // The Raft core refuses a recovery while it loads a snapshot, so each tick tries again.
     if (this.#recovered !== undefined && !host.recover(this.#recovered)) return;
     this.#recovered = undefined;
     const { configuration, committed } = host.raft.members;
     if (shard === 0 && host.ready) network.expectMembers?.(configuration);
     if (!committed) return;
-    // Before that, the members in the options can be newer.
+    // A peer that replays its log passes through old configurations, so it publishes its members only when it
+    // has caught up. Published members replace the option `peers`, which may have the only current addresses.
     if (shard === 0 && host.ready && configuration.outgoing.length === 0) network.setMembers(configuration);
     this.#noteAbsent(host.leads ? configuration.members : [], clock.now());
     if (!host.leads) return;
+    // A committed joint configuration is always completed first, whichever leader has begun it (rule C1).
     if (configuration.outgoing.length > 0) this.#change(configuration, { ...configuration, outgoing: [] });
     else if (shard === 0) this.#start(configuration, this.#nextMembers(configuration));
     else this.#follow(configuration, network.members);
@@ -97,6 +100,8 @@ export class MemberChanges {
     const { self } = this.#deps;
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
+    // A new voter counts only after the second entry of its change, so `open()` does not resolve on a joint
+    // one (rule C13).
     if (member?.id === self.id)
       return outgoing.length === 0 || outgoing.includes(self.id) ? 'voter' : 'joining';
     // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
@@ -139,8 +144,9 @@ export class MemberChanges {
     if (!votersOf(configuration).includes(id)) return DONE;
     if (!isDeepStrictEqual(this.#nextMembers(configuration), members))
       return waiting('the other voters have not taken over yet');
-    // The process keeps its vote: on its disk, or as the last copy. If the others have no majority without it, no vote
-    // can be replaced after its end. So it waits for the new processes that still copy the data.
+    // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
+    // no majority without it, no vote can be replaced after its end. So it waits for the new processes that
+    // still copy the data.
     const voters = votersOf(configuration);
     const staying = members.filter((member) => !succession.isVacant(member));
     if (isDurable && staying.length >= majority(voters.length)) return DONE;
@@ -172,7 +178,10 @@ export class MemberChanges {
     return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
   }
 
-  /** Returns the members that would result from a request, as far as their processes are connected. */
+  /**
+   * Returns the members that would result from a request, so that a conflict of witnesses is refused before
+   * it starts. The role of a new member is only known while its process is connected.
+   */
   #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
     const others = members.filter(({ name }) => name !== request.name);
     if (request.action === 'remove') return others;
@@ -186,6 +195,8 @@ export class MemberChanges {
     member: Member | undefined,
   ): MemberReply {
     const process = this.#processOf(name);
+    // The member is added without a vote, which needs no joint configuration. Its process receives the vote
+    // in a later tick, when it has the data (rule C3).
     if (member === undefined) {
       const added = { name, address: address ?? process?.address ?? '', id: 0 };
       this.#start(configuration, [...configuration.members, added]);
@@ -219,6 +230,8 @@ export class MemberChanges {
   ): MemberReply {
     const { members } = configuration;
     const heir = members.find((other) => other.name === by);
+    // The caller repeats its request until it is done. If `name` is gone and `by` votes, an earlier call has
+    // made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
     if (member === undefined) throw refused(`${name} is not a member`);
     if (heir !== undefined) throw refused(`${by} is a member already`);
@@ -248,8 +261,11 @@ export class MemberChanges {
   }
 
   /**
-   * C7: makes the change that shard 0 has committed. The copy of shard 0 in this process can lag. Without the revision,
-   * this shard could then return the vote to a process that has left all shards and ended.
+   * Makes the change that shard 0 has committed, unless it is older than this shard's members (rule C7).
+   *
+   * `decided` comes from the copy of shard 0 in this process, which can lag. A previous leader of this shard
+   * may already have followed a newer decision. Without the comparison of revisions, this shard would return
+   * the vote to a process that has left and ended.
    */
   #follow(current: Configuration, decided: Configuration | undefined): void {
     if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
@@ -292,7 +308,11 @@ export class MemberChanges {
     return true;
   }
 
-  /** C3: new voters have the data, and a majority of the voters is connected. */
+  /**
+   * Whether the new voters have the data, and a majority of all voters after the change is current (rule C3).
+   * A change takes effect when it is appended. If the new majority needed a process that still copies a
+   * snapshot, no write could commit until it has finished.
+   */
   #isSafe(before: readonly MemberId[], after: readonly MemberId[]): boolean {
     const { host, self } = this.#deps;
     const hasData = (id: MemberId) => id === self.id || isCurrent(host.raft, id);
@@ -300,7 +320,11 @@ export class MemberChanges {
     return added.every(hasData) && after.filter(hasData).length >= majority(after.length);
   }
 
-  /** W5: a new witness may lack older entries, so the copies must not need those of the previous one. */
+  /**
+   * Whether the copies can do without the entries of the present witness (rule W5). A write may be only on
+   * the leader and the witness, and a new witness may lack it. So the witness changes only while a majority
+   * of the copies is current.
+   */
   #keepsEntries(current: Configuration, next: Configuration): boolean {
     if (witnessOf(current) === witnessOf(next)) return true;
     const { host, self } = this.#deps;
@@ -310,7 +334,12 @@ export class MemberChanges {
     );
   }
 
-  /** C6: a leader that leaves first transfers the leadership to a member that stays. */
+  /**
+   * Appends `next`. If it removes this leader, the leadership is transferred to a member that stays, and that
+   * member makes the change. Otherwise the shard would have no leader from the commit until the next election
+   * timeout (rule C6). Without such a member, this leader appends only the joint configuration, in which a
+   * new voter can then take over.
+   */
   #change(current: Configuration, next: Configuration): void {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);

@@ -160,7 +160,10 @@ export class Membership {
     return this.#founding !== undefined && clusterId !== zeroId && clusterId !== this.#founding.clusterId;
   }
 
-  /** Two empty processes with the first name could each found a cluster, and each could win a majority of the others. */
+  /**
+   * Whether this process, or another empty one, already has the name in `hello`. Two empty processes with the
+   * first name could each found a cluster, and each could win some of the others.
+   */
   #hasEmptyNamesake({ name, incarnation }: Hello): boolean {
     const empty = [...this.#connected.values()].filter(({ clusterId }) => clusterId === zeroId);
     return (
@@ -174,13 +177,18 @@ export class Membership {
     const own = this.hello();
     const reason = reasonToYield(own, rival) ?? this.#leftBehind(own, rival);
     if (reason !== undefined) this.#deps.fail(reason);
-    // The rival stops and is started again. After a refusal with another code, this process would dial only seconds
-    // later. By then the new process could have founded yet another cluster, instead of joining this one.
+    // If the rival must yield, it stops and is started again, without a cluster. After a refusal with
+    // `FOREIGN`, this process would dial it only seconds later. By then the new process could have founded
+    // yet another cluster. The code `IO` makes this process dial again soon.
     const code = reasonToYield(rival, own) === undefined ? 'FOREIGN' : 'IO';
     return { ...foreign(rival, 'belongs to another cluster'), code, isMutual: true };
   }
 
-  /** C15: a process without a vote prevents no founding, so its members can start a new cluster while it runs. */
+  /**
+   * Returns an error if this process has no vote, and a majority of its members now belongs to another
+   * cluster (rule C15). A replica or spare does not prevent a founding. So when all members restart without
+   * data, they start a new cluster while it still runs. It would otherwise serve the old data for ever.
+   */
   #leftBehind({ cluster }: Hello, rival: Hello): HoldfastError | undefined {
     const names = this.#deps.members().map(({ name }) => name);
     if (cluster?.isVoter || cluster?.isServing || !names.includes(rival.name)) return undefined;
@@ -189,7 +197,11 @@ export class Membership {
     return gone.length >= majority(names.length) ? leftBehindError(gone) : undefined;
   }
 
-  /** An outdated process is not refused. It receives the proof of this one, and then stops by itself. */
+  /**
+   * Returns why the versions of two processes do not fit, or undefined. If the cluster uses a version that
+   * this release lacks, this process stops (rule V5). In the opposite case the other process is not refused.
+   * It must complete the handshake to verify that this one knows the secret, and then stops by itself.
+   */
   #checkVersions(hello: Hello): Refusal | undefined {
     const { versions, fail } = this.#deps;
     if (hello.clusterVersion > versions.newest) {
@@ -255,14 +267,18 @@ export class Membership {
     this.#foundCluster();
   }
 
-  /** This process closes. The end of its connections must not look like the end of another cluster. */
+  /**
+   * Prevents a founding while this process closes. Its connections end one by one. If the voter that has
+   * prevented a founding went first, {@link down} would found a cluster with the remaining processes.
+   */
   stop(): void {
     this.#mayFound = false;
   }
 
   /** Handles a founding record from another process. */
   received(from: MemberId, founding: FoundingRecord): void {
-    // This process waits to be admitted by a cluster that the sender, a new founder, has not reached.
+    // The sender may have just founded a cluster because it has not reached an existing one. If this process
+    // is connected to a voter of that one, it refuses the record, and waits to be admitted there.
     const knowsOther = [...this.#connected.values()].some(({ clusterId, cluster }) => {
       return cluster?.isVoter && clusterId !== founding.clusterId && clusterId !== founding.recoveredFrom;
     });
@@ -275,19 +291,29 @@ export class Membership {
   /** Continues as a new cluster after a recovery, and ends all contact with the previous one. The record is stored. */
   refound(founding: FoundingRecord): void {
     this.#founding = founding;
-    // Processes that have received the previous record may not have stated it yet.
+    // A process that was sent the previous record may not have stated it yet, so `#disconnectForeign` would
+    // take it for an empty one.
     for (const id of [...this.#admitted])
       this.#deps.disconnect(id, new HoldfastError('IO', 'the cluster was recovered'));
     this.#disconnectForeign();
   }
 
-  /** The code `IO` lets the processes connect again at once. That handshake reports the reason, and applies rule C16. */
+  /**
+   * Disconnects the processes that have turned out to belong to another cluster. The code `IO` lets them
+   * connect again at once. That handshake has the facts of both clusters, so it reports the reason and
+   * applies rule C16.
+   */
   #disconnectForeign(): void {
     for (const [id, hello] of [...this.#connected]) {
       if (this.#isForeign(hello)) this.#deps.disconnect(id, new HoldfastError('IO', 'the clusters differ'));
     }
   }
 
+  /**
+   * Founds a cluster if this process has the first name, and all `peers` are connected and empty. A majority
+   * is not enough: two peers that have restarted empty would then replace the data of a third one by nothing
+   * (section 2.19).
+   */
   #foundCluster(): void {
     const { self, peers, found } = this.#deps;
     const [first] = peers.map(({ name }) => name).sort();
@@ -308,7 +334,10 @@ export class Membership {
       this.#setFounding(found(members, version));
   }
 
-  /** Stores the record before it is used or sent, so that it survives a crash. */
+  /**
+   * Joins the cluster of `founding`. The record is stored before it is used or sent. A founder that crashed
+   * after sending it would otherwise found a second cluster at its next start.
+   */
   #setFounding(founding: FoundingRecord): void {
     const { versions } = this.#deps;
     if (founding.version > versions.newest) throw versionError(founding.version, versions, 'the cluster');

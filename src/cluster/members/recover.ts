@@ -71,7 +71,9 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const shards = Array.from({ length: founding.shards }, (_, shard) =>
       readEnd(dir, shard, founding, options.before?.get(shard)),
     );
-    // The new id comes first: a log with a single voter must never meet the previous cluster.
+    // The new cluster id is stored first. After a crash in the other order, the peer would start as the only
+    // voter of the previous cluster. It could then accept writes while it is connected to the previous
+    // members.
     identity.refound(recoveredFounding(founding, members), members);
     for (const end of shards) changeMembers(dir, end, founding, { members, outgoing: [] });
     identity.close(true);
@@ -81,7 +83,11 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
   }
 }
 
-/** Two clusters with the same data must not exist. */
+/**
+ * Throws `ERR` if the survivor and the reachable members form a majority, or, for a backup, if any member is
+ * reachable. The previous cluster could then continue beside the recovered one, and both would acknowledge
+ * writes.
+ */
 export async function refuseMajority(members: readonly Member[], options: RecoverOptions): Promise<void> {
   const { name, timeoutMs } = options;
   const others = members.filter((member) => member.name !== name && member.address !== '');
@@ -92,6 +98,8 @@ export async function refuseMajority(members: readonly Member[], options: Recove
         await client.close();
         return member.name;
       } catch (error) {
+        // Only a failed connection counts as absence. Another error, such as a wrong secret, may come from a
+        // running member.
         if (error instanceof HoldfastError && error.code === 'IO') return undefined;
         throw error;
       }

@@ -33,6 +33,7 @@ export function nextAttempt(
   error: unknown,
 ): Attempt | undefined {
   if (error instanceof OrphanedError) return failed;
+  // A repair needs other peers to copy from, and is tried only once in each call of `open()`.
   const isLost = LOST_CODES.has(codeOf(error)) && peers.some(({ name }) => name !== self.name);
   if (!isLost || failed.lost !== undefined) return undefined;
   return { ...failed, lost: error as HoldfastError };

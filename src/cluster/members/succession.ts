@@ -45,7 +45,10 @@ export class Succession {
     return this.#processes.some((process) => process.id === id);
   }
 
-  /** Returns the departure of a process, unless it has started again since. */
+  /**
+   * Returns the departure of a process. A process with a directory keeps its id when it starts again, so the
+   * departure applies only to the run that has requested it.
+   */
   departureOf(id: MemberId): Departure | undefined {
     const running = this.#processes.find((process) => process.id === id);
     return this.#configuration.departures?.find((departure) => {
@@ -54,8 +57,9 @@ export class Succession {
   }
 
   /**
-   * Returns the departures with a new one. A departure must stay for as long as its process runs. A new leader may not be
-   * connected to that process yet, so the newest ones stay in any case.
+   * Returns the departures with a new one, and without those that are no longer needed. A departure must stay
+   * for as long as its process runs, or that process could receive a vote just before it ends. A new leader
+   * may not be connected to it yet, so the newest departures stay in any case.
    */
   withDeparture(added: Departure): Departure[] {
     const { departures = [] } = this.#configuration;
@@ -65,7 +69,10 @@ export class Succession {
     return [...kept, added];
   }
 
-  /** Returns the process with this name that has the vote or may get it. */
+  /**
+   * Returns the process with this name that has the vote or may get it. During a deployment there can be
+   * several (rule C14). The voter is preferred, and then one that has the data.
+   */
   processOf(name: string): Member | undefined {
     const candidates = this.#candidates().filter((process) => process.name === name);
     const voter = this.#configuration.members.find((member) => member.name === name);
@@ -127,9 +134,11 @@ export class Succession {
   }
 
   /**
-   * C12: returns the members without the votes of closing processes that have no directory. Their logs end with them,
-   * so each later majority would otherwise need a process that never returns. If all running copies close, the leader
-   * stays the last voter. A witness then has no data to vote for, and would only prevent the next founding.
+   * Returns the members without the votes of closing processes that have no directory (rule C12). Their logs
+   * end with them, so each later majority would otherwise have to do without a voter that never returns.
+   *
+   * If all running copies close, the leader stays the last voter. A witness then loses its vote, too. It has
+   * no data to protect, and as a voter it would prevent the founding of the next cluster (rule C15).
    */
   #withoutDeparted(members: readonly Member[]): readonly Member[] {
     const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;

@@ -39,7 +39,8 @@ export class VersionChanges {
   tick(): void {
     const { shard, host, network, versions } = this.#deps;
     const current = host.raft.version;
-    // The keys of a snapshot can have an older version than its configuration.
+    // Loading a snapshot checks only the version of its keys. Its configuration can have a newer one, which
+    // is found here.
     if (current > versions.newest) throw versionError(current, versions, `shard ${shard}`);
     if (!host.leads) return;
     const decided = network.members === undefined ? current : versionOf(network.members);
@@ -99,11 +100,16 @@ export class VersionChanges {
     const { raft, applied } = this.#deps.host;
     const configuration = raft.configurationAt(applied);
     if (versionOf(configuration) <= versionOf(raft.configurationAt(index))) return false;
-    // The state machine skips configurations, so it has the version only after another entry.
+    // The state machine skips configurations, so it has the new version only after the next entry. A snapshot
+    // at the configuration itself would still have the old one.
     return configuration === raft.configurationAt(applied - 1);
   }
 
-  /** Begins, cancels or ends the rollback window. */
+  /**
+   * Begins, cancels or ends the rollback window (rule V4). A connected process with an older release cancels
+   * it, because the deployment is being rolled back. Beginning and end both need all members, because an
+   * absent one may return with an older release and could then never join.
+   */
   #decide(current: number): void {
     const { host, groupClock, rollbackWindowMs } = this.#deps;
     const next = host.raft.members.configuration.version?.next;
@@ -122,7 +128,7 @@ export class VersionChanges {
     const { configuration } = host.raft.members;
     if (configuration.outgoing.length > 0) return;
     if (typeof host.raft.change(clock.now(), { ...configuration, version }) !== 'number') return;
-    // An idle shard also needs an entry with this version and time.
+    // The state machine learns the version from an ordinary entry, and an idle shard would get none.
     host.raft.propose(clock.now(), encodeTime(version.current, groupClock.read()));
   }
 

@@ -81,7 +81,10 @@ export class Applier {
     this.#run();
   }
 
-  /** Drops waiting entries up to `index`, which a loaded snapshot contains. */
+  /**
+   * Drops the waiting entries up to `index`. A snapshot that was loaded meanwhile already contains their
+   * effects.
+   */
   drop(index: LogIndex): void {
     this.#waiting = this.#waiting.filter((entry) => entry.index > index);
   }
@@ -114,7 +117,11 @@ export class Applier {
     if (applied > 0) this.#options.onApplied(outcomes);
   }
 
-  /** Heartbeats and votes come first (rule G4). */
+  /**
+   * Continues in the next turn of the event loop. A peer that catches up can have seconds of committed
+   * entries. If it applied them in one turn, the shards of this thread would miss their heartbeats and votes
+   * (rule G4).
+   */
   #defer(): void {
     this.#deferred = true;
     this.#options.clock.defer(() => {
@@ -123,7 +130,10 @@ export class Applier {
     });
   }
 
-  /** Also called after a fault and during the shutdown, which wait for the end of the entry. */
+  /**
+   * Called when the other thread has finished its entry. The callers of {@link hold} are woken outside of
+   * `guard`, because a shutdown also waits for this entry after a fault.
+   */
   #finished(): void {
     const executed = this.#executing;
     if (executed === undefined) return;

@@ -9,7 +9,10 @@ export class Barriers {
   #nextId: number;
   /** The deadline of each barrier, ascending. */
   #deadlines: number[] = [];
-  /** The first `#covered` barriers wait for the current request or for `#index`. */
+  /**
+   * The first `#covered` barriers wait for the current request or for `#index`. Later ones need a request of
+   * their own: a write may have been acknowledged after the leader chose that index, but before they began.
+   */
   #covered = 0;
   /** The id of the request in progress. */
   #requested: number | undefined;
@@ -79,6 +82,8 @@ export class Barriers {
     if (count === 0) return 0;
     this.#deadlines.splice(0, count);
     this.#covered = Math.max(0, this.#covered - count);
+    // When the last covered barrier has ended or expired, request and index are dropped, so that later
+    // barriers ask anew.
     if (this.#covered > 0) return count;
     this.#requested = undefined;
     this.#index = undefined;

@@ -18,7 +18,10 @@ const CATCH_UP_MS = 10_000;
 /** The lowest rate of writes while a follower lags, in bytes per millisecond. */
 const RATE_MIN = 1024;
 
-/** Returns the positions of the followers that follow the log or were sent a snapshot. */
+/**
+ * Returns the index after which each follower needs the log. That is its `match` while it follows the log,
+ * and otherwise the index of the snapshot that it was sent. Followers with neither are left out.
+ */
 function positions(raft: Pick<Raft, 'followers'>, sent: SentSnapshots): LogIndex[] {
   return raft
     .followers()
@@ -26,9 +29,12 @@ function positions(raft: Pick<Raft, 'followers'>, sent: SentSnapshots): LogIndex
 }
 
 /**
- * Returns the index up to which the log can be compacted after a durable snapshot at `mark`. The log keeps
- * the newest entries for followers that are disconnected for a short time. It also keeps what connected
- * followers need after the snapshot that they were sent.
+ * Returns the index up to which the log can be compacted after a durable snapshot at `mark`.
+ *
+ * A quarter of `logBytesMax` always stays, so that a follower which was briefly disconnected needs no
+ * snapshot. The log also keeps what connected followers need, up to a limit. Loading a snapshot can take
+ * longer than the leader needs for its next one. Without the entries in between, that follower would need one
+ * snapshot after another.
  */
 export function compactIndex(
   raft: Pick<Raft, 'followers' | 'lowestIndexWithin'>,
@@ -41,8 +47,11 @@ export function compactIndex(
 }
 
 /**
- * Returns how many bytes a leader may append in a millisecond. The rate falls when a follower with a sent
- * snapshot lags by more than half the limit. At full speed, it would need one snapshot after another.
+ * Returns how many bytes a leader may append in a millisecond.
+ *
+ * A follower that applies entries more slowly than the leader writes them would lag by more than `bytesMax`
+ * at some point. It would then need the next snapshot, and never catch up. So from half of the limit on, the
+ * rate falls with the remaining distance. Only the followers in `sent` can slow the writes down.
  */
 export function writeRate(
   raft: Pick<Raft, 'followers' | 'bytesAfter'>,
@@ -65,8 +74,9 @@ export function witnessBytes(logBytesMax: number): number {
 }
 
 /**
- * Returns the {@link writeRate} that suits all followers. W3: it also falls before a connected copy lags by more
- * than the witness keeps. Otherwise only the leader would have some acknowledged writes.
+ * Returns the {@link writeRate} that suits all followers. With a witness, the leader can commit without the
+ * other copy. If that copy lagged by more than the witness keeps, only the leader would have some
+ * acknowledged writes. So the rate also falls for each connected copy (rule W3).
  */
 export function lowestWriteRate(
   raft: Pick<Raft, 'followers' | 'bytesAfter' | 'members'>,

@@ -30,8 +30,8 @@ export class Evictions {
   }
 
   /**
-   * Whether an entry with evictions is not applied yet. Requests wait for it, because the freed memory is
-   * known only afterwards.
+   * Whether an entry with evictions is not applied yet. Requests wait for it. Until then the memory still
+   * looks full, so the leader would plan evictions for the same excess again.
    */
   get inProgress(): boolean {
     return this.#index > this.#machine.applied;
@@ -49,6 +49,8 @@ export class Evictions {
     const room = runs.length > 0 ? this.#machine.planEviction() : undefined;
     this.#evicts = room?.eviction !== undefined;
     if (room === undefined) return { data: encodePayload(version, time, seed, runs), taken: runs.length };
+    // Entries that are appended but not applied will add memory that `room` does not include yet. With the
+    // applied index, each peer can subtract their growth, and all refuse the same commands (rule D4).
     const controls = [encodeControl('HOLDFAST.ROOM', room.bytes, this.#machine.applied)];
     if (room.eviction !== undefined) controls.push(encodeControlResp(room.eviction));
     const included = room.more ? [] : runs;
@@ -61,7 +63,10 @@ export class Evictions {
     if (this.#evicts) this.#index = index;
   }
 
-  /** Called when this peer becomes the leader, or no longer is. */
+  /**
+   * Called when the leader changes. The entry with the evictions may have been replaced, so requests stop
+   * waiting for it.
+   */
   clear(): void {
     this.#index = 0;
   }

@@ -42,7 +42,11 @@ export class GroupClock {
     this.#clock = clock;
   }
 
-  /** Continues from the newest time in storage. `isSameBoot`: the host has not been rebooted since the last run. */
+  /**
+   * Continues from the newest time in storage. The length of the outage is not known yet, so {@link read}
+   * adds it later, unless a leader is heard first. `isSameBoot` is true if the host has not been rebooted
+   * since the last run.
+   */
   recover(time: GroupTime, isSameBoot: boolean): void {
     this.#time = { ...time, outagePending: time.trustedMs > 0 };
     this.#offsetMs = time.wallMs - time.groupMs;
@@ -58,11 +62,17 @@ export class GroupClock {
     this.observe(time);
   }
 
-  /** Follows the leader. */
+  /**
+   * Follows the clocks of a leader. Messages can arrive late, so an older time is ignored. The exception is
+   * the first time after a restart: that leader knows whether there was an outage, and the stored time does
+   * not.
+   */
   observe(time: GroupTime): void {
     const known = this.#time;
     if (known !== undefined && time.groupMs <= known.groupMs && !this.#isRecovered) return;
-    // The clock does not fall. Sessions do not age by the difference (rule X4).
+    // The stored time can be ahead of the leader's, for example from an entry that was never committed. The
+    // group clock must not fall, so it keeps this lead. The lead counts as added time, by which sessions do
+    // not age (rule X4).
     const aheadMs = Math.max(0, (known?.groupMs ?? 0) - time.groupMs);
     this.#time = { ...time, groupMs: time.groupMs + aheadMs, addedMs: time.addedMs + aheadMs };
     this.#offsetMs = time.wallMs - time.groupMs;
@@ -83,7 +93,11 @@ export class GroupClock {
     return this.#rounded(time);
   }
 
-  /** Whether an idle leader has to append an entry: a key is due at `dueMs`, or the clocks have changed. */
+  /**
+   * Whether an idle leader has to append an entry. Keys expire only by the time in an applied entry, so a key
+   * that is due at `dueMs` would otherwise stay readable. Peers also need an entry to learn of an added
+   * outage, or of a wall clock that was set.
+   */
   needsEntry(dueMs: number | undefined): boolean {
     const time = this.read();
     if (dueMs !== undefined && dueMs <= time.groupMs) return true;
@@ -97,6 +111,11 @@ export class GroupClock {
     return { groupMs: wallMs, wallMs, trustedMs, addedMs: 0, outagePending: false };
   }
 
+  /**
+   * Returns the clocks `elapsedMs` after `before`. The group clock follows the lease clock, and only drifts
+   * slowly towards an accepted wall clock. If it followed a wall clock that is set forward, keys would expire
+   * early.
+   */
   #advance(before: GroupTime, elapsedMs: number, wallMs: number): GroupTime {
     const isAccepted = this.#clock.isWallAccepted();
     const missingMs = this.#missing(before, elapsedMs, wallMs, isAccepted);
@@ -112,7 +131,14 @@ export class GroupClock {
     };
   }
 
-  /** The part of the last outage that the group clock does not count yet, as far as it is known. */
+  /**
+   * Returns the part of the last outage that the group clock does not count yet, as far as it is known
+   * (rule D3).
+   *
+   * After a boot, the wall clock can be wrong by years, and a jump would expire keys for ever. So the outage
+   * is added when the wall clock is accepted, by comparison with the last accepted one. Without a reboot, the
+   * wall clock is the same that wrote the last entry, so its progress counts at once.
+   */
   #missing(before: GroupTime, elapsedMs: number, wallMs: number, isAccepted: boolean): number {
     if (before.outagePending && isAccepted) return Math.max(0, wallMs - before.trustedMs - elapsedMs);
     if (!this.#isRecovered || !this.#isSameBoot) return 0;

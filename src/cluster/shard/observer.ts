@@ -7,7 +7,10 @@ import type { HostEvent } from '../protocol.js';
 /** The host calls {@link Observer.tick} with each maintenance. After a longer gap, this process was suspended. */
 const SUSPENDED_MS = 600;
 
-/** All times are from the lease clock. */
+/**
+ * Turns the states of a shard into the events `role`, `leader` and `failover`, and measures for how long no
+ * leader has served. All times are from the lease clock.
+ */
 export class Observer {
   readonly #shard: ShardId;
   readonly #emit: (event: HostEvent) => void;
@@ -37,7 +40,8 @@ export class Observer {
 
   /** The leader of this term was heard, or this peer is the leader and in contact with a quorum. */
   heard(term: Term, nowMs: number): void {
-    // A snapshot can contain all entries.
+    // A peer that starts from a snapshot may apply no entry at all, so the first leader that it hears counts
+    // as serving.
     if (this.#servedTerm === 0) this.#servedTerm = term;
     if (term === this.#servedTerm) this.#servedAtMs = nowMs;
   }
@@ -63,8 +67,9 @@ export class Observer {
   }
 
   /**
-   * An entry of this term was applied, so its leader is serving. `live`: this peer had already applied all
-   * earlier entries.
+   * Records that an entry of `term` was applied. The first one of the current term shows that its leader
+   * serves, and so ends a failover. `live` is false while this peer still catches up after its start: the
+   * changes of leaders that it replays are no events.
    */
   applied(term: Term, nowMs: number, live: boolean): void {
     if (term <= this.#servedTerm) return;

@@ -14,8 +14,8 @@ const GATHERED_BYTES_MAX = 32 * 1024 * 1024;
 /** The session runs that wait for an entry. */
 export class Proposals {
   /**
-   * The runs of each sender, in the order of their turns. So a process that sends much does not delay the
-   * others.
+   * The runs of each sender, in the order of their turns. In a single queue, a process that sends a long
+   * request in many parts would delay all others until its end (rule X6).
    */
   readonly #runs = new Map<MemberId, Uint8Array[]>();
   #bytes = 0;
@@ -70,7 +70,10 @@ export class Proposals {
     }
   }
 
-  /** Removes the first `count` runs, which an entry now contains. */
+  /**
+   * Removes the first `count` runs of {@link next}, which an entry now contains. Each sender moves to the end
+   * of the map after its run, so the next entry continues with the sender after it.
+   */
   taken(count: number): void {
     for (let i = 0; i < count; i++) {
       const [next] = this.#runs;

@@ -157,7 +157,8 @@ export class ShardHost {
     const index = this.#applier.takeSlow(now);
     if (index !== undefined)
       this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
-    // The other peers commit without this peer's disk, so one of them can lead.
+    // The queue of this leader's disk is full, so it appends nothing more. The other peers have committed
+    // without that disk, so one of them can lead and accept writes (rule E10).
     if (this.#deps.log.full && this.leads) this.transfer(undefined);
     if (this.#proposals.waiting) this.#scheduleFlush();
     this.#processReady();
@@ -177,6 +178,8 @@ export class ShardHost {
   peerUp(peer: MemberId): void {
     if (this.#stopped) return;
     this.raft.peerUp(this.#clock.now(), peer);
+    // Requests that were under way on the previous connection may be lost, although the leader is the same
+    // (rule X3).
     if (peer === this.raft.status().leader) this.#leaderChanged();
     this.#processReady();
   }
@@ -248,6 +251,7 @@ export class ShardHost {
     return isDone;
   }
 
+  /** Whether this peer is the leader. A witness that has won an election is not. */
   get leads(): boolean {
     return this.raft.status().role === 'leader';
   }
@@ -304,6 +308,8 @@ export class ShardHost {
     this.#groupClock.observeEntry(time);
     this.#applier.drop(mark.index);
     this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
+    // The snapshot may contain requests of this process. Their entries are never applied here, so the replies
+    // come from the sessions in the snapshot (rule X2).
     const { machine, session } = this.#deps;
     session.entriesSkipped();
     if (session.pending > 0) this.#own.outcomes(machine.remembered(session.id, session.firstPendingSeq));
@@ -352,6 +358,11 @@ export class ShardHost {
     this.#deps.machine.publishReady(false);
   }
 
+  /**
+   * Handles the output of the Raft core until there is none. Handling it can produce input, as when a log in
+   * memory reports a write as durable at once. Such a nested call returns, and the outer loop takes the
+   * output in order.
+   */
   #processReady(): void {
     if (this.#processing || this.#stopped) return;
     this.#processing = true;
@@ -378,6 +389,8 @@ export class ShardHost {
   }
 
   #handleReady(ready: Ready): void {
+    // The lease comes first. A leader that resigns must stop serving leased reads before a vote or
+    // `timeoutNow` leaves (rule E10).
     if (ready.leaseUntil !== undefined) {
       this.#leaseUntilMs = ready.leaseUntil;
       this.#deps.machine.publishLease(ready.leaseUntil);
@@ -417,7 +430,11 @@ export class ShardHost {
     this.#observer.applied(entry.term, this.#clock.now(), this.#caughtUp);
   }
 
-  /** Rule R6: the Raft core reports a commit only after this peer has applied it. */
+  /**
+   * Reports applied entries to the Raft core, and their outcomes to the callers. The leader announces a
+   * commit only after this call (rule R6). Otherwise a follower could resolve a write that the next leased
+   * read on the leader misses.
+   */
   #applied(outcomes: readonly Buffer[]): void {
     if (this.#stopped) return;
     const now = this.#clock.now();
@@ -432,7 +449,10 @@ export class ShardHost {
     this.#processReady();
   }
 
-  /** Appends new session runs at once if no entry is in progress. */
+  /**
+   * Appends new session runs at once if no entry is in progress, so that a lone request does not wait. Under
+   * load they wait for the end of the turn, and share an entry.
+   */
   #flushNew(): void {
     if (this.#proposals.waiting) {
       if (this.#flushing || this.#proposedIndex > this.applied) this.#scheduleFlush();
@@ -495,7 +515,11 @@ export class ShardHost {
     this.#leaderChanged();
   }
 
-  /** The leader or the connection to it changed: resends requests, and refuses queued runs of other peers. */
+  /**
+   * Called when the leader or the connection to it has changed. The queued runs are dropped, and their
+   * senders are asked to send them again. This process repeats its own requests, too. The sessions skip those
+   * that were already executed (rule X3).
+   */
   #leaderChanged(): void {
     const { transport } = this.#deps;
     const { id } = this.raft.status();
@@ -511,7 +535,10 @@ export class ShardHost {
     }
   }
 
-  /** An idle leader appends an entry when the clocks must change, because keys expire by them (rule D3). */
+  /**
+   * Appends an empty entry on an idle leader when a key is due or the clocks have changed. Keys expire by the
+   * time of the newest applied entry, so without writes they would never expire (rule D3).
+   */
   #tickClock(now: Milliseconds): void {
     if (this.raft.isInContact) this.#observer.heard(this.raft.status().term, now);
     if (now < this.#clockAtMs || !this.leads) return;

@@ -116,6 +116,8 @@ export class DiskLog implements ShardLog {
     const { hardState, entries } = persist;
     checkVersions(entries, this.#versions);
     const records: LogRecord[] = entries.map((entry) => ({ type: 'entry', entry }));
+    // The term comes first, and both share a block. A log must never contain an entry of a higher term than
+    // the stored one.
     if (hardState !== undefined) records.unshift({ type: 'hardState', hardState });
     this.bytes += bytesOf(entries);
     if (records.length > 0) this.#writer.append(++this.#seq, records);
@@ -159,6 +161,7 @@ export class DiskLog implements ShardLog {
     for (const waiting of this.#waiting.splice(0)) waiting.failed?.(error);
   }
 
+  /** Calls `done` when everything that was queued until now is durable, which may be at once. */
   #wait(done: () => void, failed?: (error: HoldfastError) => void): void {
     if (this.#durableSeq === this.#seq) done();
     else if (this.#failure === undefined) this.#waiting.push({ seq: this.#seq, done, failed });

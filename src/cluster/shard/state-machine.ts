@@ -95,7 +95,7 @@ export class Replica implements StateMachine {
   }
 
   apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
-    // The state does not depend on the members.
+    // The keys do not depend on the members, so a configuration only advances the applied index.
     const data = entry.kind === 'configuration' || entry.data.length === 0 ? null : entry.data;
     const outcomes = this.#native.replicaApply(this.id, entry.index, data, own, this.#waitMs);
     if (outcomes === false) {
@@ -116,6 +116,7 @@ export class Replica implements StateMachine {
     return outcomes ?? undefined;
   }
 
+  /** Polls until the other thread has finished the entry, and then calls {@link onFinished}. */
   #askLater(): void {
     processClock.after(ASK_EVERY_MS, () => {
       if (this.#native.replicaIsExecuting(this.id)) this.#askLater();

@@ -15,9 +15,13 @@ export interface ApplyPauseOptions {
 }
 
 /**
- * Finds a moment between two entries to start a snapshot, even if each entry takes long. The snapshot also
- * waits while parts of a long request arrive. Otherwise it would contain them, and this thread would copy
- * them.
+ * Finds a moment between two entries to start a snapshot, because the state must belong to exactly one index
+ * (rule S1).
+ *
+ * If each entry takes long, the next one starts as soon as one ends, and a caller that polls never finds such
+ * a moment. So this class holds the next entry back. The snapshot also waits while parts of a long request
+ * arrive (rule X6). It would otherwise contain them, and this thread would have to copy up to hundreds of
+ * megabytes.
  */
 export class ApplyPause {
   readonly #options: ApplyPauseOptions;
@@ -41,7 +45,8 @@ export class ApplyPause {
   reached(): boolean {
     const { host, clock } = this.#options;
     if (!host.applying) {
-      // The caller starts the snapshot in this turn of the event loop.
+      // The caller starts the snapshot in this turn of the event loop, so entries can continue in the next
+      // one.
       clock.defer(() => this.end());
       this.#noteReceived();
       return !this.#isReceiving;
@@ -59,7 +64,10 @@ export class ApplyPause {
     this.#receivedBytes = receivedBytes;
   }
 
-  /** A process can end before it has sent all parts. */
+  /**
+   * Whether parts of a long request are still expected. The wait is limited, because the sender can end
+   * before its last part, and long requests can follow each other without a break.
+   */
   get #isReceiving(): boolean {
     const now = this.#options.clock.now();
     const isLate = now - this.#beganAtMs > RECEIVE_MS_MAX || now - this.#receivedAtMs > PART_MS_MAX;

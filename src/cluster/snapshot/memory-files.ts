@@ -20,6 +20,7 @@ export class MemoryFiles {
     const fd = native.memoryFile();
     if (fd === null) return this.#createTemporary();
     if (fd < 0) throw systemError(fd, 'create a file in memory');
+    // The file has no name, but this path opens it like any other file, also from native code.
     const path = `/proc/self/fd/${fd}`;
     this.#files.set(path, () => native.closeMemoryFile(fd));
     return path;

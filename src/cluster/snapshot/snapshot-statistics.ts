@@ -3,6 +3,7 @@
 import type { SnapshotCounts } from '../../engine/cluster-status.js';
 import type { Clock } from '../clock.js';
 
+/** The number and duration of a shard's snapshots, and how many have failed since the last success. */
 export class SnapshotStatistics {
   readonly #clock: Clock;
   readonly #counts = { count: 0, failures: 0, lastMs: -1 };

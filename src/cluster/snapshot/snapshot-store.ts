@@ -116,7 +116,7 @@ export class SnapshotStore {
   #aux(mark: SnapshotMark, state: SnapshotState): [string, string][] {
     const { clusterId, shard } = this.#owner;
     return [
-      // First, because it determines how to load the rest.
+      // The version comes first, so that a release which lacks it stops before it reads any key (rule V3).
       ['holdfast-version', `${state.version}/${state.version}`],
       ['holdfast-cluster', clusterId],
       ['holdfast-shard', String(shard)],

@@ -87,8 +87,8 @@ export class Snapshots {
   }
 
   /**
-   * Takes a snapshot if the log has grown enough. Not while another one is received, which would replace the
-   * saved state.
+   * Maintains the transfers, and takes a snapshot if the log has grown enough or the cluster version has
+   * risen. It takes none while one is received, because that one will replace the state.
    */
   tick(): void {
     const { log, machine, store, host, clock } = this.#deps;
@@ -109,7 +109,11 @@ export class Snapshots {
     else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
   }
 
-  /** Only applied entries count. Otherwise a restarted peer would take a snapshot of the start of its log. */
+  /**
+   * Whether the applied part of the log exceeds the limit. A restarted peer has a long log, but has applied
+   * little of it. If all entries counted, it would take a snapshot near the start of its log, which frees
+   * almost nothing.
+   */
   get #isLogLong(): boolean {
     const { log, host, machine } = this.#deps;
     if (log.bytes <= this.#logBytesMax) return false;
@@ -117,8 +121,9 @@ export class Snapshots {
   }
 
   /**
-   * Peers have equal logs. Different limits prevent them from taking snapshots, and filling their disks, at
-   * the same time.
+   * Returns a random limit of 75 to 100 % of the configured one. All peers have the same log. With equal
+   * limits they would take their snapshots at the same time, and a majority would be slow or out of disk
+   * space.
    */
   #randomLogBytesMax(): number {
     const { logBytesMax, clock } = this.#deps;
@@ -139,12 +144,17 @@ export class Snapshots {
   /** Sends a snapshot to a follower. */
   send(to: MemberId): void {
     if (this.#closed) return;
+    // A snapshot has just failed, probably on a full disk. Followers must not trigger another attempt before
+    // the pause ends.
     if (this.#deps.clock.now() < this.#retryAtMs) {
       this.#guard(() => this.#failed(to));
       return;
     }
     const before = this.#outgoing.get(to);
     if (before !== undefined) {
+      // A transfer to this follower is still open. When it ends, the new request is reported as failed, so
+      // that the Raft core probes and decides again. If only the last acknowledgement is missing, the Raft
+      // core has waited long enough for it, and the transfer ends now.
       this.#requestedAgain.add(to);
       // The Raft core requests another one only after it has waited long enough for the last acknowledgement.
       if (before.isSent) before.end();
@@ -230,6 +240,7 @@ export class Snapshots {
     let mark = log.mark;
     let sent = false;
     try {
+      // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
       const path = store.pathOf(mark) ?? (await this.#take());
       mark = log.mark;
       sent = await this.#stream(to, outgoing, path, mark);
@@ -285,7 +296,11 @@ export class Snapshots {
     }
   }
 
-  /** Returns false if this peer is no longer the leader, or if the follower is not connected. */
+  /**
+   * Sends one frame of a transfer, and waits while the connection is full. A `snapshotChunk` message precedes
+   * each attempt, so that the follower renews its promise (rule E4). Returns false if this peer is no longer
+   * the leader, or if the follower is not connected.
+   */
   async #sendFrame(to: MemberId, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
     const { transport, host, clock } = this.#deps;
     for (;;) {
@@ -338,7 +353,11 @@ export class Snapshots {
     this.#acknowledge(this.#incoming, 'going');
   }
 
-  /** Whether the snapshot is newer than the applied entries. If not, the Raft core informs the leader. */
+  /**
+   * Whether the offer comes from a current leader, and contains entries that this peer has not applied. For
+   * an outdated snapshot, `installSnapshot` is called only for its refusal. That reports the position of this
+   * peer, so the leader continues with entries.
+   */
   #isNewer({ term, mark }: SnapshotOffer): boolean {
     const { host, machine, clock } = this.#deps;
     if (term < host.raft.status().term) return false;
@@ -347,7 +366,11 @@ export class Snapshots {
     return false;
   }
 
-  /** Ends a transfer if its sender is silent, or if the log already contains the entries of the snapshot. */
+  /**
+   * Ends a transfer if its sender is silent, or if this peer has meanwhile applied the entries of the
+   * snapshot. An open transfer keeps this peer from taking its own snapshots, so its log would grow without a
+   * limit.
+   */
   #endStaleTransfer(): void {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.received === incoming.offer.sizeBytes) return;
@@ -389,7 +412,8 @@ export class Snapshots {
     const file = await incoming.file;
     await file.sync();
     await file.close();
-    // A snapshot that is being taken reads the keys that this one replaces.
+    // A snapshot that this peer is taking still reads the old keys. When it ends, it records its own mark and
+    // removes all other snapshots, so it must end before this one is installed.
     await this.#taking?.catch(() => {});
     if (incoming.ended || host.raft.installSnapshot(clock.now(), mark) === 'refused') {
       this.#reject(incoming, 'the log already has its entries');
@@ -411,8 +435,11 @@ export class Snapshots {
   }
 
   /**
-   * A file that cannot be loaded changes nothing. After the load, the keys no longer fit the log, so there is no way
-   * back: a shortage is waited for, and any other error faults the store.
+   * Loads the snapshot, publishes its file and records its mark, in this order.
+   *
+   * The load comes first, because it verifies the file. A damaged file changes nothing, and the leader sends
+   * another one. After the load, the keys no longer fit the log, so there is no way back. A shortage is then
+   * waited for, and any other error faults the store.
    */
   async #install({ path }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
     const { host, log, store, machine, clock, fault } = this.#deps;
@@ -452,6 +479,7 @@ export class Snapshots {
     this.#refuse(incoming.from, incoming.offer.transfer, reason);
   }
 
+  /** Ends a transfer, and removes its draft after the writes that are in progress. */
   #abandon(incoming: IncomingTransfer): void {
     if (incoming.ended) return;
     incoming.ended = true;
@@ -475,6 +503,10 @@ export class Snapshots {
     this.#reply(to, encodeSnapshotAck(this.#deps.shard, ack));
   }
 
+  /**
+   * Sends a reply, or keeps it for the next tick if the connection is full. The sender waits for credit, so a
+   * lost acknowledgement would stop the transfer until its timeout.
+   */
   #reply(to: MemberId, frame: Uint8Array): void {
     const { transport } = this.#deps;
     if (transport.snapshot(to, frame) || !transport.isUp(to)) this.#unsentReplies.delete(to);
