@@ -130,8 +130,10 @@ impl std::fmt::Debug for KeyspaceSnapshot {
     }
 }
 
-/// Calls `visit` with the parts of an entry that had not expired at `at_ms`. Returns `None` if nothing is
-/// left.
+/// Calls `visit` with an entry as it was visible at `at_ms`. Returns `None` if it had expired by then.
+///
+/// A hash can contain fields that had expired but were not removed yet. They are hidden in a copy, because
+/// this function must not change the entry.
 fn visit_entry<R>(entry: &Entry, at_ms: i64, visit: impl FnOnce(SnapshotItem<'_>) -> R) -> Option<R> {
     let expire_at = entry.expire_at();
     if entry.due_at().is_some_and(|at| at <= at_ms) {
@@ -191,12 +193,15 @@ impl KeyspaceSnapshot {
         self.counts.keys().flat_map(of)
     }
 
+    /// Whether the snapshot needs a pending entry. It needs none after a cancellation, and none that had
+    /// expired at its start.
     fn contains(&self, entry: &Entry) -> bool {
         !self.is_cancelled.load(Ordering::Relaxed) && entry.due_at().is_none_or(|at| at > self.at_ms)
     }
 
-    /// Stores a segment that was removed from the table. Its memory was part of the data before, so no thread
-    /// waits.
+    /// Takes over a segment that `FLUSHALL` or a load has removed from the table while it had pending
+    /// entries. Nothing is copied, and its memory was in use before, so it does not count for the queue and
+    /// no writer waits.
     pub(super) fn keep_segment(&self, database: Database, segment: Segment) {
         if self.is_cancelled.load(Ordering::Relaxed) {
             let bytes = segment.used();
@@ -284,8 +289,8 @@ pub fn begin(
             return Err(BeginError::Busy);
         }
     }
-    // All calls lock the keyspaces in the order of their addresses. Other code never locks two keyspaces at
-    // once.
+    // Two calls with the same keyspaces in different orders could deadlock, so all lock them in the order of
+    // their addresses. Other code never locks two keyspaces at once.
     let mut order: Vec<usize> = (0..keyspaces.len()).collect();
     order.sort_by_key(|&number| std::ptr::from_ref(keyspaces[number]));
     let mut locked: Vec<(usize, Vec<Guard<'_>>)> = order
@@ -342,7 +347,9 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         bytes += segment.used();
     }
     KeyspaceSnapshot {
-        // Before the catalog, which can change without a segment lock.
+        // The offset is taken before the catalog, because a library can be loaded without a segment lock. In
+        // the other order, a load in between would be neither in the snapshot nor in the stream after the
+        // offset.
         backlog_offset: keyspace.listeners.backlog.mark(),
         catalog: keyspace.scripts.catalog(),
         at_ms,
@@ -408,6 +415,9 @@ impl Keyspace {
 
     /// Locks the segment that contains a shared string, or contained it last. Also returns the string's
     /// current key.
+    ///
+    /// The key determines the segment, but is only stable while that segment is locked. A `RENAME` can come
+    /// between reading the key and getting the lock, so the key is checked again afterwards.
     fn lock_shared_string(&self, shared: &SharedString) -> (Guard<'_>, Box<[u8]>) {
         loop {
             let key = shared.live_key();
@@ -419,7 +429,9 @@ impl Keyspace {
         }
     }
 
-    /// Copies a shared string for the snapshot. Returns `None` if the snapshot was cancelled.
+    /// Copies a shared string for the snapshot, one slice for each lock of its segment. Copying hundreds of
+    /// megabytes under one lock would stop all commands on that segment. Returns `None` if the snapshot was
+    /// cancelled.
     fn copy_shared_string(&self, snapshot: &KeyspaceSnapshot, shared: &SharedString) -> Option<Vec<u8>> {
         let mut copied = Vec::with_capacity(shared.len());
         while copied.len() < shared.len() {
@@ -440,7 +452,9 @@ impl Keyspace {
         Some(copied)
     }
 
-    /// Updates the epoch bits of all entries after a snapshot was cancelled.
+    /// Marks all pending entries as saved after a snapshot was cancelled, and allows the next one. Without
+    /// this, the next flip of the epoch bits would make these entries look saved, and that snapshot would
+    /// lack them.
     pub fn finish_cancelled_snapshot(&self, snapshot: &KeyspaceSnapshot) {
         for (database, mut position) in snapshot.first_positions() {
             while let Some(next) = self.save_entries(database, position, |_| true) {

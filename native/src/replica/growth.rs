@@ -8,7 +8,8 @@ use super::entry_payload::{Cursor, MalformedPayload};
 use crate::keyspace::ROOM_BYTES_MIN;
 use std::collections::VecDeque;
 
-/// More entries with requests than a leader has under way.
+/// The number of entries that are remembered. It exceeds the number of entries with requests that a leader
+/// has under way.
 const ENTRIES_MAX: usize = 8;
 
 /// What the decoder expects if a number is missing.

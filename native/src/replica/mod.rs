@@ -127,6 +127,9 @@ impl Replica {
 
     /// Whether an entry takes only microseconds for each request: no request is long, and no segment of a key
     /// is locked. Parts of a long request are only copied, except for the last one.
+    ///
+    /// A fast entry runs on the thread that sends the heartbeats. Any other one could block that thread and
+    /// cause an election, so it runs in the background (rule G4).
     pub fn is_fast(&self, payload: &EntryPayload<'_>) -> bool {
         let is_short = payload.size <= FAST_BYTES_MAX;
         let is_free = |key: &[u8]| !self.registered.keyspace.is_locked(key);
@@ -275,7 +278,13 @@ impl Replica {
         self.clocks.group_ms - self.clocks.added_ms
     }
 
-    /// Only the peer that sent a request without writes executes it.
+    /// Executes the requests of one session run, each at most once (rule X2). `own` is set on the peer that
+    /// sent them. Only that peer executes a request without writes, because no other one needs its reply.
+    ///
+    /// After a change of the leader, a process repeats all requests without a reply. Some of them are already
+    /// in the log, so numbers below the expected one are skipped. A run that starts above it shows that an
+    /// earlier run was lost. Executing it would break the order of the writes, so the process is asked to
+    /// send again.
     fn apply_session_run(
         &mut self,
         run: &SessionRun<'_>,
@@ -311,6 +320,7 @@ impl Replica {
             if seq < expected {
                 continue;
             }
+            // Each request gets its own seed, or two `SPOP` in one entry would draw the same random numbers.
             let seed = payload
                 .seed
                 .wrapping_add(ordinal.wrapping_mul(0x9e37_79b9_7f4a_7c15));
@@ -341,6 +351,8 @@ impl Replica {
         let (keyspace, now_ms) = (&self.registered.keyspace, self.clocks.group_ms);
         let result = match request {
             Request::Part(_) => Err(INCOMPLETE),
+            // The sender has a newer release, which knows this write, but the entry's version does not. The
+            // other peers skip it, so running it here would change the keys of this peer alone (rule V3).
             _ if version == LOCAL && request.writes(LOCAL) => Err(NEWER_COMMAND),
             Request::Command(argv) if full && command::grows(argv, version) => Err(command::OUT_OF_MEMORY),
             Request::Command(argv) => command::execute_by(version, keyspace, argv, now_ms, seed),

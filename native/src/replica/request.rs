@@ -50,6 +50,7 @@ impl<'a> Part<'a> {
 }
 
 impl<'a> Request<'a> {
+    /// Returns the inbox of the client that sent the request, if it must not be notified of its own writes.
     /// See [`command::origin_of`].
     pub fn origin(&self) -> Option<u64> {
         match self {

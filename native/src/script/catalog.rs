@@ -34,7 +34,9 @@ impl Catalog {
         self.oldest_first.iter()
     }
 
-    /// Adds a script. Above the limit, removes the oldest ones: clients send a script again after `NOSCRIPT`.
+    /// Adds a script. Above the limit, it removes the oldest ones, and clients send such a script again after
+    /// `NOSCRIPT`. The order is that of loading, not of use: a read uses a script on one peer only, and all
+    /// peers must remove the same ones.
     pub fn add_script(&mut self, script: Arc<Script>) {
         if self.scripts.contains_key(&script.sha) {
             return;

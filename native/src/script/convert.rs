@@ -8,7 +8,8 @@ use crate::status::Status;
 
 /// Maximum nesting of the reply of a script.
 const DEPTH_MAX: usize = 100;
-/// Steps for each part of the reply of a script: about its size in bytes.
+/// Steps for each part of the reply of a script, which is about its size in bytes. A small table that
+/// contains another one many times can expand to gigabytes, so the reply counts for the limits, too.
 const STEPS_PER_REPLY: usize = 64;
 
 /// Pushes a table with one string, such as `{ err = text }`.

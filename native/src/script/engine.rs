@@ -88,6 +88,8 @@ impl Run<'_> {
             .as_mut()
             .and_then(Iterator::next)
             .unwrap_or_else(|| host.call(argv));
+        // The command has refused to build a reply of this size. That counts as the script's memory limit, so
+        // `pcall` cannot catch it.
         if matches!(reply, Reply::Error(Status::ReplyTooLong)) {
             lua.stop_for_memory();
         }
@@ -104,6 +106,7 @@ impl Run<'_> {
     }
 }
 
+/// The reused Lua state of an engine.
 struct Shared {
     state: State,
     /// The size after the last collection.
@@ -160,6 +163,11 @@ impl Engine {
         })
     }
 
+    /// Runs `work` in the shared state, and once more in a new state if it exceeds the limits there.
+    ///
+    /// The shared state differs between peers, so a stop in it must never become the reply. One peer may
+    /// finish a script there while another one has to start again. Both get the same result, because a limit
+    /// counts only in the new state (rule D7).
     fn run<T>(
         &self,
         host: Option<&mut dyn Host>,
@@ -178,11 +186,14 @@ impl Engine {
                 live_bytes: 0,
             },
         };
+        // The shared state gets a tenth of the steps at most. A script that finishes within them is certain
+        // to stay within the whole limit on a peer that needs a new state.
         match shared.state.limit_steps(steps / 10).run(Some(&run), &work) {
             Ok(result) => {
                 self.put_back(shared);
                 return result;
             }
+            // A stop can interrupt Lua in the middle of a change, so the state is never used again.
             Err(Stop::Steps | Stop::Memory) => drop(shared),
             Err(stop) => return Err(stop.status(Limits::SCRIPT)),
         }
@@ -195,6 +206,9 @@ impl Engine {
             .map_err(|stop| stop.status(Limits::SCRIPT.with_steps(steps)))?
     }
 
+    /// Returns the shared state to the engine. Garbage is collected only here, between scripts, because a
+    /// collection during a script could change the order of `pairs`. A state with too much compiled code is
+    /// dropped.
     fn put_back(&self, mut shared: Shared) {
         if shared.state.bytes() > 2 * shared.live_bytes + GARBAGE_BYTES {
             let collected = shared.state.run(None, |lua| lua.collect_garbage());
@@ -217,7 +231,8 @@ pub(super) fn sandbox(limits: Limits) -> Result<State, Status> {
     Ok(state)
 }
 
-/// Pushes the function of a script. The registry of the state keeps it.
+/// Pushes the function of a script, which the registry of the state keeps for later calls. The serial numbers
+/// restart after the compilation, so that a script sees the same ones whether it was compiled now or earlier.
 pub(super) fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> Result<(), Status> {
     if lua.get_field(REGISTRY, script.sha) == Value::Function {
         lua.restart_serials();
@@ -243,8 +258,9 @@ pub(super) fn push_compiled(lua: Lua<'_>, script: &Script, is_library: bool) -> 
     Ok(())
 }
 
-/// Runs the library at the top of the stack. Each `FCALL` does so, because variables of a library are not in
-/// snapshots, and so must not outlive a call.
+/// Runs the library at the top of the stack, and returns the functions that it registers. Each `FCALL` does
+/// so anew. Snapshots cannot contain the variables of a library, so a peer that has loaded one would
+/// otherwise see other values than the rest.
 pub(super) fn register_functions(lua: Lua<'_>) -> lua::Result<Vec<Function>> {
     lua.push_nil();
     lua.push_nil();
@@ -282,6 +298,7 @@ fn invoke(lua: Lua<'_>, call: &Call<'_>, seed: u64) -> lua::Result<Reply> {
     convert::reply_of(lua, lua.top(), is_resp3)
 }
 
+/// The error handler of a script. It notes the line of the error while the stack of the script still exists.
 fn record_position(lua: Lua<'_>) -> lua::Result<i32> {
     lua.with_run(|run| {
         run.variables.position = lua.position();

@@ -32,7 +32,8 @@ impl LibraryLoader {
             )));
         }
         let library = Library::parse(source)?;
-        // A library that is stopped counts with its whole limit.
+        // A stop can unwind out of the closure before it has read the steps. Such a library counts with its
+        // whole limit.
         let mut steps = Limits::LIBRARY.steps;
         let result = sandbox(Limits::LIBRARY)?.run(Some(&RefCell::new(Run::default())), |lua| {
             let functions = push_compiled(lua, &library.script, true).and_then(|()| {

@@ -32,6 +32,8 @@ pub struct Caller<'a> {
 impl<'a> Caller<'a> {
     /// Reads the arguments of the wrapper, and starts the next script of the client's trace.
     pub fn begin(db: &Db<'_>, argv: Args<'a>) -> Caller<'a> {
+        // Every peer runs this request, but the ids name a client of the sending process. On another peer
+        // they could name an unrelated client, which would receive the invalidations and the trace.
         let client = Client::parse(argv[2]).filter(|_| db.is_called_here());
         if let Some(Client { trace: id @ 1.., .. }) = client {
             db.activity().lock().traces.begin_script(id);

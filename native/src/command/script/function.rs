@@ -110,7 +110,8 @@ fn load(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     Ok(name)
 }
 
-/// Loads all libraries of the payload, or none.
+/// Loads all libraries of the payload, or none. They are compiled first, and added to a copy of the
+/// libraries, which replaces the original only after the last one was accepted.
 fn restore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let policy = match argv[3..] {
         [] => b"APPEND",
@@ -135,6 +136,8 @@ fn restore(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         } else {
             catalog.libraries.clone()
         };
+        // All old versions are removed before any new one is added. Otherwise a function that has moved to
+        // another library of the payload would collide with its old version.
         for library in &restored {
             if libraries.remove(&library.name) && append {
                 return Err(Status::Owned(format!(

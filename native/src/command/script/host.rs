@@ -25,7 +25,9 @@ pub enum Access {
     Write,
 }
 
-// The phases of the script of a keyspace.
+// The phases of the script of a keyspace, which `SCRIPT KILL` reads from another thread. A script can be
+// killed only until its first write, because it must stay atomic. A script of the log can never be killed:
+// each peer would stop it at another point, and their keys would differ.
 const IDLE: u8 = 0;
 const KILLABLE: u8 = 1;
 const WRITING: u8 = 2;
@@ -55,6 +57,8 @@ pub fn run(
             "ERR Can not run script on cluster, 'no-cluster' flag is set.",
         ));
     }
+    // A script with `#!` declares whether it writes. As in Redis, such a script is refused before it starts.
+    // A script without flags is refused only when it tries to write, in `begin_write`.
     match (flags.is_some() && !has(Flags::NO_WRITES), access) {
         (true, Access::Read) => {
             return Err(Status::Text(
@@ -89,7 +93,11 @@ pub fn run(
     agreed(db, access, result)
 }
 
-/// Returns `result`. Panics, which faults the peer, if only this peer lacked the memory for a log entry.
+/// Returns `result`, unless the system has refused memory to a script of the log.
+///
+/// The other peers probably had enough memory, and have run the script to its end. If this peer returned an
+/// error and continued, its keys would silently differ from theirs. So it panics, which faults the store
+/// (rule D7).
 pub fn agreed<T>(db: &Db<'_>, access: Access, result: Result<T, Status>) -> Result<T, Status> {
     let differs =
         access == Access::Write && db.is_replicated() && result.as_ref().err() == Some(&NO_SYSTEM_MEMORY);
@@ -97,7 +105,8 @@ pub fn agreed<T>(db: &Db<'_>, access: Access, result: Result<T, Status>) -> Resu
     result
 }
 
-/// `SCRIPT KILL`. In a log it follows the end of the script.
+/// Runs `SCRIPT KILL` and `FUNCTION KILL`. With a log, the request is executed after the entry with the
+/// script has ended, so no script is running.
 pub fn kill(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
     if db.follows_log() {
         Err(NOT_BUSY)
@@ -123,6 +132,7 @@ pub fn kill_script(phase: &AtomicU8) -> CommandResult {
     }
 }
 
+/// The [`Host`] of one running script: checks each command, locks its keys and runs it.
 struct Commands<'d, 'k> {
     db: &'d mut Db<'k>,
     /// The number of this shard and the number of shards, if there are several.
@@ -202,6 +212,8 @@ impl<'d> Commands<'d, '_> {
         if let Some(result) = self.observed_reply(spec, argv, steps) {
             return result;
         }
+        // A script that may write runs on every peer. Cursors and numbers of receivers differ between
+        // processes, so these commands must not return them as they are.
         match spec.name {
             "hscan" | "sscan" | "zscan" if self.may_write => self.scan_at_once(spec, argv, steps),
             "publish" | "spublish" if self.must_agree() => {
@@ -246,14 +258,17 @@ impl<'d> Commands<'d, '_> {
         info::info(self.db, argv, steps, observed)
     }
 
-    /// Whether all peers have to receive the same replies. This may decide the value of a reply, but never whether a
-    /// command is accepted or how much it returns: tests without a log must show what a cluster does.
+    /// Whether the script runs on all peers, so that all must receive the same replies. This may decide the
+    /// value of a reply, but never whether a command is accepted or how much it returns. Otherwise a script
+    /// could pass its tests without a log, and fail in a cluster.
     fn must_agree(&self) -> bool {
         self.may_write && self.db.is_replicated()
     }
 
-    /// Returns a whole collection as one page, because cursors depend on a secret of the process. So does the order,
-    /// which is why the page is sorted for the log.
+    /// Runs `HSCAN`, `SSCAN` or `ZSCAN`, and returns the whole collection as one page.
+    ///
+    /// The order of a collection's scan depends on a secret of the process. A script that deleted the first
+    /// page would delete other elements on each peer. So there is only one page, and with a log it is sorted.
     fn scan_at_once(&mut self, spec: &Spec, argv: Args<'_>, steps: &mut usize) -> CommandResult {
         scan::cursor(argv[2])?;
         let mut whole = argv.to_vec();
@@ -293,6 +308,8 @@ impl<'d> Commands<'d, '_> {
         )))
     }
 
+    /// Refuses the commands that a script must not call, and those for keys of another shard. Each shard has
+    /// its own log, so a script can neither read nor change another one atomically (rule G6).
     fn check(&self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
         if spec.locks != Locks::Keys || spec.name.starts_with("holdfast.") {
             return Err(NOT_ALLOWED);
@@ -310,6 +327,7 @@ impl<'d> Commands<'d, '_> {
         }
     }
 
+    /// Checks that the script may write now, and ends the time in which it can be killed.
     fn begin_write(&mut self, spec: &Spec, argv: Args<'_>) -> Result<(), Status> {
         if !self.may_write {
             return Err(Status::Text(
@@ -320,6 +338,8 @@ impl<'d> Commands<'d, '_> {
         if self.is_full && spec.grows(argv) {
             return Err(OUT_OF_MEMORY);
         }
+        // As in Redis, the memory limit applies only to the first write. A refusal after it would leave the
+        // script half done.
         self.is_full = false;
         match self
             .db

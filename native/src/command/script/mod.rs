@@ -96,7 +96,9 @@ fn split_arguments(argv: Args<'_>) -> Result<(Args<'_>, Args<'_>), Status> {
     ))
 }
 
-/// Compiles a script and adds it to the catalog. A read does not change a replicated catalog.
+/// Compiles a script and adds it to the catalog. With a log, `EVAL_RO` does not add it, because only one peer
+/// executes a read. A later `EVALSHA` would otherwise run on that peer, and fail with `NOSCRIPT` on the
+/// others.
 fn load(db: &Db<'_>, source: &[u8], access: Access) -> Result<Arc<Script>, Status> {
     let scripts = db.scripts();
     if let Some(known) = scripts.catalog().script(&sha_of(source)) {

@@ -212,7 +212,9 @@ impl<'a> Observed<'a> {
         is_known.then(|| self.number(topic as u8, channel).unwrap_or(0) as usize)
     }
 
-    /// Returns the reply of `PUBLISH` or `SPUBLISH`. It is only 0 if the channel is known to have no receiver.
+    /// Returns the reply of `PUBLISH` or `SPUBLISH`. If the request had no room for all facts, the reply is
+    /// at least 1. A script may take 0 as proof that no client listens, so 0 is only returned when it is
+    /// known.
     pub fn receivers(&self, topic: Topic, channel: &[u8], steps: &mut usize) -> Reply {
         let direct = self.subscribers(topic, channel, steps);
         let (mut count, mut is_exact) = (direct.unwrap_or(0), direct.is_some());

@@ -30,6 +30,7 @@ thread_local! {
     static WAITED_NS: Cell<u64> = const { Cell::new(0) };
 }
 
+/// The forms in which the queue keeps old content.
 pub(super) enum Content {
     Frozen(Box<FrozenEntry>),
     Entry(Entry),
@@ -39,7 +40,8 @@ pub(super) enum Content {
 }
 
 impl Content {
-    /// Whether the content is large and still part of the table.
+    /// Whether the content shares its memory with a large value in the table, so that further writes to that
+    /// value cause copies.
     fn is_live(&self) -> bool {
         matches!(self, Content::Frozen(_) | Content::Shared(_))
     }
@@ -247,6 +249,7 @@ impl PreimageQueue {
         let dropped = std::mem::take(&mut *queues);
         self.bytes.store(0, Ordering::Relaxed);
         self.has_capacity.notify_all();
+        // Freeing many entries takes time, and writers need this lock while they hold their segments.
         drop(queues);
         drop(dropped);
     }

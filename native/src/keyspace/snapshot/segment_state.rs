@@ -29,7 +29,9 @@ impl ActiveSnapshot {
         self.snapshot.preimages.push(self.database, content);
     }
 
-    /// Stores the pre-image of an entry that stays in the table.
+    /// Stores the pre-image of an entry that stays in the table and is about to change. The writer holds the
+    /// segment lock, so the cheapest form is used. A large collection is frozen, a longer string is copied,
+    /// and anything else is encoded at once.
     fn keep_copy(&mut self, entry: &mut Entry) {
         if let Some(frozen) = FrozenEntry::of(entry, self.snapshot.at_ms) {
             return self.push(Content::Frozen(frozen));
@@ -79,7 +81,8 @@ impl ActiveSnapshot {
     }
 }
 
-/// All changes of entries are reported to it.
+/// The part of a segment that knows which entries a snapshot still needs. The segment reports each change and
+/// removal of an entry here first, so that the old content can be kept.
 #[derive(Default)]
 pub struct SegmentState {
     /// Set while the segment may have pending entries.
@@ -110,6 +113,9 @@ impl SegmentState {
 
     #[cold]
     fn keep_before_change(&mut self, entry: &mut Entry, ranges: Option<&[Range<usize>]>) {
+        // A writer that changes a few bytes of a long string, as `SETBIT` does, must not copy all of it. The
+        // string becomes shared instead, and only the affected pages are kept. Any other pending entry gets a
+        // whole pre-image.
         if self.is_pending(entry) && !(ranges.is_some() && is_long(entry) && self.share(entry)) {
             return self.keep_copy(entry);
         }
@@ -120,7 +126,9 @@ impl SegmentState {
         match ranges {
             Some(ranges) => self.shared[number].keep_pages(bytes, ranges),
             None => {
-                // Old pages that were kept before take precedence over this copy.
+                // The whole string may change, so the snapshot gets a copy and stops reading the table.
+                // Earlier writes may have changed pages of this copy, but their old content was kept and
+                // takes precedence.
                 let copy = Entry::string(entry.key(), bytes, None);
                 self.shared.swap_remove(number).keep_entry(copy);
             }
@@ -136,7 +144,8 @@ impl SegmentState {
         };
         let shared = Arc::new(SharedString::of(entry));
         active.push(Content::Shared(shared.clone()));
-        // A cancelled snapshot may have left a string of this key.
+        // A cancelled snapshot may have left a shared string for this key. Writers would find that one first,
+        // and keep the old pages for the wrong snapshot.
         self.shared.retain(|other| !other.is_at(&shared.key));
         self.shared.push(shared);
         true
@@ -223,6 +232,8 @@ impl SegmentState {
 
     #[cold]
     fn keep_entry(&mut self, entry: Entry) -> RemovedEntry {
+        // A shared string is no longer pending, but the encoder still reads it from the table. If it were
+        // dropped now, the rest of the string would be lost, so the entry moves to the shared string.
         if !self.is_pending(&entry) {
             return match self.shared_index(&entry) {
                 Some(number) => {
@@ -251,6 +262,8 @@ impl SegmentState {
     /// Must be called when no entry is pending, or when the segment was removed from the table.
     pub fn end_snapshot(&mut self) -> Option<(Arc<KeyspaceSnapshot>, Database)> {
         self.must_wait = false;
+        // A string that only this list refers to belongs to a cancelled snapshot. The others are still in the
+        // queue or being copied, and writers must continue to keep their pages.
         self.shared.retain(|shared| Arc::strong_count(shared) > 1);
         let mut active = self.active.take()?;
         active.flush();

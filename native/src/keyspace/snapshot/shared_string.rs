@@ -76,7 +76,9 @@ impl SharedString {
         self.state.lock().live_key = key.into();
     }
 
-    /// Copies the pages that contain `ranges`, before a writer changes them.
+    /// Keeps the old content of the pages that contain `ranges`, before a writer changes them. Only the first
+    /// change of a page is kept, because later ones would see changed bytes. Pages that the encoder has
+    /// already copied, and bytes that were appended since the start, are skipped.
     pub fn keep_pages(&self, string: &[u8], ranges: &[Range<usize>]) {
         let mut state = self.state.lock();
         let first = state.copied_len / PAGE_BYTES;
@@ -106,6 +108,7 @@ impl SharedString {
         let from = copied.len();
         let end = self.len.min(from + SLICE_BYTES);
         copied.extend_from_slice(&string[from..end]);
+        // The slice may contain changes of writers, so the kept pages are written over it.
         let later = state.old_pages.split_off(&end.div_ceil(PAGE_BYTES));
         for (page, bytes) in std::mem::replace(&mut state.old_pages, later) {
             copied[page * PAGE_BYTES..][..bytes.len()].copy_from_slice(&bytes);

@@ -30,7 +30,8 @@ const NUMBERS: &str = "numbers";
 /// The name of code appears in each of its error messages, and Lua reads all of it each time.
 const NAME_BYTES_MAX: usize = 256;
 
-/// Checks that the first argument is a table, but no proxy.
+/// Checks that the first argument is a table, but no proxy. `rawset` and `table.insert` ignore metatables, so
+/// they could otherwise store a value in a library, where the next script would find it.
 fn writable(lua: Lua<'_>) -> Result<()> {
     lua.table(1)?;
     lua.push_copy(1);
@@ -41,6 +42,8 @@ fn writable(lua: Lua<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Reads from the content of a proxy instead of the empty proxy itself, so that `rawget(_G, name)` works as
+/// in Redis.
 fn rawget(lua: Lua<'_>) -> Result<i32> {
     lua.table(1)?;
     lua.push_copy(1);
@@ -129,7 +132,9 @@ fn pcall(lua: Lua<'_>) -> Result<i32> {
     return_failure(lua)
 }
 
-/// Calls the handler after the stack is unwound. Lua would call it inside of the hook, where it has no limits.
+/// Calls the handler after the stack is unwound. Lua would call it at the place of the error, which can be
+/// inside of the hook. No instructions are counted there, so a handler with an endless loop would never be
+/// stopped.
 fn xpcall(lua: Lua<'_>) -> Result<i32> {
     lua.set_top(2);
     lua.insert(1);
@@ -172,6 +177,8 @@ fn compile(lua: Lua<'_>, source: &[u8]) -> Result<i32> {
     }
 }
 
+/// Prints a number instead of the address of a table, function or coroutine. Addresses differ between peers,
+/// and a script can store the text in a key. The numbers count from 1 in each call.
 fn tostring(lua: Lua<'_>) -> Result<i32> {
     match lua.value(1) {
         Value::Null => return return_string(lua, "userdata: (nil)"),

@@ -58,6 +58,8 @@ pub fn open(lua: Lua<'_>) -> Result<()> {
 
     lua.load(string::INDEX, b"=gsub")?;
     lua.set_field(REGISTRY, string::INDEX);
+    // All strings share one metatable, through which a script could reach the real `string` table and change
+    // it.
     lua.push_string("");
     lua.get_metatable(-1);
     hide_metatable(lua, lua.top());
@@ -121,6 +123,7 @@ fn add_identity(lua: Lua<'_>, table: i32, name: &str, version: &str) {
     }
 }
 
+/// Pushes an empty table that reads from `content` and refuses writes, and records the pair in the registry.
 fn push_proxy(lua: Lua<'_>, content: i32) -> Result<()> {
     let (proxy, metatable) = (lua.push_table(0), lua.push_table(0));
     lua.push_copy(content);
@@ -150,7 +153,8 @@ fn missing_global(lua: Lua<'_>) -> Result<i32> {
     ))
 }
 
-/// Replaces each NaN by the same one, because processors differ in its bits.
+/// Replaces each NaN by the same one. Processors differ in the bits of a NaN, so `struct.pack` would
+/// otherwise store different bytes on an ARM peer than on an x86 peer.
 fn canonical(number: f64) -> f64 {
     const NAN_BITS: u64 = 0x7ff8 << 48;
     f64::from_bits(if number.is_nan() {

@@ -180,7 +180,8 @@ impl<'a> Unpacker<'a> {
         if depth > UNPACK_DEPTH_MAX {
             return fail("Too many nested tables in input.");
         }
-        // Without reserved room, because it would change the length of an array that contains nil.
+        // No room is reserved. If the array contains nil, `#` depends on the allocated size, and would differ
+        // from Redis.
         let table = self.lua.push_table(0);
         for position in 1..=length {
             if is_map {

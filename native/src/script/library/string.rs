@@ -123,6 +123,7 @@ fn next_match(lua: Lua<'_>) -> Result<i32> {
     let Some(found) = matcher.find(lua.integer_or(3, 0)? as usize, false)? else {
         return Ok(0);
     };
+    // After an empty match, the search continues one byte later, or it would find the same match for ever.
     lua.push_number(found.end.max(found.start + 1) as f64);
     lua.set_item(BOUND, 3);
     matcher.push_captures(&found)

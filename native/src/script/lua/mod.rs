@@ -158,6 +158,8 @@ impl<'a> Lua<'a> {
     }
 
     fn type_at(self, index: i32) -> i32 {
+        // Lua guarantees only 20 slots to a native function, so it must not be asked about a higher index
+        // above the top.
         if index > 20 && index > self.top() {
             return ffi::LUA_TNONE;
         }
@@ -266,7 +268,9 @@ impl<'a> Lua<'a> {
         api!(self.lua_pushnumber(value));
     }
 
-    /// Pushes a string. After a stop, the string is empty.
+    /// Pushes a string. If it exceeds the memory limit, the script is stopped and an empty string is pushed
+    /// instead. The allocator does not refuse blocks while Rust code runs, so the size has to be checked
+    /// here.
     pub fn push_string(self, bytes: impl AsRef<[u8]>) {
         let bytes = bytes.as_ref();
         let fits = self.context.meter.may_grow(0, bytes.len());
@@ -366,7 +370,8 @@ impl<'a> Lua<'a> {
         Ok(count)
     }
 
-    /// Numbers further objects from 0, so that the order of `pairs` does not depend on earlier scripts.
+    /// Numbers further objects from 0. A table or function that is used as a key is hashed by its number. If
+    /// the numbers continued from earlier scripts, the order of `pairs` would differ between peers.
     pub fn restart_serials(self) {
         self.context.serial.set(0);
     }

@@ -318,6 +318,7 @@ unsafe extern "C-unwind" fn hook(state: *mut ffi::lua_State, _: *mut ffi::lua_De
     // SAFETY: only `State::run` sets this hook.
     let lua = unsafe { Lua::of(state) };
     let meter = &lua.context.meter;
+    // The collector starts only at a size that the shared state never reaches. See `FIRST_COLLECTION_BYTES`.
     if meter.bytes() > FIRST_COLLECTION_BYTES && !lua.context.is_collecting.replace(true) {
         api!(lua.lua_gc(ffi::LUA_GCRESTART, 0));
     }
@@ -330,6 +331,7 @@ unsafe extern "C-unwind" fn hook(state: *mut ffi::lua_State, _: *mut ffi::lua_De
     }
 }
 
+/// The allocator of Lua, which counts each block for the limits of the script.
 unsafe extern "C" fn allocate(
     context: *mut c_void,
     block: *mut c_void,
@@ -341,6 +343,9 @@ unsafe extern "C" fn allocate(
     let Context { meter, link, .. } = context;
     #[cfg(fuzzing)]
     super::planned_stop::check(context, new > old);
+    // A refusal makes Lua raise an error. While a Rust function calls the C API, the block is granted
+    // instead. The meter has recorded the stop, so that function ends in an orderly way when it next counts
+    // steps.
     if new > old && !meter.may_grow(old, new) && link.is_in_lua.get() {
         return ptr::null_mut();
     }

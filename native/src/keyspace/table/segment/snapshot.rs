@@ -38,6 +38,8 @@ impl Segment {
             let Some(entry) = entry.filter(|entry| self.snapshot_state.is_pending(entry)) else {
                 continue;
             };
+            // A long string is not copied under this lock. It enters the queue, and is copied from there in
+            // slices.
             if is_long(entry) && self.snapshot_state.share(entry) {
                 continue;
             }
@@ -65,8 +67,9 @@ impl Segment {
         self.update_where(hash, |entry| entry.key() == key, Some(ranges), change)
     }
 
-    /// Whether a write should replace the entry instead of overwriting its string. Otherwise a snapshot would
-    /// have to copy the long string first.
+    /// Whether a write should replace the entry instead of overwriting its string. Before an overwrite, a
+    /// snapshot would have to copy the long string under the lock. A replaced entry simply moves to the
+    /// snapshot.
     #[inline]
     pub fn must_replace(&self, hash: u64, key: &[u8]) -> bool {
         self.snapshot_state.may_share() && self.find(hash, key).is_some_and(is_long)
@@ -107,6 +110,7 @@ impl Segment {
     }
 
     /// Moves the entries of shared strings to the snapshot, because this segment is removed from the table.
+    /// An encoder looks for such a string by its key in the table, and would no longer find it there.
     pub(super) fn release_shared_strings(&mut self) {
         for shared in self.snapshot_state.take_shared_strings() {
             if Arc::strong_count(&shared) > 1 {
