@@ -239,7 +239,7 @@ class ShardHandler {
   }
 }
 
-/** Writes for all shards before it syncs any, so that the disk can work on all files at once. */
+/** Writes the waiting requests of all shards, and then syncs and acknowledges them. */
 function handleAll(): void {
   for (const handler of handlers) handler.write();
   for (const handler of handlers) handler.acknowledge();

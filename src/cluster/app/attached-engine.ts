@@ -14,7 +14,10 @@ import { ShardClient } from './client.js';
 import { ReplicatedEncodedExecutor } from './executor.js';
 import { storeStatusOf } from './store-status.js';
 
-/** The handles of an attached engine are released when its thread ends. */
+/**
+ * The access of another thread to a store: its commands and its status. The handles are released when that
+ * thread ends.
+ */
 export interface AttachedEngine {
   readonly executor: EncodedExecutor;
   status(): Promise<StoreStatus>;

@@ -142,7 +142,8 @@ export class ShardClient {
 
   /**
    * Resolves when this process has applied every write acknowledged before the call. Calls in the same turn
-   * share a barrier.
+   * share a barrier. A call never joins one that was already sent, because that one could miss a write
+   * acknowledged in between.
    */
   barrier(): Promise<void> {
     if (this.#refusal !== undefined) return Promise.reject(copyError(this.#refusal));
@@ -280,10 +281,12 @@ export class ShardClient {
     for (let offset = 0; offset < request.length; offset += PART_BYTES_MAX) {
       parts.write([PART, offset, request.length, request.subarray(offset, offset + PART_BYTES_MAX)]);
       this.#postRequests(parts, offset + PART_BYTES_MAX < request.length);
+      // Each part uses a request id. That of the last part is released after the loop, because `#enqueue`
+      // assigns it.
       this.#lastId++;
     }
     this.#lastId--;
-    // Releases the buffer.
+    // The writer still has the large buffer of the request, which `take` releases.
     this.#writer.take();
   }
 

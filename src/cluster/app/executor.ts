@@ -72,6 +72,8 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
 }
 
 async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
+  // The read runs after the barrier. By then the caller may have changed its Buffers, so the arguments are
+  // copied now.
   const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
   const readMemory = withSameTouch(() => read(deps.local, copies));
   await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
@@ -228,6 +230,10 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 }
 
+/**
+ * Converts a reply to a string with one character for each byte. Short ones are converted without a native
+ * call.
+ */
 function textOf(bytes: Buffer, start: number, end: number): string {
   if (end - start > SHORT_REPLY_BYTES) return bytes.toString('latin1', start, end);
   const at = (offset: number): number => bytes[Math.min(start + offset, end - 1)] ?? 0;

@@ -38,7 +38,8 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
     const standings = new Set(shards.map(({ standing }) => standing));
-    // The list of the members follows the commit a moment later, and the application may read it at once.
+    // The list of the members is updated a moment after the commit. The application may read it right after
+    // `open()`, and must find its own vote there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
     if (standings.size === 1 && (standings.has('spare') || (standings.has('voter') && isListed))) return;
     await pause(deps);
@@ -66,7 +67,9 @@ export async function leave(
     const late = shards.find((shard) => shard.revision < revision);
     if (late === undefined) return undefined;
     const hasVote = shards.some(({ voters }) => voters.includes(self.id));
-    // A process that has just started is isolated until it hears a leader, and could receive a vote right then.
+    // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
+    // started has not heard a leader yet, and could receive a vote right then. So it stops only after
+    // `isolatedMs`, or if no other process is connected.
     if (late.hasMajority) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;

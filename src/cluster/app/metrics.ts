@@ -20,7 +20,10 @@ export class PeerMetrics {
   readonly #elections = new Map<ShardId, { readonly term: number; readonly count: number }>();
   readonly #failovers = newDurations();
   #isDiskFull = false;
-  /** Callers share it, so that a blocked worker receives a single query. */
+  /**
+   * The status query in progress. Callers share it, so that scrapes do not pile up queries for a blocked
+   * worker.
+   */
   #query: Promise<StoreStatus | undefined> | undefined;
 
   constructor(peer: Peer, status: () => Promise<StoreStatus>) {
@@ -33,7 +36,8 @@ export class PeerMetrics {
     if (event.event === 'disk') this.#isDiskFull = event.full;
     else if (event.event === 'failover') addDuration(this.#failovers, event.unavailableMs);
     else if (event.event === 'leader' && event.leader !== 0) {
-      // The first leader can be older than this process.
+      // The first leader that this process sees may have been elected before its start, so the count begins
+      // at -1.
       const { term = 0, count = -1 } = this.#elections.get(event.shard) ?? {};
       if (event.term > term) this.#elections.set(event.shard, { term: event.term, count: count + 1 });
     }

@@ -156,6 +156,8 @@ export class PeerEngine implements Engine {
     const reporter = setInterval(() => {
       this.#deliver('waiting', { missing: this.#missing, reason: this.#reasonOfWaiting() });
     }, WAITING_EVERY_MS);
+    // The state must be seen twice in a row, so that a connection which is just being opened again ends no
+    // attempt.
     let wasOrphaned = false;
     const watcher = setInterval(() => {
       if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError());

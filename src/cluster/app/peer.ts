@@ -162,7 +162,8 @@ export class Peer {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
       const { fsync, snapshotLogBytes } = this.#options;
-      // Old entries are removed with their whole file.
+      // Compaction removes only whole files. If they were much larger than `snapshotLogBytes`, most snapshots
+      // would free no space.
       const segmentBytes = Math.min(limits.logSegmentBytes, Math.max(limits.logBlockBytes, snapshotLogBytes));
       const { syncDurations } = this;
       this.#disk = new DiskThread({
@@ -310,7 +311,8 @@ export class Peer {
     this.#ended = error;
     this.#refuse(error);
     this.#disk?.stopWaiting();
-    // The first worker records a clean shutdown, so it stops last.
+    // The first worker records the ends of all logs in the identity, which it can only do when the others
+    // have closed theirs.
     const [first, ...others] = this.#workers;
     await Promise.all(others.map((worker) => this.#stopWorker(worker, true)));
     const clean = this.#failure === undefined && others.every((worker) => this.#clean.has(worker));

@@ -26,6 +26,7 @@ export class PendingQueue<T> {
     items[id - this.#firstId] = undefined;
     this.size--;
     while (this.#head < items.length && items[this.#head] === undefined) this.#head++;
+    // Copying only when half of the array is unused keeps the average cost of a removal constant.
     if (2 * this.#head > items.length) {
       this.#items = items.slice(this.#head);
       this.#firstId += this.#head;

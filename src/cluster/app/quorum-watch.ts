@@ -8,7 +8,10 @@ import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
 const LEADERLESS_MS = 2_000;
 const LEADERLESS_TIMEOUTS = 3;
 
-/** It has timers only while a shard has no leader. */
+/**
+ * Reports the loss of the quorum when a shard has had no leader for longer than an election takes. The quorum
+ * returns when all shards have a leader again. There are timers only while a shard has none.
+ */
 export class QuorumWatch {
   readonly #waitMs: number;
   readonly #onChange: (lost: boolean) => void;
@@ -39,7 +42,8 @@ export class QuorumWatch {
       if (this.hasQuorum) this.#report(false);
       return;
     }
-    // After a blocked event loop, timers run first. The message with the new leader may already wait.
+    // After a blocked event loop, timers run before messages. The message with the new leader may already
+    // wait, so the timer lets the I/O run first. Otherwise each long block would report a lost quorum.
     const timer = setTimeout(() => setImmediate(() => this.#expire(shard, timer)), this.#waitMs);
     this.#timers.set(shard, timer);
   }

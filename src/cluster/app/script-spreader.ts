@@ -13,14 +13,17 @@ const REMEMBERED_MAX = 10_000;
 /** The digests of the scripts that were sent to each shard. */
 const sentTo = new WeakMap<ShardClient, Set<string>>();
 
-/** Call it before `requests` are sent to `route`. Later requests follow the load in the log of each shard. */
+/**
+ * Sends `SCRIPT LOAD` to the other shards for each new script in `requests`. It must be called before they
+ * are sent to `route`. Any later `EVALSHA` of this thread then follows the load in the log of its shard.
+ */
 export function spreadScripts(
   clients: readonly ShardClient[],
   requests: readonly Request[],
   route: Route,
 ): void {
   for (const request of requests) {
-    // It may be `SCRIPT FLUSH`.
+    // The request may be `SCRIPT FLUSH`, after which each script has to be loaded again.
     if (request.command.name === 'script') for (const client of clients) sentTo.delete(client);
     const [name, source] = runsScript(request) ? withoutCaller(request) : [];
     if (name !== 'eval' || (typeof source !== 'string' && typeof source !== 'object')) continue;

@@ -66,7 +66,8 @@ export class KnownMembers {
 
   /**
    * Called when a connection has closed. A process without a cluster forgets the members that `id` has
-   * reported. That cluster may have ended, and its members would otherwise hide the `peers` of the new one.
+   * reported. That cluster may have ended, and this process would otherwise keep dialing its members and
+   * waiting for them.
    */
   down(id: MemberId): void {
     if (this.#stored === undefined && this.#heard?.from === id) this.#heard = undefined;

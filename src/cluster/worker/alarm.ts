@@ -30,7 +30,10 @@ export class Alarm {
     return this.#atMs;
   }
 
-  /** Requests a tick at `atMs` or earlier. A deadline that moves on, such as an election timeout, costs nothing. */
+  /**
+   * Requests a tick at `atMs` or earlier. A later time than the present one does not touch the timer. An
+   * election timeout moves on with each heartbeat, and an early tick costs less than a new timer each time.
+   */
   set(atMs: Milliseconds): void {
     if (atMs >= this.#atMs) return;
     this.#atMs = atMs;
@@ -45,7 +48,11 @@ export class Alarm {
     this.set(this.#maintainAtMs);
   }
 
-  /** Ticks run after the I/O of their turn, so that waiting heartbeats are read first (rule G4). */
+  /**
+   * Sets the timer for the next tick. After a pause of the thread, Node runs due timers before it reads the
+   * sockets. A tick in the timer itself would campaign while heartbeats wait unread, so it is deferred until
+   * after the I/O (rule G4).
+   */
   start(): void {
     if (this.#stopped) return;
     this.#cancel();

@@ -58,6 +58,8 @@ export class MemberService {
     if (request.action === 'stop') return this.#canStop(request.name);
     if (request.action === 'recover') return this.#deps.recover();
     const reply = await this.#ask(request);
+    // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
+    // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
     return reply.version === undefined ? this.#isComplete(reply.revision) : this.#hasVersion(reply.version);
   }
@@ -99,7 +101,8 @@ export class MemberService {
   replied(body: Buffer): void {
     const { id, reply } = decodeJson(body) as { id: number; reply: unknown };
     const pending = this.#pending.get(id);
-    // A reply without a waiting request was too late, and the next one would be as well (rule E13).
+    // A reply without a waiting request came after the time limit. With the same limit, each repetition would
+    // time out as well, so the limit doubles (rule E13).
     const tookMs = pending === undefined ? this.#replyMs : this.#deps.now() - this.#askedAtMs;
     this.#replyMs = Math.min(Math.max(2 * tookMs, REPLY_MS.min), REPLY_MS.max);
     pending?.end(reply);
@@ -115,7 +118,10 @@ export class MemberService {
     this.#reports.clear();
   }
 
-  /** Handles the report of a leader. */
+  /**
+   * Records the reports of a leader. A deposed leader may still report, so a lower term never replaces a
+   * higher one.
+   */
   reported(shards: readonly ShardReport[]): void {
     const atMs = this.#deps.now();
     for (const report of shards) {
@@ -174,9 +180,11 @@ export class MemberService {
     if (peers.length === 1) return { done: true };
     const shards = this.#voters();
     if (typeof shards === 'string') return waiting(shards);
-    // The report of a leader can be older than the end of another process.
+    // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
+    // connected voters count.
     const isUp = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.up);
-    // A starting process knows outdated ids, so an unknown voter may be the peer that stops.
+    // A process that has just started may know only the previous ids of the members. A voter with an unknown
+    // id could be the very peer that is about to stop, so it does not count as another one.
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
     for (const { shard, voters, ...report } of shards) {
       const needed = majority(voters.length);

@@ -13,7 +13,10 @@ import type { HostStatus } from '../protocol.js';
 const SETTLED_MS = 10_000;
 /** Time between two transfers for balance. */
 const BALANCE_EVERY_MS = 5_000;
-/** A peer that restarts connects to one member before the next: a shard moves only if the difference lasts this long. */
+/**
+ * How long another member must reach more members before the shards move there. A peer that restarts connects
+ * to one member before the next, and that short difference must not move any leader.
+ */
 const DETOUR_AFTER_MS = 1_500;
 
 /** A shard to transfer, and the member that should lead it. */
@@ -53,7 +56,13 @@ export class Placement {
     if (this.#up.has(peer)) this.#reach.set(peer, reach);
   }
 
-  /** The shards to transfer now, given the status of all shards. */
+  /**
+   * Returns the shards to transfer now, given the status of all shards.
+   *
+   * Suppose that the connection between the leader and one follower fails, while both reach the third peer.
+   * No election starts, but that follower cannot write. The third peer reaches more members, so it receives
+   * the shards (rule G7).
+   */
   moves(self: MemberId, shards: readonly HostStatus[], nowMs: Milliseconds): readonly Move[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
     const isVoter = (peer: MemberId) => led.every(({ voters }) => voters.includes(peer));
@@ -75,7 +84,8 @@ export class Placement {
     shards: readonly HostStatus[],
     nowMs: Milliseconds,
   ): readonly Move[] {
-    // Shard 0 stays, because Sentinel clients reconnect when its leader changes.
+    // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
+    // leader changes.
     const last = led.toSorted((a, b) => a.shard - b.shard).at(-1);
     if (last === undefined || nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
     const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
@@ -86,6 +96,8 @@ export class Placement {
       })
       .map(([peer]) => ({ peer, leads: leads(peer) }))
       .sort((a, b) => a.leads - b.leads)[0];
+    // With a difference of one, the transfer would only swap the two counts, and the shard would move back
+    // and forth.
     if (target === undefined || target.leads > leads(self) - 2) return [];
     this.#balancedAtMs = nowMs;
     return [{ shard: last.shard, to: target.peer }];

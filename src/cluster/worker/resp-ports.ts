@@ -17,7 +17,7 @@ export function readRespPort(value: unknown): RespPort | undefined {
   }
 }
 
-/** The view of one process. */
+/** The ports for Redis clients of this process and of the others, as far as they have reported them. */
 export class RespPorts {
   readonly #open = new Map<MemberId, RespPort>();
   /** By name. Remains when a member is disconnected. */

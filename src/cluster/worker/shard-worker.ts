@@ -104,6 +104,7 @@ export class ShardWorker {
       this.#shards.set(shard, opened);
     }
     if (this.#stopping || this.#faulted) return;
+    // A new Raft core takes all voters for connected, and has missed the events of the connections until now.
     for (const { host } of this.#shards.values()) {
       const voters = electorateOf(host.raft.members.configuration);
       for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
@@ -117,8 +118,8 @@ export class ShardWorker {
   }
 
   /**
-   * Handles a message of the application. Both threads number the requests, so none may be skipped. Clients
-   * that restore can send requests before the shards have read their logs.
+   * Handles a message of the application, or keeps it until the shards are open. It must not be dropped: both
+   * threads number the requests by counting, so all later replies would reach the wrong callers.
    */
   application(message: ToShard): void {
     if (this.#earlyMessages !== undefined) {
@@ -214,7 +215,8 @@ export class ShardWorker {
     return [...this.#shards.values()].map(({ host, members, versions }) => {
       const status = { ...host.status(), ...members.status() };
       const report = this.#reports.get(status.shard);
-      // A process that closes while it loads a snapshot need not wait until its own log shows its departure.
+      // A process that closes waits until all shards have recorded its departure. If it still loads a
+      // snapshot, its own log would show that only much later, so the report of the leader counts instead.
       if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       const matches = report?.term === status.term ? report.matches : own;
@@ -281,7 +283,10 @@ export class ShardWorker {
     }
   }
 
-  /** Whether the system was suspended since the last tick (rule E10). */
+  /**
+   * Whether the system was suspended since the last tick (rule E10). The lease clock continues during a
+   * suspension and the other clock stops, so their difference grows by its length.
+   */
   #wasSuspended(): boolean {
     const { least, most } = this.#clockGap();
     const suspended = least - this.#clockGapMs > SUSPENDED_MS;
@@ -289,14 +294,20 @@ export class ShardWorker {
     return suspended;
   }
 
-  /** Returns a range, because a starved thread can stop between two readings. That is no suspension. */
+  /**
+   * Returns the difference between the two clocks as a range. A starved thread can stop between two readings.
+   * With a single pair of readings, that would look like a suspension, and a healthy leader would resign.
+   */
   #clockGap(): { readonly least: number; readonly most: number } {
     const { clock } = this.#platform;
     const [before, now, after] = [clock.awake(), clock.now(), clock.awake()];
     return { least: now - after, most: now - before };
   }
 
-  /** Distributes the leaders of a new cluster over its members. */
+  /**
+   * Lets the members of a new cluster campaign for the shards in turn. Otherwise the first leaders would wait
+   * for an election timeout, and be spread by chance.
+   */
   #distributeLeaders(members: readonly Member[], self: MemberId): void {
     const copies = copiesOf({ members });
     for (const [shard, { host }] of this.#shards) {
@@ -314,6 +325,7 @@ export class ShardWorker {
     return this.#shards.get(shard)?.host;
   }
 
+  /** Runs work that may have changed something for the maintenance. An exception faults the store. */
   #guard(work: () => void): void {
     this.alarm.changed();
     this.#try(work);

@@ -242,7 +242,10 @@ export class Sockets implements Network {
     return this.#link?.sendHeartbeat(shard, message) ?? false;
   }
 
-  /** This process will close soon. It reports that it reaches no member, so no shard is transferred to it. */
+  /**
+   * Reports that this process reaches no member, because it will close soon. It has handed over its shards,
+   * and would otherwise look like the best target for the next transfer.
+   */
   leave(): void {
     this.#leaving = true;
     this.#report();
@@ -254,7 +257,11 @@ export class Sockets implements Network {
     this.#report();
   }
 
-  /** The report of a leader expires. That of another process is sent only when it changes. */
+  /**
+   * Sends this process's report to all connected ones. A leader sends it regularly, because receivers discard
+   * an old one. Any other process sends it only after a change, or if a connection was too full for the last
+   * one.
+   */
   #report(statuses = this.statuses()): void {
     const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
@@ -411,7 +418,8 @@ export class Sockets implements Network {
     if (sender === undefined) return;
     const hasNewPort = this.#respPorts.set(sender, resp);
     this.#placement.reported(from, reach);
-    // A process without a cluster ignores the members of one that has ended, of which only a replica is left.
+    // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
+    // left of a cluster that has ended, its members are outdated, and are ignored.
     const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
     const isRelevant = membership.sharesCluster(from) || (!membership.founding && (isVoter || isServing));
     if (members !== undefined && isRelevant) {
@@ -445,7 +453,10 @@ export class Sockets implements Network {
     this.#guardFounding(() => this.#membership.received(from, founding));
   }
 
-  /** What may store a founding record, and fail. */
+  /**
+   * Runs a step that may store a founding record. If that fails, for example on a full disk, the store is
+   * faulted.
+   */
   #guardFounding(work: () => void): void {
     try {
       work();

@@ -119,11 +119,16 @@ export class SubscriberCounts {
     return [...this.#remotes.values()].filter((remote) => remote.isReplica && remote !== except);
   }
 
+  /**
+   * Updates the totals of `names` after the numbers of `origin` have changed. Those of a replica are passed
+   * on.
+   */
   #changed(origin: Remote, names: Iterable<Name>): void {
     const remotes = [...this.#remotes.values()];
     const receivers = origin.isReplica ? this.#replicas(origin) : [];
     for (const name of names) {
-      // All members relay the same replicas.
+      // Each member relays the sum of the same replicas, so adding their values would count each subscriber
+      // several times.
       const relayed = Math.max(0, ...remotes.map(({ counts }) => counts.get(name)?.relayed ?? 0));
       const bytes = Buffer.from(name.slice(1), 'latin1');
       this.#subscriber.setRemoteCount(name.charCodeAt(0) as Topic, bytes, sumOf(remotes, name) + relayed);

@@ -66,7 +66,8 @@ export function recoverSurvivor({
   }
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
-  // The new id comes first: a log with a single voter must never meet the previous cluster.
+  // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
+  // voter of the previous cluster, beside its other members.
   identity?.refound(recovered, members);
   const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
   const freshMs = Math.min(...setup.freshness);

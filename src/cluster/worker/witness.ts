@@ -73,7 +73,10 @@ export class WitnessSnapshots {
     else if (log.bytes > logBytesMax && machine.applied > log.mark.index) this.#run(this.#compact());
   }
 
-  /** W4: a follower that needs a snapshot has to wait for a leader with data. */
+  /**
+   * Sends nothing, because a witness has no keys. A follower that needs a snapshot waits for a leader with
+   * data (rule W4).
+   */
   send(_to: MemberId): void {}
 
   /** No transfer depends on a connection. */
@@ -84,13 +87,15 @@ export class WitnessSnapshots {
     if (kind !== FrameKind.snapshotOffer) return;
     const { shard, host, transport, clock } = this.#deps;
     const { transfer, term, mark, sizeBytes, header } = decodeSnapshotOffer(body);
-    // The leader knows the role only of a connected process, and may have started this transfer earlier.
+    // A snapshot with bytes is meant for a copy. The leader knows the role only of a connected process, and
+    // may have started this transfer before the witness connected.
     if (sizeBytes > 0) {
       const ack = { transfer, offset: 0, creditBytes: 0, reason: 'this peer is a witness' };
       transport.snapshot(from, encodeSnapshotAck(shard, { ...ack, state: 'refused' }));
       return;
     }
-    // A log that contains the mark stays, because a copy may lack the entries before it.
+    // If the log contains the mark, the offer is not needed. Installing it would remove the entries before
+    // the mark, which a copy may still need from this witness after the leader has failed (rule W4).
     if (term < host.raft.status().term || host.raft.termAt(mark.index) === mark.term) return;
     const state = decodeJson(header) as MarkState;
     if (host.raft.installSnapshot(clock.now(), mark) !== 'refused') this.#accepted = { mark, state };

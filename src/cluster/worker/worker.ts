@@ -152,7 +152,8 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     peersDigest: digestOf(peers),
     members: () => network.known.members ?? [],
     versions: native.clusterVersions,
-    // The refusal is sent before the fault closes the connections.
+    // The fault closes the connections. It is deferred, so that the other process still receives the reason
+    // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
     found: (members, version) => foundingOf(members, { shards, timers, limits, version }),
     store: (founding) => {
