@@ -241,7 +241,10 @@ export interface WorkerSetup {
     readonly replica: number;
     readonly disk: MessagePort | undefined;
   }[];
-  /** For a new cluster. */
+  /**
+   * The timers with which this process would found a cluster. An existing one uses those of its founding
+   * record.
+   */
   readonly timers: Timers;
   /** The timers that the application has set. Those of the cluster must be equal. */
   readonly givenTimers: Partial<Timers>;

@@ -34,7 +34,7 @@ export interface Network {
   readonly connected: ReadonlyMap<MemberId, ConnectedPeer>;
   /** The committed members of shard 0, which the other shards follow (rule C7). Undefined if unknown. */
   readonly members: Configuration | undefined;
-  /** Called by shard 0. */
+  /** Publishes the members that shard 0 has committed, for the connections and for the other shards. */
   setMembers(members: Configuration): void;
   /**
    * Called by shard 0 with its newest members, committed or not. New voters may need each other's votes to complete the

@@ -18,7 +18,7 @@ const fileName = 'lock';
  * directory.
  */
 export class DirectoryLock {
-  /** The locked file. */
+  /** The open lock file. The disk thread checks regularly that it is still in the directory. */
   readonly file: OpenFile;
   #held = true;
 

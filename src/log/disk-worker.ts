@@ -118,7 +118,9 @@ class ShardHandler {
     this.#try(() => this.#log?.checkDirectory());
   }
 
-  /** Called every `syncMs`. */
+  /**
+   * The periodic work, every `syncMs`: checks the directory, and makes durable what has not been synced yet.
+   */
   tick(): void {
     this.checkDirectory();
     if (fsync === 'everysec') this.sync();

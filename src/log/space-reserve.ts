@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { openPrivateSync } from '../private-files.js';
 import { realDisk, writeAll } from './durable-file.js';
 
-/** Size of the file. */
+/** The size of a full reserve, which is enough for 16 runs. */
 const RESERVE_BYTES = 128 * 1024;
 /** The part of the file that one run can free. It is enough for the records of several elections. */
 const RUN_BYTES = 8 * 1024;

@@ -40,7 +40,7 @@ export class Core {
   term: Term;
   vote: MemberId;
   role: Role = 'follower';
-  /** 0 if unknown. */
+  /** The leader of the current term, or 0 if it is unknown. */
   leader: MemberId = 0;
   /** The highest index known to be committed. `applied <= applying <= commit`. */
   commit: LogIndex;

@@ -296,7 +296,8 @@ export class Election {
 
   onPreVoteReply(message: PreVoteReply): VoteResult {
     if (message.round < this.#round) return this.#lateReply();
-    // A refusal with a higher term has just ended its own round, so it is not late.
+    // A refusal with a higher term has made this peer a follower just before this call. Its round is over,
+    // but the reply was not late, so it must not raise the delay.
     if (this.#phase !== 'preVote' || message.round !== this.#round) return 'pending';
     const result = this.#recordVote(message.from, message.granted);
     // Only the deciding reply counts, so that one slow peer does not lengthen the timeouts of the others.

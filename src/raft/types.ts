@@ -306,7 +306,7 @@ export interface RaftStatus {
   readonly id: MemberId;
   readonly role: Role;
   readonly term: Term;
-  /** 0 if unknown. */
+  /** The leader that accepts requests, or 0 if none is known. */
   readonly leader: MemberId;
   readonly commit: LogIndex;
   readonly applied: LogIndex;

@@ -67,9 +67,9 @@ const DATA_PER_PREIMAGE_BYTES: usize = 40;
 /// The old content of a large collection, with its key.
 #[derive(Debug)]
 pub struct FrozenEntry {
-    /// The key.
+    /// The key under which the collection was stored at the start of the snapshot.
     pub key: Box<[u8]>,
-    /// The collection.
+    /// The content, which shares its unchanged parts with the collection in the table.
     pub frozen: Frozen,
     /// The expiry of the key.
     pub expire_at: Option<i64>,
@@ -422,7 +422,6 @@ impl Keyspace {
         loop {
             let key = shared.live_key();
             let segment = self.lock(segment_of(self.hash_of(&key)));
-            // RENAME may have moved the string before the segment was locked.
             if shared.is_at(&key) {
                 return (segment, key);
             }

@@ -47,7 +47,7 @@ pub struct MalformedPayload {
     pub expected: &'static str,
 }
 
-/// A parsed payload.
+/// The content of a log entry with requests. The requests refer to the bytes of the entry.
 #[derive(Debug)]
 pub struct EntryPayload<'a> {
     /// The cluster version of the entry, which this release supports.

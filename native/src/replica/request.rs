@@ -12,7 +12,7 @@ pub const PART: &[u8] = b"HOLDFAST.PART";
 pub enum Request<'a> {
     /// A single command.
     Command(Argv<'a>),
-    /// A transaction.
+    /// The commands between `MULTI` and `EXEC`, without these two.
     Transaction(Vec<Argv<'a>>),
     /// A part of a long request.
     Part(Part<'a>),
@@ -25,7 +25,7 @@ pub struct Part<'a> {
     pub offset: usize,
     /// The length of the request.
     pub total: usize,
-    /// The bytes.
+    /// The piece of the encoded request that starts at `offset`.
     pub bytes: &'a [u8],
 }
 

@@ -34,9 +34,9 @@ pub struct Call<'a> {
     pub script: &'a Script,
     /// The name of the function, for a library.
     pub function: Option<&'a [u8]>,
-    /// `KEYS`.
+    /// The names of the keys, which a script reads from `KEYS`.
     pub keys: &'a [&'a [u8]],
-    /// `ARGV`.
+    /// The other arguments, which a script reads from `ARGV`.
     pub args: &'a [&'a [u8]],
 }
 

@@ -125,11 +125,11 @@ pub struct Function {
     pub name: String,
     /// The text for `FUNCTION LIST`.
     pub description: Option<Vec<u8>>,
-    /// The flags.
+    /// The flags that the library has passed to `redis.register_function`.
     pub flags: Flags,
 }
 
-/// A library of functions.
+/// Code that `FUNCTION LOAD` has stored, and the functions that it registers.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Library {
     /// The name in its first line.

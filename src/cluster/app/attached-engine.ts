@@ -57,7 +57,8 @@ class AttachedPeer implements AttachedEngine {
     this.#ports = ports;
     this.#clients = keyspaces.map((_, shard) => {
       const port = ports[shard % ports.length];
-      // After the I/O of the turn, so that all connections share a request chunk.
+      // `setImmediate` sends the requests after the I/O of the turn, so that all connections share a request
+      // chunk.
       return new ShardClient(
         shard,
         (message, transfer) => port?.postMessage(message, transfer),

@@ -85,7 +85,7 @@ export class ShardClient {
   readonly #post: Post;
   readonly #defer: (flush: () => void) => void;
   readonly #writer = new RequestWriter();
-  /** By request id. */
+  /** The requests without an outcome, by request id. */
   readonly #pending = new PendingQueue<Pending>();
   #pendingBytes = 0;
   #lastId = 0;

@@ -43,7 +43,10 @@ export class PeerMetrics {
     }
   }
 
-  /** Never rejects. */
+  /**
+   * Returns the metrics. It never rejects: if the workers fail or do not reply, the metrics of the shards are
+   * missing.
+   */
   async read(): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs'>> {
     this.#query ??= this.#ask();
     const status = await this.#query;

@@ -97,7 +97,8 @@ function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reaso
   const absent = voters.filter(({ up }) => !up);
   const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
   const survivor = voters.find(({ up, isWitness }) => up && !isWitness);
-  // This process has never caught up, so it can only be recovered from its directory.
+  // A running survivor is recovered through its address. This process has never caught up, so if it is the
+  // survivor itself, only its directory can be recovered.
   const isRunning = survivor !== undefined && survivor.id !== opening.id;
   const command = isRunning
     ? `\`holdfast recover --peer ${survivor.address}\``

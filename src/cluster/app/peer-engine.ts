@@ -146,7 +146,8 @@ export class PeerEngine implements Engine {
   /** Resolves when this peer has the data, and its vote if one is due to it. */
   async start(): Promise<void> {
     const { signal } = this.#options;
-    // It may have been aborted while this module was loaded.
+    // The signal may have been aborted while this module was loaded, and a listener would then never be
+    // called.
     signal?.throwIfAborted();
     let fail: (error: unknown) => void = () => {};
     const failed = new Promise<never>((_, reject) => {
@@ -170,7 +171,7 @@ export class PeerEngine implements Engine {
     } finally {
       clearTimeout(timer);
       for (const interval of [reporter, watcher]) clearInterval(interval);
-      // The signal may live much longer than this call.
+      // The signal may live much longer than this call, and its listener would keep the store in memory.
       signal?.removeEventListener('abort', aborted);
     }
     this.#isOpen = true;

@@ -1,6 +1,5 @@
 /** Items by ascending ids, which are mostly removed in order. Unlike a Map, it needs no hashing. */
 export class PendingQueue<T> {
-  /** Number of items. */
   size = 0;
   /** The item with the id `#firstId + i` is at index `i`. */
   #items: (T | undefined)[] = [];

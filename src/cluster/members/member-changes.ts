@@ -169,7 +169,8 @@ export class MemberChanges {
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
-    // A later release may request more (rule V3).
+    // A peer with a later release may request an action that this one lacks. It must not be taken for a
+    // removal (rule V3).
     if (request.action !== 'remove')
       throw new HoldfastError('VERSION', `the leader's release has no action ${request.action}`);
     if (member === undefined) return DONE;

@@ -62,7 +62,7 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const previous = options.members ?? identity.members;
     await refuseMajority(previous, options);
     const id = memberIdOf(identity.incarnation);
-    // A survivor that was no member reports its address at its start.
+    // A survivor that was no member has no address in the list. It reports one when it starts.
     const { address = '' } = previous.find((member) => member.name === name) ?? {};
     const members = withOnlyVoter(previous, { name, address, id });
     const unknown = [...(options.before?.keys() ?? [])].find((shard) => shard >= founding.shards);

@@ -142,7 +142,8 @@ export class Applier {
     this.#options.guard(() => {
       const outcomes = this.#options.machine.collect();
       this.#options.onEntry(executed.entry);
-      // The session may have expired meanwhile. Its requests are then already rejected.
+      // The session may have expired while the entry ran. Its requests are then already rejected, and the
+      // numbers in the outcomes would be taken for those of the new session.
       const wanted = outcomes !== undefined && executed.session === this.#options.session();
       this.#options.onApplied(wanted ? [outcomes] : []);
       this.#run();

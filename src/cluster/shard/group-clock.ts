@@ -142,7 +142,8 @@ export class GroupClock {
   #missing(before: GroupTime, elapsedMs: number, wallMs: number, isAccepted: boolean): number {
     if (before.outagePending && isAccepted) return Math.max(0, wallMs - before.trustedMs - elapsedMs);
     if (!this.#isRecovered || !this.#isSameBoot) return 0;
-    // The outage is shorter than the uptime, even if the wall clock was set meanwhile.
+    // Without a reboot, the outage cannot be longer than the uptime. That limits the jump if the wall clock
+    // was set meanwhile.
     return Math.min(Math.max(0, wallMs - before.wallMs - elapsedMs), this.#clock.now());
   }
 

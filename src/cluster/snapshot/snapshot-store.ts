@@ -52,7 +52,6 @@ export class SnapshotStore {
   /** Undefined without a directory. */
   readonly #files: SnapshotFiles | undefined;
   readonly #memory = new MemoryFiles();
-  /** File operations. */
   readonly io: SnapshotIo;
 
   /** @param dir - The directory of the shard, or undefined for a peer without one. */

@@ -390,7 +390,7 @@ export class Snapshots {
       this.#reject(incoming, `bytes from ${incoming.received} on are missing`);
       return;
     }
-    // A copy, because the buffer of the socket is reused.
+    // The chunk is written later, and the socket reuses its buffer before that, so the bytes are copied.
     const data = Buffer.from(chunk.data);
     incoming.received += data.length;
     incoming.heardAtMs = this.#deps.clock.now();

@@ -45,7 +45,7 @@ export interface ShardDeps {
   readonly guard: (work: () => void) => void;
 }
 
-/** An open shard. */
+/** The parts of an open shard to which its worker passes messages and ticks. */
 export interface OpenedShard {
   readonly host: ShardHost;
   readonly snapshots: Snapshots | WitnessSnapshots;

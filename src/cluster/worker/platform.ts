@@ -68,7 +68,7 @@ export const systemIo: SnapshotIo = {
   load: loadFile,
 };
 
-/** This process. */
+/** The real clocks, files and native replicas of this process. */
 export const processPlatform: Platform = {
   clock: processClock,
   io: systemIo,

@@ -282,7 +282,8 @@ export class Sockets implements Network {
   #transferShards(): void {
     const statuses = this.statuses();
     this.#report(statuses);
-    // Only the errors of connection attempts change without an event.
+    // While a member is missing, the error of its last connection attempt changes without an event, so it is
+    // polled here.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
     for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {

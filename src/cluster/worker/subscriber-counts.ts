@@ -58,7 +58,7 @@ export class SubscriberCounts {
 
   constructor(keyspaces: readonly number[], network: Pick<Network, 'hasCapacity' | 'send'>) {
     this.#network = network;
-    // Without the wake-up socket, only the regular calls of `send` remain.
+    // If the wake-up socket fails, changes are only sent later, by the regular calls of `send`.
     this.#subscriber = wakeUpSocket.subscriber(keyspaces, { ready: () => this.send(), failed: () => {} });
     this.send();
   }

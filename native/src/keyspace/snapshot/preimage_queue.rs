@@ -50,13 +50,13 @@ impl Content {
 /// Which pre-images a thread takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Selection {
-    /// All.
+    /// Pre-images of any form, for a thread that may lock segments.
     Any,
     /// All but shared strings, because copying those needs segment locks.
     WithoutLocks,
 }
 
-/// One or more pre-images.
+/// An item of the queue: the old content of one or more keys, and their database.
 pub struct Preimage(Content, Database);
 
 impl Preimage {

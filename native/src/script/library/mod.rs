@@ -52,7 +52,7 @@ pub fn open(lua: Lua<'_>) -> Result<()> {
     for (name, functions) in LIBRARIES {
         open_library(lua, name, functions)?;
     }
-    // The name in Valkey.
+    // Valkey calls this library `server`, so scripts that were written for it use that name.
     lua.get_field(GLOBALS, "redis");
     lua.set_field(GLOBALS, "server");
 

@@ -13,7 +13,7 @@ enum Capture {
     /// Begins at this offset, and has not ended yet.
     Open(usize),
     Closed(usize, usize),
-    /// `()`.
+    /// The empty capture `()`, which returns its position instead of a text.
     Position(usize),
 }
 
