@@ -12,7 +12,7 @@ import { localSources } from './feeds/local-sources.js';
 import { type Bytes, type NativeStatistics, native } from './native/addon.js';
 import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
 import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
-import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
+import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './options/keyspace.js';
 import {
   Jobs,
   type LoadOptions,

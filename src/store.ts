@@ -24,14 +24,14 @@ import { StoreEmitter } from './monitoring/emitter.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import type { TlsSource } from './net/tls-files.js';
-import { type CheckedOptions, checkOpenOptions, digestOf, type OpenOptions } from './options.js';
+import { type CheckedOptions, checkOpenOptions, digestOf, type OpenOptions } from './options/open.js';
+import type { CheckedRespOptions, Discovery } from './options/resp.js';
 import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { Settings, StoreServices } from './resp/client.js';
 import { settingsOf } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
-import type { CheckedRespOptions, Discovery } from './resp-options.js';
 import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
 

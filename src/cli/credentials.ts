@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { HoldfastError } from '../errors.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { checkPeerTls, type PeerTlsOptions, type RespTlsOptions } from '../net/tls-options.js';
+import { checkPeerTls, type PeerTlsOptions, type RespTlsOptions } from '../options/tls.js';
 import { readSecret, type SecretSource, secretFileOption } from './arguments.js';
 import { asUsage, FileError, UsageError } from './failure.js';
 

@@ -1,6 +1,6 @@
 /** How operators observe `holdfast serve`: its log, its HTTP port and its notifications. */
 import { HoldfastError } from '../errors.js';
-import type { OpenOptions } from '../options.js';
+import type { OpenOptions } from '../options/open.js';
 import { openObserved, type Store } from '../store.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
 import { UsageError } from './failure.js';

@@ -2,7 +2,7 @@ import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
 import type { MemberRequest } from '../engine/member-requests.js';
 import { withoutCredentials } from '../errors.js';
-import { POLICIES, SAMPLES_MAX } from '../native/memory-options.js';
+import { POLICIES, SAMPLES_MAX } from '../options/keyspace.js';
 import {
   address,
   addresses,

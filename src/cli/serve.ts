@@ -2,7 +2,7 @@ import type { HoldfastError } from '../errors.js';
 import type { MaxMemoryPolicy } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
 import { formatAddress } from '../net/address.js';
-import type { OpenOptions } from '../options.js';
+import type { OpenOptions } from '../options/open.js';
 import { readSecret } from './arguments.js';
 import { type ListenerFlags, peerTlsOf, respTlsOf } from './credentials.js';
 import { asUsage, UsageError } from './failure.js';

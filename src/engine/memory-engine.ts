@@ -6,7 +6,7 @@ import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import { localSources } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
-import type { CheckedOptions } from '../options.js';
+import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
 import { loadKeys } from './load.js';

@@ -4,9 +4,9 @@ import { checkSignal } from '../commands/options.js';
 import type { Logger } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { checkClientTls } from '../net/tls-options.js';
 import { socketPath, text, whole } from '../option-checks.js';
-import { checkListeners, checkLogger, type OpenOptions, type StoreListeners } from '../options.js';
+import { checkListeners, checkLogger, type OpenOptions, type StoreListeners } from '../options/open.js';
+import { checkClientTls } from '../options/tls.js';
 import { isSocketPath } from './connection.js';
 
 /** Options of a light client with all defaults. */

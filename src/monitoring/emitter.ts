@@ -3,7 +3,7 @@ import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { HoldfastError } from '../errors.js';
 import { EVENTS, type Logger, type StoreEvents } from '../events.js';
-import type { StoreListeners } from '../options.js';
+import type { StoreListeners } from '../options/open.js';
 
 /** A message of the diagnostics channel `holdfast:event`. `detail` is the argument of the event's listeners. */
 export type EventMessage = {

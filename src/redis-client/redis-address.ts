@@ -2,7 +2,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import { HoldfastError } from '../errors.js';
 import { formatAddress, splitAddress } from '../net/address.js';
-import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
+import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 
 /** Address and credentials of a Redis server. */
 export interface RedisAddress {

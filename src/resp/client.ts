@@ -5,7 +5,7 @@ import type { StoreStatus } from '../engine/engine.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
-import type { Discovery } from '../resp-options.js';
+import type { Discovery } from '../options/resp.js';
 import type { User } from './acl/rules.js';
 import type { Users } from './acl/users.js';
 import type { ClientLimits } from './client-limits.js';

@@ -8,7 +8,7 @@ import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js'
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';
-import { type ClientTlsOptions, checkClientTls } from '../net/tls-options.js';
+import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
 import type { UpstreamServices } from '../resp/commands/replicaof.js';
 import { queueMicrotask, timeoutSignal } from '../timers.js';

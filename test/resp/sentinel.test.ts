@@ -5,7 +5,7 @@ import { open, type RespOptions } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { checkOpenOptions } from '../../dist/options.js';
+import { checkOpenOptions } from '../../dist/options/open.js';
 import { TIMERS } from '../../dist/raft/limits.js';
 import { start } from '../cli/run-cli.js';
 import { TcpProxy } from '../net/tcp-proxy.js';

@@ -4,7 +4,7 @@ import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import { checkClientTls, checkPeerTls } from '../../net/tls-options.js';
+import { checkClientTls, checkPeerTls } from '../../options/tls.js';
 import type { RdbType } from '../../rdb/filter.js';
 import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';

@@ -20,7 +20,7 @@ import {
   native,
   type ReplyValue,
 } from '../../native/addon.js';
-import type { CheckedOptions } from '../../options.js';
+import type { CheckedOptions } from '../../options/open.js';
 import { saveFile } from '../../rdb/index.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';

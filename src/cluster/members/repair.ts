@@ -5,7 +5,7 @@
  */
 import type { HoldfastError } from '../../errors.js';
 import { codeOf } from '../../kinds.js';
-import type { CheckedOptions } from '../../options.js';
+import type { CheckedOptions } from '../../options/open.js';
 
 /** Errors of a peer that may have lost acknowledged data. */
 const LOST_CODES: ReadonlySet<unknown> = new Set(['CORRUPT', 'LOST_STATE']);

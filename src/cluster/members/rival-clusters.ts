@@ -6,7 +6,7 @@
 import { HoldfastError } from '../../errors.js';
 import { type Hello, zeroId } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
-import { digestOf } from '../../options.js';
+import { digestOf } from '../../options/open.js';
 
 /** Returns what a hello contains for each member of its cluster. */
 export function memberDigest({ name, address }: LinkPeer): string {

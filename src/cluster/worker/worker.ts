@@ -11,7 +11,7 @@ import { native } from '../../native/addon.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeMessage } from '../../net/codec/message-codec.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import { digestOf } from '../../options.js';
+import { digestOf } from '../../options/open.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';

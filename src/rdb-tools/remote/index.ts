@@ -2,7 +2,7 @@
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import { parseAddress } from '../../net/address.js';
-import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from '../../net/tls-options.js';
+import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from '../../options/tls.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { fileFailure, Output } from '../../rdb/output.js';
 import { isRedisAddress, redisAt } from '../../redis-client/redis-address.js';

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import type { CheckedRespOptions } from '../../resp-options.js';
+import type { CheckedRespOptions } from '../../options/resp.js';
 import { type ValueMemory, valueMemory } from '../shared-value.js';
 import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } from './rules.js';
 

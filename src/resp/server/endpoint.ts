@@ -8,7 +8,7 @@ import type { Attachment, Engine } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import type { CheckedRespOptions } from '../../resp-options.js';
+import type { CheckedRespOptions } from '../../options/resp.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared-counters.js';

@@ -1,23 +1,23 @@
 /** Checks the options of `open` and adds the defaults. Unknown options and invalid values throw at once. */
 
 import { createHash, randomBytes } from 'node:crypto';
-import type { BackupOptions } from './backups/schedule.js';
-import { checkSignal } from './commands/options.js';
-import { EVENTS, type Logger, type StoreEvents } from './events.js';
-import { limits } from './limits.js';
-import type { FsyncMode } from './log/disk-protocol.js';
-import type { NativeMemoryLimit } from './native/addon.js';
-import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
-import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
-import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './native/memory-options.js';
-import { isLoopback, parseAddress } from './net/address.js';
-import type { PeerRole } from './net/handshake.js';
-import type { LinkPeer } from './net/link.js';
-import type { TlsSource } from './net/tls-files.js';
-import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './net/tls-options.js';
-import { directory, text, unknownNames, whole } from './option-checks.js';
-import type { Timers } from './raft/types.js';
-import { type CheckedRespOptions, checkResp, type RespOptions } from './resp-options.js';
+import type { BackupOptions } from '../backups/schedule.js';
+import { checkSignal } from '../commands/options.js';
+import { EVENTS, type Logger, type StoreEvents } from '../events.js';
+import { limits } from '../limits.js';
+import type { FsyncMode } from '../log/disk-protocol.js';
+import type { NativeMemoryLimit } from '../native/addon.js';
+import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
+import { checkKeyspaceEvents, type NotificationOptions } from '../native/keyspace-events.js';
+import { isLoopback, parseAddress } from '../net/address.js';
+import type { PeerRole } from '../net/handshake.js';
+import type { LinkPeer } from '../net/link.js';
+import type { TlsSource } from '../net/tls-files.js';
+import { directory, text, unknownNames, whole } from '../option-checks.js';
+import type { Timers } from '../raft/types.js';
+import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './keyspace.js';
+import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
+import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
 /**
  * Options of {@link open}. The memory options apply to all shards of a process together. They must be the

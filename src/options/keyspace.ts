@@ -1,5 +1,5 @@
 /** Options that limit the memory of a keyspace or store. */
-import type { MaxMemoryPolicy, NativeMemoryLimit } from './addon.js';
+import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
 
 /** Limits the memory of keys and values. */
 export interface MemoryOptions {

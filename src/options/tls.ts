@@ -1,8 +1,8 @@
 /** The TLS options of peers, of the port for Redis clients, and of clients. */
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
-import type { TlsRules } from './tls.js';
-import { TlsSource, type Usage } from './tls-files.js';
+import type { TlsRules } from '../net/tls.js';
+import { TlsSource, type Usage } from '../net/tls-files.js';
 
 /** TLS on the port for Redis clients. The files are in PEM format. Changed files are loaded within 2 seconds. */
 export interface RespTlsOptions {

@@ -1,11 +1,11 @@
 /** Checks the option `resp` of `open`, and adds its defaults. */
 import { hostname } from 'node:os';
-import { limits } from './limits.js';
-import { formatAddress, isLoopback, parseAddress } from './net/address.js';
-import type { LinkPeer } from './net/link.js';
-import type { TlsSource } from './net/tls-files.js';
-import { checkRespTls, type RespTlsOptions } from './net/tls-options.js';
-import { directory, socketPath, text, unknownNames, whole } from './option-checks.js';
+import { limits } from '../limits.js';
+import { formatAddress, isLoopback, parseAddress } from '../net/address.js';
+import type { LinkPeer } from '../net/link.js';
+import type { TlsSource } from '../net/tls-files.js';
+import { directory, socketPath, text, unknownNames, whole } from '../option-checks.js';
+import { checkRespTls, type RespTlsOptions } from './tls.js';
 
 /** Addresses for Redis clients: a port, a Unix domain socket, or both. */
 export interface RespOptions {
