@@ -10,9 +10,10 @@ import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
 import { localSources } from './feeds/local-sources.js';
 import { type Bytes, type NativeStatistics, native } from './native/addon.js';
-import { type CollectionLimits, checkLimits } from './native/collection-limits.js';
-import { checkKeyspaceEvents, type NotificationOptions } from './native/keyspace-events.js';
-import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './options/keyspace.js';
+import type { CollectionLimits } from './native/collection-limits.js';
+import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './options/keyspace.js';
+import { checkValues, namesFor } from './options/rows.js';
+import { OPTIONS } from './options/table.js';
 import {
   Jobs,
   type LoadOptions,
@@ -222,10 +223,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
 }
 
 function create(options: KeyspaceOptions): number {
-  checkNames('Keyspace', options, [...MEMORY_OPTIONS, 'limits', 'notifyKeyspaceEvents']);
-  const events = checkKeyspaceEvents(options);
-  const id = native.keyspaceCreate(checkMemoryOptions(options), checkLimits(options.limits));
-  native.setKeyspaceEvents(id, events);
+  checkNames('Keyspace', options, namesFor(OPTIONS, 'keyspace'));
+  const checked = checkValues(OPTIONS, options, 'keyspace');
+  const id = native.keyspaceCreate(memoryLimitOf(options, checked), checked.limits);
+  native.setKeyspaceEvents(id, checked.notifyKeyspaceEvents);
   return id;
 }
 

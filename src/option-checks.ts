@@ -1,12 +1,54 @@
-/** Checks of single option values. A failed check throws a `TypeError` or `RangeError` with the name of the option. */
+/**
+ * Checks of single option values, for `open()`, for commands and for the tools. A failed check throws a `TypeError` or
+ * `RangeError` with the name of the option. A successful one returns the value to use.
+ */
 import { resolve } from 'node:path';
+import { isAbortSignal } from './kinds.js';
 import { limits } from './limits.js';
 
-export function unknownNames(given: object, known: readonly string[], what: string): void {
+/** Returns the error for a `name` that is not in `known`, such as `unknown option 'ssl' of resp; known: port, ...`. */
+export function unknownName(
+  name: string,
+  known: readonly string[],
+  noun = 'option',
+  owner?: string,
+): TypeError {
+  const unknown = `unknown ${noun} '${name}'${owner === undefined ? '' : ` of ${owner}`}`;
+  return new TypeError(`${unknown}; known: ${known.length === 0 ? 'none' : known.join(', ')}`);
+}
+
+/** Throws the error of {@link unknownName} if `given` has a property that is not in `known`. */
+export function unknownNames(given: object, known: readonly string[], noun?: string, owner?: string): void {
   for (const name of Object.keys(given)) {
-    if (!known.includes(name))
-      throw new TypeError(`unknown ${what} ${JSON.stringify(name)}; known: ${known.join(', ')}`);
+    if (!known.includes(name)) throw unknownName(name, known, noun, owner);
   }
+}
+
+export function object(value: unknown, name: string): object {
+  if (typeof value !== 'object' || value === null) throw new TypeError(`${name} must be an object`);
+  return value;
+}
+
+/** Checks an object with names of the user's choice. An array or a `Map` is refused, because it would look empty or wrong. */
+export function record(value: unknown, name: string, content: string): object {
+  if (typeof value === 'object' && value !== null && !(Symbol.iterator in value)) return value;
+  throw new TypeError(`${name} must be an object of ${content}`);
+}
+
+export function trueOrFalse(value: unknown, name: string): boolean {
+  if (typeof value !== 'boolean') throw new TypeError(`${name} must be true or false`);
+  return value;
+}
+
+export function oneOf<T extends string>(value: unknown, name: string, choices: readonly T[]): T {
+  const chosen = choices.find((choice) => choice === value);
+  if (chosen === undefined) throw new TypeError(`${name} must be one of: ${choices.join(', ')}`);
+  return chosen;
+}
+
+export function abortSignal(value: unknown, name: string): AbortSignal {
+  if (!isAbortSignal(value)) throw new TypeError(`${name} must be an AbortSignal`);
+  return value;
 }
 
 export function text(value: unknown, name: string): string {
@@ -19,12 +61,25 @@ export function directory(value: unknown, name: string): string {
   return resolve(text(value, name));
 }
 
-export function whole(value: unknown, name: string, min: number, max: number): number {
+/** Whether `value` is an integer from `min` to `max`, both inclusive. */
+export function isWhole(value: number, min: number, max: number): boolean {
+  return Number.isInteger(value) && value >= min && value <= max;
+}
+
+/** Checks an integer from `min` to `max`, both inclusive. `advice` ends the message for a number outside of this range. */
+export function whole(
+  value: unknown,
+  name: string,
+  min: number,
+  max = Number.MAX_SAFE_INTEGER,
+  advice?: string,
+): number {
   if (typeof value !== 'number') throw new TypeError(`${name} must be a number`);
-  if (!Number.isInteger(value) || value < min || value > max) {
-    throw new RangeError(`${name} must be an integer from ${min} to ${max}, not ${value}`);
-  }
-  return value;
+  if (isWhole(value, min, max)) return value;
+  const range =
+    max === Number.MAX_SAFE_INTEGER && value <= max ? `of at least ${min}` : `from ${min} to ${max}`;
+  const message = `${name} must be an integer ${range}, not ${value}`;
+  throw new RangeError(advice === undefined ? message : `${message}; ${advice}`);
 }
 
 /** Checks the path of a Unix domain socket, and returns an absolute path. */

@@ -11,6 +11,7 @@ import { METER, Meter } from './commands/api/meter.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
+import { digestOf } from './digest.js';
 import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
 import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
@@ -24,9 +25,9 @@ import { StoreEmitter } from './monitoring/emitter.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import type { TlsSource } from './net/tls-files.js';
-import { type CheckedOptions, checkOpenOptions, digestOf, type OpenOptions } from './options/open.js';
+import { unknownName } from './option-checks.js';
+import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
 import type { CheckedRespOptions, Discovery } from './options/resp.js';
-import { TIMERS } from './raft/limits.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { Settings, StoreServices } from './resp/client.js';
@@ -121,9 +122,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * does not affect the store. Only the option `on` of {@link open} receives the events during `open`.
    */
   on<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
-    if (!EVENTS.includes(event)) {
-      throw new TypeError(`unknown event ${JSON.stringify(event)}; known: ${EVENTS.join(', ')}`);
-    }
+    if (!EVENTS.includes(event)) throw unknownName(event, EVENTS, 'event');
     (this.#events as EventEmitter).on(event, listener);
     return this;
   }
@@ -508,7 +507,7 @@ export async function open(options: OpenOptions = {}): Promise<Store> {
 
 /** @internal Like {@link open} for a store with data. `onCreated` receives it before it waits for other peers. */
 export async function openObserved(options: OpenOptions, onCreated: (store: Store) => void): Promise<Store> {
-  const checked = checkOpenOptions(options, TIMERS);
+  const checked = checkOpenOptions(options);
   return openChecked(checked, onCreated, { timeoutMs: checked.openTimeoutMs });
 }
 

@@ -1,54 +1,26 @@
 /** Parsers for option values. Commander reports their exceptions as usage errors. */
 import { readFile } from 'node:fs/promises';
-import { InvalidArgumentError, Option } from 'commander';
-import {
-  type CollectionLimits,
-  checkLimits,
-  LIMITS_BY_REDIS_NAME,
-  redisNameOf,
-} from '../native/collection-limits.js';
-import { parseAddress } from '../net/address.js';
-import { parseSize } from '../option-checks.js';
+import { InvalidArgumentError } from 'commander';
+import { isMisuse } from '../kinds.js';
+import * as syntax from '../options/syntax.js';
+import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../options/table.js';
 import { isRedisAddress } from '../redis-client/redis-address.js';
 import { FileError } from './failure.js';
 
-/** An integer in a range. */
-export function wholeNumber(min: number, max: number): (text: string) => number {
+/** Returns a parser for commander, which prints the flag or the variable before the message of the syntax. */
+export function parserOf<T>({ parse }: syntax.Syntax<T>): (text: string) => T {
   return (text) => {
-    const value = Number(text);
-    if (/^\d{1,15}$/.test(text) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`It must be an integer from ${min} to ${max}.`);
+    try {
+      return parse(text);
+    } catch (error) {
+      throw isMisuse(error) ? new InvalidArgumentError(error.message) : error;
+    }
   };
 }
 
-/** A positive number of bytes with an optional unit, such as `512mb`. */
-export function size(text: string): number {
-  const bytes = parseSize(text) ?? 0;
-  if (bytes >= 1 && bytes <= Number.MAX_SAFE_INTEGER) return bytes;
-  throw new InvalidArgumentError('It must be a number of bytes above 0, as 512mb (b, k, kb, m, mb, g, gb).');
-}
-
-/** Collection limits with their Redis names: `hash-max-listpack-entries=512,...`. */
-export function limitList(text: string): CollectionLimits {
-  const given = new Map<string, number>();
-  for (const part of text.split(',')) {
-    const [, redisName = '', digits] = /^\s*([^=\s]+)=(-?\d{1,15})\s*$/.exec(part) ?? [];
-    if (digits === undefined) throw new InvalidArgumentError(`${JSON.stringify(part)} is not name=number.`);
-    const name = LIMITS_BY_REDIS_NAME.get(redisName.toLowerCase());
-    if (name === undefined) {
-      const known = [...LIMITS_BY_REDIS_NAME.keys()].join(', ');
-      throw new InvalidArgumentError(`There is no limit ${redisName}; known: ${known}.`);
-    }
-    if (given.has(name)) throw new InvalidArgumentError(`${redisName} is given twice.`);
-    given.set(name, Number(digits));
-  }
-  try {
-    return checkLimits(Object.fromEntries(given));
-  } catch (error) {
-    const message = error instanceof Error ? error.message : '';
-    const named = message.replace(/^limits\.(\w+)/, (_, name: string) => redisNameOf(name));
-    throw new InvalidArgumentError(`${named}.`);
-  }
+/** An integer in a range. */
+export function wholeNumber(min: number, max: number): (text: string) => number {
+  return parserOf(syntax.digits('n', min, max));
 }
 
 /** Log entries as `shard:index,...`, at most one for each shard. A single `index` belongs to shard 0. */
@@ -74,14 +46,7 @@ export function seconds(min: number, max: number): (text: string) => number {
 }
 
 /** `host:port`. */
-export function address(text: string): string {
-  try {
-    parseAddress(text);
-  } catch (error) {
-    throw new InvalidArgumentError(error instanceof Error ? `${error.message}.` : '');
-  }
-  return text;
-}
+export const address = parserOf(syntax.hostAndPort);
 
 /** `host:port,host:port`. */
 export function addresses(text: string): string[] {
@@ -101,20 +66,6 @@ export function serverAddresses(text: string): string[] {
   return addresses(text);
 }
 
-/** `a=host:port,b=host:port`. Names and addresses must be unique. */
-export function peerList(text: string): Record<string, string> {
-  const peers = new Map<string, string>();
-  for (const part of text.split(',')) {
-    const [, name, where] = /^\s*([^=\s]+)=(\S+)\s*$/.exec(part) ?? [];
-    if (name === undefined || where === undefined) {
-      throw new InvalidArgumentError(`${JSON.stringify(part)} is not name=host:port.`);
-    }
-    if (peers.has(name)) throw new InvalidArgumentError(`Two peers are named ${name}.`);
-    peers.set(name, address(where));
-  }
-  return Object.fromEntries(peers);
-}
-
 /**
  * Where to read the secret from. It is never an argument itself, because all users of a machine can see
  * those.
@@ -123,17 +74,9 @@ export interface SecretSource {
   secretFile?: string | undefined;
 }
 
-export function secretFileOption(): Option {
-  return new Option(
-    '--secret-file <file>',
-    'file with the shared secret (default: the environment variable HOLDFAST_SECRET)',
-  ).env('HOLDFAST_SECRET_FILE');
-}
-
 /** The environment variables that contain a secret. Other programs that the command line starts do not get them. */
 export const SECRET_VARIABLES = {
-  peers: 'HOLDFAST_SECRET',
-  resp: 'HOLDFAST_RESP_PASSWORD',
+  ...STORE_SECRET_VARIABLES,
   redis: 'HOLDFAST_REDIS_PASSWORD',
 } as const;
 
@@ -153,11 +96,11 @@ export function ignoreServiceLinks(): void {
  */
 export async function readSecret(
   { secretFile }: SecretSource,
-  variable: keyof typeof SECRET_VARIABLES = 'peers',
+  variable: string = SECRET_VARIABLES.peers,
   noun = 'secret',
 ): Promise<string | undefined> {
   if (secretFile === undefined) {
-    const secret = process.env[SECRET_VARIABLES[variable]];
+    const secret = process.env[variable];
     return secret === '' ? undefined : secret;
   }
   const text = await readFile(secretFile, 'utf8').catch((cause: Error) => {
@@ -166,10 +109,4 @@ export async function readSecret(
   const secret = text.trimEnd();
   if (secret === '') throw new FileError('IO', `the ${noun} file ${secretFile} is empty`);
   return secret;
-}
-
-/** Parses a switch that can also come from an environment variable. */
-export function yesOrNo(text: string): boolean {
-  if (text !== 'yes' && text !== 'no') throw new InvalidArgumentError('It must be yes or no.');
-  return text === 'yes';
 }

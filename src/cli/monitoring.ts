@@ -1,6 +1,8 @@
 /** How operators observe `holdfast serve`: its log, its HTTP port and its notifications. */
+
 import { HoldfastError } from '../errors.js';
 import type { OpenOptions } from '../options/open.js';
+import { DEFAULT_NAME } from '../options/table.js';
 import { openObserved, type Store } from '../store.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
 import { UsageError } from './failure.js';
@@ -25,7 +27,7 @@ export class Monitoring {
   readonly #notifier: Notifier | undefined;
 
   constructor(options: MonitoringOptions) {
-    const { name = 'main', httpHost, httpPort, notify, json = false } = options;
+    const { name = DEFAULT_NAME, httpHost, httpPort, notify, json = false } = options;
     if (httpHost !== undefined && httpPort === undefined)
       throw new UsageError('--http-host needs --http-port');
     const print = printingLog(json);

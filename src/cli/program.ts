@@ -2,34 +2,25 @@ import { createRequire } from 'node:module';
 import { Command, Option } from 'commander';
 import type { MemberRequest } from '../engine/member-requests.js';
 import { withoutCredentials } from '../errors.js';
-import { POLICIES, SAMPLES_MAX } from '../options/keyspace.js';
-import {
-  address,
-  addresses,
-  entryList,
-  limitList,
-  peerList,
-  seconds,
-  size,
-  wholeNumber,
-  yesOrNo,
-} from './arguments.js';
-import { withCredentials, withListenerSecurity, withVariable } from './credentials.js';
+import { limits } from '../limits.js';
+import { FLAGS } from '../options/flags.js';
+import { limitList, peerList } from '../options/syntax.js';
+import { address, addresses, entryList, parserOf, seconds, wholeNumber } from './arguments.js';
+import { withCredentials } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
+import { flagValuesOf, withFlags, withVariable } from './flags.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
+import type { MonitoringOptions } from './monitoring.js';
 import { rdb } from './rdb/program.js';
 import type { RecoverCommandOptions } from './recover.js';
-import type { ServeOptions } from './serve.js';
 import type { StatusOptions } from './status.js';
 
-const SHARDS_MAX = 64;
+const SHARDS_MAX = limits.shardsMax;
 const SECONDS_MAX = 600;
 const IN_FLIGHT_MAX = 1_024;
 const TIMEOUT_MS_MAX = 600_000;
 const PORT_MAX = 65_535;
-const BACKUP_SECONDS_MAX = 2_147_483;
-const BACKUPS_MAX = 10_000;
 const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
@@ -40,17 +31,17 @@ export type { Finish } from './help.js';
 function demo(finish: Finish): Command {
   return new Command('demo')
     .description(
-      'three peers on this machine, a restored RDB file, a killed leader, and a check that nothing was lost',
+      'start three peers on this machine, kill the leader during writes, and check that no acknowledged write is lost',
     )
     .option(
       '--rdb <file>',
       'RDB file to restore (default: a shop of 22,245 keys that comes with the package)',
     )
-    .option('--shards <n>', 'shards of the cluster', wholeNumber(1, SHARDS_MAX), 1)
-    .option('--seconds <n>', 'how long the workload runs', seconds(1, SECONDS_MAX), 9)
-    .option('--in-flight <n>', 'writes at a time, from each peer', wholeNumber(1, IN_FLIGHT_MAX), 32)
-    .option('--keep', 'leave the data directory')
-    .option('--json', 'print the result as JSON and nothing else')
+    .option('--shards <n>', 'number of shards of the cluster', wholeNumber(1, SHARDS_MAX), 1)
+    .option('--seconds <n>', 'duration of the writes in seconds', seconds(1, SECONDS_MAX), 9)
+    .option('--in-flight <n>', 'number of concurrent writes on each peer', wholeNumber(1, IN_FLIGHT_MAX), 32)
+    .option('--keep', 'keep the data directory instead of deleting it at the end')
+    .option('--json', 'print only the result, as JSON')
     .addHelpText('after', examples('holdfast demo --shards 3', 'holdfast demo --rdb dump.rdb --json'))
     .action(async (options: DemoCommandOptions) => {
       const { demoCommand } = await import('./demo/command.js');
@@ -58,193 +49,35 @@ function demo(finish: Finish): Command {
     });
 }
 
-/** Options for limits. They should be the same on all peers. */
-function withLimits(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--max-memory <bytes>', 'what keys and values may take, as 512mb (default: no limit)')
-        .env('HOLDFAST_MAX_MEMORY')
-        .argParser(size),
-    )
-    .addOption(
-      new Option('--max-memory-policy <policy>', 'what happens at the limit (default: noeviction)')
-        .env('HOLDFAST_MAX_MEMORY_POLICY')
-        .choices(POLICIES),
-    )
-    .addOption(
-      new Option('--max-memory-samples <n>', 'keys looked at to find one that should go (default: 5)')
-        .env('HOLDFAST_MAX_MEMORY_SAMPLES')
-        .argParser(wholeNumber(1, SAMPLES_MAX)),
-    )
-    .addOption(
-      new Option('--notify-keyspace-events <letters>', 'keyspace notifications, as KEA (default: none)').env(
-        'HOLDFAST_NOTIFY_KEYSPACE_EVENTS',
-      ),
-    )
-    .addOption(
-      new Option(
-        '--limits <list>',
-        'limits of compact collections and of scripts, as hash-max-listpack-entries=512,lua-time-limit=500,...',
-      )
-        .env('HOLDFAST_LIMITS')
-        .argParser(limitList),
-    );
-}
-
-function withBackups(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--backup-dir <dir>', 'where backups go (default: none are made)').env(
-        'HOLDFAST_BACKUP_DIR',
-      ),
-    )
-    .addOption(
-      new Option('--backup-every <seconds>', 'from one backup to the next (default: 3600)')
-        .env('HOLDFAST_BACKUP_EVERY')
-        .argParser(wholeNumber(1, BACKUP_SECONDS_MAX)),
-    )
-    .addOption(
-      new Option('--backup-keep <n>', 'how many backups of this peer are kept (default: 24)')
-        .env('HOLDFAST_BACKUP_KEEP')
-        .argParser(wholeNumber(1, BACKUPS_MAX)),
-    );
-}
-
-/** Adds the options for the peer's part in the log. */
-function withLog(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--role <role>', 'a replica has no vote, a witness has no data (default: member)')
-        .env('HOLDFAST_ROLE')
-        .choices(['member', 'replica', 'witness']),
-    )
-    .addOption(
-      new Option('--snapshot-log-bytes <n>', 'size of the log between two snapshots (default: 64 MiB)')
-        .env('HOLDFAST_SNAPSHOT_LOG_BYTES')
-        .argParser(wholeNumber(1024, 2 ** 40)),
-    )
-    .addOption(
-      new Option('--rollback-window-ms <n>', 'how long a new release can be rolled back (default: 24 hours)')
-        .env('HOLDFAST_ROLLBACK_WINDOW_MS')
-        .argParser(wholeNumber(0, 2 ** 40)),
-    )
-    .addOption(
-      new Option('--open-timeout-ms <n>', 'how long the start waits for peers and data (default: a minute)')
-        .env('HOLDFAST_OPEN_TIMEOUT_MS')
-        .argParser(wholeNumber(1, 2 ** 31 - 1)),
-    )
-    .addOption(
-      new Option('--close-timeout-ms <n>', 'how long a shutdown may take to pass on the vote (default: 10 s)')
-        .env('HOLDFAST_CLOSE_TIMEOUT_MS')
-        .argParser(wholeNumber(1, 2 ** 31 - 1)),
-    )
-    .addOption(new Option('--fail-fast', 'reject calls at once without a majority').env('HOLDFAST_FAIL_FAST'))
-    .addOption(
-      new Option('--replace-after-ms <n>', 'until a spare replaces a member that is away (default: never)')
-        .env('HOLDFAST_REPLACE_AFTER_MS')
-        .argParser(wholeNumber(1_000, 2 ** 40)),
-    )
-    .addOption(
-      new Option('--fsync <mode>', 'when writes are on disk')
-        .env('HOLDFAST_FSYNC')
-        .choices(['always', 'everysec']),
-    );
-}
-
-function withDiscovery(command: Command): Command {
-  return command
-    .addOption(
-      withVariable('--resp-announce-host <host>', 'host that Sentinel and cluster clients are sent to'),
-    )
-    .addOption(
-      withVariable('--resp-announce-port <port>', 'port that they are sent to').argParser(
-        wholeNumber(1, PORT_MAX),
-      ),
-    )
-    .addOption(withVariable('--resp-master-name <name>', 'name for Sentinel clients (default: mymaster)'))
-    .addOption(
-      withVariable(
-        '--resp-cluster <yes|no>',
-        'reply with MOVED, like a Redis Cluster (default: no)',
-      ).argParser(yesOrNo),
-    );
-}
-
-function withClientLimits(command: Command): Command {
-  return command
-    .addOption(
-      withVariable(
-        '--resp-max-clients <n>',
-        'Redis clients that can be connected (default: 10000)',
-      ).argParser(wholeNumber(1, 2 ** 31 - 1)),
-    )
-    .addOption(
-      withVariable(
-        '--resp-max-input <size>',
-        'requests that a client can send in advance (default: 1gb)',
-      ).argParser(size),
-    );
-}
-
+/** Adds the flags of `serve` that are no options of `open()`. */
 function withMonitoring(command: Command): Command {
   return command
     .addOption(
-      new Option('--http-port <port>', 'port for /metrics, /healthz and /readyz (default: none)')
-        .env('HOLDFAST_HTTP_PORT')
-        .argParser(wholeNumber(0, PORT_MAX)),
+      withVariable(
+        '--http-port <port>',
+        'HTTP port for /metrics, /healthz and /readyz (default: none)',
+      ).argParser(wholeNumber(0, PORT_MAX)),
     )
     .addOption(
-      new Option('--http-host <host>', 'address for HTTP (default: 127.0.0.1)').env('HOLDFAST_HTTP_HOST'),
-    )
-    .addOption(
-      new Option('--notify <command-or-url>', 'receives failovers, a lost majority and faults').env(
-        'HOLDFAST_NOTIFY',
+      withVariable(
+        '--http-host <host>',
+        'host name or IP address on which --http-port listens (default: 127.0.0.1)',
       ),
-    );
+    )
+    .addOption(
+      withVariable(
+        '--notify <command-or-url>',
+        'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
+      ),
+    )
+    .option('--json', 'print each line of the log as JSON');
 }
 
 function serve(finish: Finish): Command {
-  const command = new Command('serve')
-    .description('run a store or a peer until SIGTERM, then hand over and exit 0')
-    .addOption(new Option('--name <name>', "this peer's name in --peers").env('HOLDFAST_NAME'))
-    .addOption(
-      new Option('--peers <list>', 'all peers, as a=host:port,b=host:port,... (default: this process alone)')
-        .env('HOLDFAST_PEERS')
-        .argParser(peerList),
+  return withMonitoring(withFlags(new Command('serve'), FLAGS))
+    .description(
+      'run a single store or a peer of a cluster; on SIGTERM, pass on its leadership and exit with 0',
     )
-    .addOption(
-      new Option('--dir <dir>', 'directory for log and snapshots (default: memory only)').env('HOLDFAST_DIR'),
-    )
-    .addOption(
-      new Option('--listen <host:port>', 'where to listen, if not at the address in --peers')
-        .env('HOLDFAST_LISTEN')
-        .argParser(address),
-    )
-    .addOption(
-      new Option('--shards <n>', 'shards of the cluster')
-        .env('HOLDFAST_SHARDS')
-        .argParser(wholeNumber(1, SHARDS_MAX))
-        .default(1),
-    )
-    .addOption(
-      new Option('--resp-port <port>', 'port for Redis clients (default: none)')
-        .env('HOLDFAST_RESP_PORT')
-        .argParser(wholeNumber(0, PORT_MAX)),
-    )
-    .addOption(
-      new Option('--resp-host <host>', 'address for Redis clients')
-        .env('HOLDFAST_RESP_HOST')
-        .default('127.0.0.1'),
-    )
-    .addOption(
-      new Option('--resp-path <path>', 'Unix domain socket for Redis clients (default: none)').env(
-        'HOLDFAST_RESP_PATH',
-      ),
-    )
-    .option('--json', 'log lines as JSON');
-  return withBackups(
-    withLimits(withMonitoring(withLog(withListenerSecurity(withDiscovery(withClientLimits(command)))))),
-  )
     .addHelpText(
       'after',
       examples(
@@ -253,33 +86,42 @@ function serve(finish: Finish): Command {
         'holdfast serve --resp-port 6379 --max-memory 2gb --max-memory-policy allkeys-lru',
       ),
     )
-    .action(async (options: ServeOptions) => {
+    .action(async (options: MonitoringOptions, command: Command) => {
       const { serveCommand } = await import('./serve.js');
-      finish(await serveCommand(options));
+      finish(await serveCommand(flagValuesOf(command), options));
     });
 }
 
 function status(finish: Finish): Command {
   return withCredentials(new Command('status'))
-    .description('ask running peers; exit 1 if a shard has no leader')
+    .description(
+      'show the peers, leaders and logs of a running cluster; exit with 1 if a shard has no leader',
+    )
     .requiredOption(
       '--peer <host:port,...>',
-      'a peer, or several; the others are found through it',
+      'addresses of one or more peers, through which the others are found',
       addresses,
     )
-    .option('--timeout-ms <n>', 'how long to wait for each peer', wholeNumber(1, TIMEOUT_MS_MAX), 2_000)
+    .option(
+      '--timeout-ms <n>',
+      'milliseconds to wait for the reply of each peer',
+      wholeNumber(1, TIMEOUT_MS_MAX),
+      2_000,
+    )
     .addOption(
       new Option(
         '--wait-safe [seconds]',
-        'wait until the first peer of --peer may stop; exit 1 if it may not',
+        'wait at most this many seconds until the first peer of --peer can stop safely; exit with 1 if it cannot',
       )
         .preset('60')
         .argParser(wholeNumber(0, SECONDS_MAX)),
     )
     .addOption(
-      new Option('--watch [seconds]', 'repeat until Ctrl-C').preset('1').argParser(seconds(0.1, SECONDS_MAX)),
+      new Option('--watch [seconds]', 'show the status again at this interval in seconds, until Ctrl-C')
+        .preset('1')
+        .argParser(seconds(0.1, SECONDS_MAX)),
     )
-    .option('--json', 'print the answer as JSON')
+    .option('--json', 'print the status as JSON')
     .addHelpText('after', examples('holdfast status --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret'))
     .action(async (options: StatusOptions) => {
       const { statusCommand } = await import('./status.js');
@@ -298,15 +140,20 @@ function members(finish: Finish): Command {
       .description(text)
       .requiredOption(
         '--peer <host:port,...>',
-        'a peer, or several; the first that replies is used',
+        'addresses of one or more peers; the first that replies is used',
         addresses,
       )
-      .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000);
+      .option(
+        '--timeout-ms <n>',
+        'milliseconds to wait until the request is complete',
+        wholeNumber(1, TIMEOUT_MS_MAX),
+        60_000,
+      );
   sub('list', 'list the members and the connected replicas').action((options) => run(undefined, options));
   sub('add <name>', 'add a member; its process can start before or after')
-    .argument('[address]', 'where the others reach it', address)
+    .argument('[address]', 'host:port at which the other peers reach the new member', address)
     .action((name, address, options) => run({ action: 'add', name, address }, options));
-  sub('promote <name>', 'make a member of a running process that has no vote').action((name, options) =>
+  sub('promote <name>', 'turn a running process without a vote into a member').action((name, options) =>
     run({ action: 'promote', name }, options),
   );
   sub('remove <name>', 'remove a member; its process continues as a replica').action((name, options) =>
@@ -323,10 +170,25 @@ function members(finish: Finish): Command {
 
 function upgrade(finish: Finish): Command {
   return withCredentials(new Command('upgrade'))
-    .description('use the new release fully now; no peer can return to the previous one')
-    .requiredOption('--peer <host:port,...>', 'a peer, or several; the first that replies is used', addresses)
-    .option('--without <name,...>', 'members that need not be connected', (names) => names.split(','))
-    .option('--timeout-ms <n>', 'how long to wait', wholeNumber(1, TIMEOUT_MS_MAX), 60_000)
+    .description(
+      'enable the features of the new release now; afterwards, no peer can return to the previous release',
+    )
+    .requiredOption(
+      '--peer <host:port,...>',
+      'addresses of one or more peers; the first that replies is used',
+      addresses,
+    )
+    .option(
+      '--without <name,...>',
+      'members that need not be connected; they can only return with the new release',
+      (names) => names.split(','),
+    )
+    .option(
+      '--timeout-ms <n>',
+      'milliseconds to wait until the request is complete',
+      wholeNumber(1, TIMEOUT_MS_MAX),
+      60_000,
+    )
     .addHelpText('after', examples('holdfast upgrade --peer 10.0.0.1:7600'))
     .action(async (options) => {
       const { upgradeCommand } = await import('./members.js');
@@ -337,32 +199,47 @@ function upgrade(finish: Finish): Command {
 function recover(finish: Finish): Command {
   return withCredentials(new Command('recover'))
     .description(
-      'make a new cluster of one surviving peer or a backup, after a majority of the members is lost',
+      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost',
     )
-    .argument('[dir]', 'the directory of the peer, which must not run')
-    .option('--name <name>', 'with <dir>: the name of the peer')
+    .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
+    .option('--name <name>', 'name of the peer that owns <dir>')
     .addOption(
-      new Option('--peer <host:port>', 'instead of <dir>: a running peer, which continues without stopping')
+      new Option(
+        '--peer <host:port>',
+        'address of a surviving peer that still runs, instead of <dir>; it need not stop',
+      )
         .argParser(address)
         .conflicts(['name', 'backup', 'peers', 'shards', 'limits', 'before', 'list']),
     )
     .option(
       '--list <n>',
-      'only print the last <n> log entries with requests of each shard',
+      'change nothing, and print the last <n> log entries of each shard that contain requests',
       wholeNumber(1, LISTED_MAX),
     )
     .option(
       '--before <entries>',
-      'drop an entry that ends or blocks the peers, and all later ones: index or shard:index,...',
+      'drop a log entry that crashes or blocks the peers, and all later entries; written as index or shard:index,...',
       entryList,
     )
-    .option('--backup <file>', 'an RDB file with the data; <dir> must be empty')
-    .option('--peers <list>', 'with --backup: all members, as a=host:port,b=host:port,...', peerList)
-    .option('--shards <n>', 'with --backup: shards of the cluster (default: 1)', wholeNumber(1, SHARDS_MAX))
-    .option('--limits <list>', 'with --backup: as for serve', limitList)
+    .option('--backup <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
+    .option(
+      '--peers <list>',
+      'with --backup: all members of the new cluster, as a=host:port,b=host:port,...',
+      parserOf(peerList),
+    )
+    .option(
+      '--shards <n>',
+      'with --backup: number of shards of the new cluster (default: 1)',
+      wholeNumber(1, SHARDS_MAX),
+    )
+    .option(
+      '--limits <list>',
+      'with --backup: limits of compact encodings and of scripts, as for serve (default: as in Redis)',
+      parserOf(limitList),
+    )
     .option(
       '--timeout-ms <n>',
-      'how long to wait for each other member',
+      'milliseconds to wait for each other member, to check that it is really gone',
       wholeNumber(1, TIMEOUT_MS_MAX),
       2_000,
     )
@@ -405,7 +282,7 @@ export function program(finish: Finish): Command {
   const root = new Command('holdfast')
     .description('an embeddable, highly available store with the Redis data model')
     .version(version)
-    .option('--verbose', 'say where an error comes from (also: HOLDFAST_DEBUG=1)')
+    .option('--verbose', 'print errors with their stack trace (or set HOLDFAST_DEBUG=1)')
     .addHelpText(
       'after',
       `${examples('holdfast demo')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,

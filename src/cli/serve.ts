@@ -1,72 +1,37 @@
 import type { HoldfastError } from '../errors.js';
-import type { MaxMemoryPolicy } from '../native/addon.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
 import { formatAddress } from '../net/address.js';
+import { FLAGS, type Flag, optionsOf } from '../options/flags.js';
 import type { OpenOptions } from '../options/open.js';
+import type { RespOptions } from '../options/resp.js';
+import { DEFAULT_NAME, OPTIONS } from '../options/table.js';
 import { readSecret } from './arguments.js';
-import { type ListenerFlags, peerTlsOf, respTlsOf } from './credentials.js';
+import { incompletePeerTls } from './credentials.js';
 import { asUsage, UsageError } from './failure.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
 import { warn } from './output.js';
 
-const MS_PER_SECOND = 1_000;
-
-/** Options of `holdfast serve`. */
-export interface ServeOptions extends MonitoringOptions, ListenerFlags {
-  name?: string;
-  peers?: Record<string, string>;
-  role?: OpenOptions['role'];
-  snapshotLogBytes?: number;
-  rollbackWindowMs?: number;
-  replaceAfterMs?: number;
-  openTimeoutMs?: number;
-  closeTimeoutMs?: number;
-  failFast?: boolean;
-  dir?: string;
-  listen?: string;
-  shards: number;
-  fsync?: 'always' | 'everysec';
-  respPort?: number;
-  respHost: string;
-  respPath?: string;
-  respAnnounceHost?: string;
-  respAnnouncePort?: number;
-  respMasterName?: string;
-  respCluster?: boolean;
-  respMaxClients?: number;
-  respMaxInput?: number;
-  maxMemory?: number;
-  maxMemoryPolicy?: MaxMemoryPolicy;
-  maxMemorySamples?: number;
-  notifyKeyspaceEvents?: string;
-  limits?: CollectionLimits;
-  backupDir?: string;
-  backupEvery?: number;
-  backupKeep?: number;
-}
-
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}
 
-/** Runs a peer until a signal or `SHUTDOWN` ends it. Resolves to the exit code. */
-export async function serveCommand(options: ServeOptions): Promise<number> {
-  const isPeer = options.peers !== undefined || options.listen !== undefined;
-  if (options.peers !== undefined && options.name === undefined) throw new UsageError('--peers needs --name');
-  if (!isPeer && respOf(options).resp === undefined) {
-    throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
-  }
-  const secret = await readSecret(options);
-  if (isPeer && secret === undefined && peerTlsOf(options) === undefined)
-    warn('no secret and no TLS: every process that reaches the port can act as a peer');
-  const monitoring = new Monitoring(options);
+/**
+ * Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. Resolves to the
+ * exit code.
+ */
+export async function serveCommand(
+  values: ReadonlyMap<Flag, unknown>,
+  monitoringOptions: MonitoringOptions,
+): Promise<number> {
+  const options = await openOptionsOf(values);
+  checkFlags(options);
+  const monitoring = new Monitoring(monitoringOptions);
   const ending = new AbortController();
   const listening = onInterrupt((signal, times) => {
     if (times > 1) process.exit(new Interrupted(signal).exitCode);
     ending.abort(new Interrupted(signal));
   });
   try {
-    await serve(options, secret, ending, monitoring);
+    await serve(options, ending, monitoring);
   } catch (error) {
     // Interrupted while waiting for the other peers.
     if (!(error instanceof Interrupted)) throw error;
@@ -77,47 +42,18 @@ export async function serveCommand(options: ServeOptions): Promise<number> {
   return 0;
 }
 
-async function serve(
-  options: ServeOptions,
-  secret: string | undefined,
-  ending: AbortController,
-  monitoring: Monitoring,
-): Promise<void> {
-  const { name = 'main', peers, dir, listen, shards, role, snapshotLogBytes, fsync } = options;
-  const { maxMemory, maxMemoryPolicy, maxMemorySamples, limits, openTimeoutMs } = options;
+async function serve(options: OpenOptions, ending: AbortController, monitoring: Monitoring): Promise<void> {
+  const { name = DEFAULT_NAME, peers, dir, shards = OPTIONS.shards.default } = options;
   const { log } = monitoring;
-  const given = {
-    ...(peers && { peers }),
-    ...(dir && { dir }),
-    ...(listen && { listen }),
-    ...(fsync && { fsync }),
-    ...(secret && { secret }),
-    tls: peerTlsOf(options),
-    insecure: options.insecure,
-    ...(limits && { limits }),
-    ...(snapshotLogBytes && { snapshotLogBytes }),
-    ...(openTimeoutMs && { openTimeoutMs }),
-    closeTimeoutMs: options.closeTimeoutMs,
-    rollbackWindowMs: options.rollbackWindowMs,
-    role,
-    failFast: options.failFast,
-    replaceAfterMs: options.replaceAfterMs,
-    maxMemory,
-    maxMemoryPolicy,
-    maxMemorySamples,
-    notifyKeyspaceEvents: options.notifyKeyspaceEvents,
-    ...respOf(options, await readPassword(options)),
-    ...backupOf(options),
-  };
   const on = {
     fault: (error: HoldfastError) => ending.abort(error),
     shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
   };
   const http = await monitoring.listen();
   log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
-  const store = await asUsage(() => monitoring.open({ name, shards, signal: ending.signal, on, ...given }));
+  const store = await asUsage(() => monitoring.open({ ...options, signal: ending.signal, on }));
   const resp = store.respAddress;
-  log('ready', { name, resp: resp && formatAddress(resp), respPath: options.respPath });
+  log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path });
   const reason = await reasonOf(ending.signal);
   log('closing', { name, reason: reason instanceof Error ? reason.message : undefined });
   await store.close();
@@ -125,38 +61,41 @@ async function serve(
   if (!(reason instanceof Shutdown)) throw reason;
 }
 
-function readPassword({ respPasswordFile }: ServeOptions): Promise<string | undefined> {
-  return readSecret({ secretFile: respPasswordFile }, 'resp', 'password');
-}
-
-function respOf(options: ServeOptions, password?: string): Pick<OpenOptions, 'resp'> {
-  const { respPort, respHost, respPath } = options;
-  if (respPort === undefined && respPath === undefined) return {};
-  return {
-    resp: {
-      path: respPath,
-      password,
-      aclFile: options.aclFile,
-      announceHost: options.respAnnounceHost,
-      announcePort: options.respAnnouncePort,
-      masterName: options.respMasterName,
-      cluster: options.respCluster,
-      maxClients: options.respMaxClients,
-      maxInputBytes: options.respMaxInput,
-      ...(options.protectedMode === false && { protectedMode: false }),
-      tls: respTlsOf(options),
-      ...(respPort !== undefined && { port: respPort, host: respHost }),
-    },
-  };
-}
-
-function backupOf({ backupDir, backupEvery, backupKeep }: ServeOptions): Pick<OpenOptions, 'backup'> {
-  if (backupDir === undefined) {
-    if (backupEvery === undefined && backupKeep === undefined) return {};
-    throw new UsageError('--backup-every and --backup-keep need --backup-dir');
+/** Returns the options that the flags mean, with the secrets from their files or variables. */
+async function openOptionsOf(given: ReadonlyMap<Flag, unknown>): Promise<OpenOptions> {
+  const values = new Map(given);
+  for (const flag of FLAGS) {
+    if (flag.secretVariable === undefined) continue;
+    const secretFile = given.get(flag) as string | undefined;
+    values.set(flag, await readSecret({ secretFile }, flag.secretVariable, flag.option.split('.').at(-1)));
   }
-  const everyMs = backupEvery === undefined ? {} : { everyMs: backupEvery * MS_PER_SECOND };
-  return { backup: { dir: backupDir, ...everyMs, ...(backupKeep !== undefined && { keep: backupKeep }) } };
+  const { dir, resp, ...options } = optionsOf(values);
+  // An empty HOLDFAST_DIR overrides the directory that an image or a unit file has set.
+  return { ...options, dir: dir || undefined, ...usedPartsOf(resp) };
+}
+
+/**
+ * An image can set variables such as `HOLDFAST_RESP_HOST` for all of its containers, also for a witness without Redis
+ * clients. `open()` would refuse a part of `resp` without its port or path, so such parts are ignored here.
+ */
+function usedPartsOf(resp: RespOptions = {}): Pick<OpenOptions, 'resp'> {
+  if (resp.port !== undefined) return { resp };
+  return resp.path === undefined ? {} : { resp: { ...resp, host: undefined } };
+}
+
+/** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
+function checkFlags({ name, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
+  const isPeer = peers !== undefined || listen !== undefined;
+  if (peers !== undefined && name === undefined) throw new UsageError('--peers needs --name');
+  if (!isPeer && resp === undefined)
+    throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
+  if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();
+  if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
+    throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
+  if (backup !== undefined && backup.dir === undefined)
+    throw new UsageError('--backup-every and --backup-keep need --backup-dir');
+  if (isPeer && secret === undefined && tls === undefined)
+    warn('no secret and no TLS: every process that reaches the port can act as a peer');
 }
 
 function reasonOf(signal: AbortSignal): Promise<unknown> {

@@ -5,15 +5,13 @@ import type { SnapshotCounts, VersionStatus } from '../engine/cluster-status.js'
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { RespPort } from '../events.js';
-import type { DiskNotice, FsyncMode } from '../log/disk-protocol.js';
+import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
-import type { CollectionLimits } from '../native/collection-limits.js';
 import type { FrameKind } from '../net/codec/frame.js';
 import type { DataClientId } from '../net/data-server.js';
-import type { PeerRole } from '../net/handshake.js';
-import type { LinkPeer } from '../net/link.js';
 import type { TlsMaterial } from '../net/tls.js';
-import type { MemberId, RaftStatus, Timers } from '../raft/types.js';
+import type { WorkerSettings } from '../options/open.js';
+import type { MemberId, RaftStatus } from '../raft/types.js';
 import type { Abandoned } from './shard/session.js';
 import type { ShardTimings } from './timings.js';
 
@@ -222,16 +220,11 @@ export interface Failure {
   readonly message: string;
 }
 
-/** Options of each worker of a peer. */
+/** What a shard worker receives at its start: the options of the store, and its share of the peer's resources. */
 export interface WorkerSetup {
-  readonly self: LinkPeer;
+  readonly settings: WorkerSettings;
   /** The random id of this start of the process (rule I3). */
   readonly runId: string;
-  readonly role: PeerRole;
-  /** The peers that found the cluster, or through which this process finds it. */
-  readonly peers: readonly LinkPeer[];
-  /** Number of shards of the cluster. */
-  readonly shardCount: number;
   /**
    * The shards of this worker, with their native replicas. `disk` is the port to the disk thread, if there is
    * a directory.
@@ -241,31 +234,12 @@ export interface WorkerSetup {
     readonly replica: number;
     readonly disk: MessagePort | undefined;
   }[];
-  /**
-   * The timers with which this process would found a cluster. An existing one uses those of its founding
-   * record.
-   */
-  readonly timers: Timers;
-  /** The timers that the application has set. Those of the cluster must be equal. */
-  readonly givenTimers: Partial<Timers>;
-  readonly limits: CollectionLimits;
-  /** How long a request may wait for its outcome. */
-  readonly timeoutMs: number;
-  /** Whether calls are rejected at once while this peer is isolated. */
-  readonly failFast?: boolean | undefined;
   /** For each shard, until when the memory of this process is known to be complete, by the lease clock. */
   readonly freshness: Float64Array;
   /** The shared memory of `net/backlog.ts`. */
   readonly backlog: Int32Array;
   /** The shared memory for the metrics, by shard. Without it, nothing is measured. */
   readonly timings?: readonly ShardTimings[];
-  readonly dir: string | undefined;
-  readonly fsync: FsyncMode;
-  /** Size of the log above which a shard takes a snapshot. */
-  readonly snapshotLogBytes: number;
-  /** How long all processes must support a higher cluster version before it is used. */
-  readonly rollbackWindowMs: number;
-  readonly replaceAfterMs?: number | undefined;
   /** Set for the worker with the sockets. */
   readonly sockets: SocketsSetup | undefined;
   /** The port to the worker for Redis clients, if there is one. */
@@ -278,8 +252,6 @@ export interface WorkerSetup {
 export interface SocketsSetup {
   readonly secret: string | undefined;
   readonly tls?: TlsMaterial | undefined;
-  /** Where to listen for other peers, or undefined if this process accepts no connections. */
-  readonly listen: string | undefined;
   /** Whether the files in the directory lack data. They are replaced when the cluster works without them. */
   readonly lostData: boolean;
   /** The other workers and their shards. */

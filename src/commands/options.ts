@@ -1,6 +1,7 @@
 /** Encodes the options of commands: properties of an object become arguments. Unknown names throw. */
-import { isAbortSignal } from '../kinds.js';
+
 import type { Argument, Bytes } from '../native/addon.js';
+import { abortSignal, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
 import { bytes, count, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
 
@@ -12,8 +13,7 @@ export type OptionEncoders<O> = { readonly [Name in keyof O]-?: OptionEncoder<Ex
 
 /** A boolean option, sent as its token if true. */
 export function flag(argv: Argument[], value: boolean, token: string, name: string): void {
-  if (typeof value !== 'boolean') throw new TypeError(`option '${name}' must be true or false`);
-  if (value) argv.push(token);
+  if (trueOrFalse(value, `option '${name}'`)) argv.push(token);
 }
 
 /** An option with an integer. */
@@ -74,23 +74,15 @@ export function checkObject(owner: string, options: object, known: readonly stri
   if (typeof options !== 'object' || options === null) throw optionsAreNoObject(owner, options, known);
 }
 
-function unknownOption(owner: string, name: string, known: readonly string[]): TypeError {
-  const takes = known.length === 0 ? 'none' : known.join(', ');
-  return new TypeError(`unknown option '${name}' of ${owner}; known: ${takes}`);
-}
-
 /** Throws if the options are not an object, or contain a name that is not in `known`. */
 export function checkNames(owner: string, options: object, known: readonly string[]): void {
   checkObject(owner, options, known);
-  for (const name of Object.keys(options)) {
-    if (!known.includes(name)) throw unknownOption(owner, name, known);
-  }
+  unknownNames(options, known, 'option', owner);
 }
 
 /** Checks the option `signal`. */
 export function checkSignal(signal: AbortSignal | undefined): AbortSignal | undefined {
-  if (signal !== undefined && !isAbortSignal(signal)) throw new TypeError('signal must be an AbortSignal');
-  return signal;
+  return signal === undefined ? undefined : abortSignal(signal, 'signal');
 }
 
 /** Throws if the path is not a non-empty string. */
@@ -116,7 +108,7 @@ export function optionsOf<O extends object>(
     checkObject(method, options, names);
     for (const [name, value] of Object.entries(options)) {
       const option = known.get(name);
-      if (option === undefined) throw unknownOption(method, name, names);
+      if (option === undefined) throw unknownName(name, names, 'option', method);
       if (value !== undefined) option.encode(argv, value as never, option.token, name);
     }
     return argv;

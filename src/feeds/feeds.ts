@@ -1,10 +1,10 @@
 /** Opens the feeds of a store or keyspace, and ends them with it. */
 import { bytes, type OneOrMore, pushAll } from '../commands/arguments.js';
-import { checkNames } from '../commands/options.js';
+import { checkNames, checkSignal } from '../commands/options.js';
 import type { Bulk, Flag } from '../commands/variants.js';
 import { copyError, HoldfastError } from '../errors.js';
-import { isAbortSignal } from '../kinds.js';
 import type { Bytes } from '../native/addon.js';
+import { trueOrFalse } from '../option-checks.js';
 import { type Change, ChangeFeed, Feed, type Message, type Progress, type Source } from './feed.js';
 import { endOfPage, type PageSource, type Sources, type Subscribing } from './sources.js';
 
@@ -118,10 +118,8 @@ function checkOptions(method: string, options: FeedOptions, others: readonly str
   if (typeof options === 'function')
     throw new TypeError(`${method} takes no listener; use \`for await\` on its result`);
   checkNames(method, options, ['bytes', 'signal', ...others]);
-  if (typeof (options.bytes ?? false) !== 'boolean') throw new TypeError("option 'bytes' must be a boolean");
-  if (options.signal !== undefined && !isAbortSignal(options.signal)) {
-    throw new TypeError("option 'signal' must be an AbortSignal");
-  }
+  trueOrFalse(options.bytes ?? false, "option 'bytes'");
+  checkSignal(options.signal);
 }
 
 function changesOf<B extends Bulk>(pages: PageSource, progress: Progress): Source<Change<B>> {

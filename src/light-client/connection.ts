@@ -5,7 +5,7 @@ import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
-import { parseAddress } from '../net/address.js';
+import { isSocketPath, parseAddress } from '../net/address.js';
 import { connectTo, socketError } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { GOODBYE } from '../resp/connection/waits.js';
@@ -33,11 +33,6 @@ export interface ConnectionEvents {
   onResult(call: Call, result: ReplyValue): void;
   /** The connection is closed. `pending`: the calls without a result, in the order in which they were sent. */
   onClosed(reason: HoldfastError, pending: readonly Call[]): void;
-}
-
-/** Whether an address of the option `connect` is the path of a Unix domain socket. */
-export function isSocketPath(address: string): boolean {
-  return address.includes('/');
 }
 
 /** Opens a socket to an address of the option `connect`. A Unix domain socket never uses TLS. */

@@ -1,4 +1,5 @@
 /** A store without a copy of the data. It uses the port for Redis clients of a peer. */
+
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
@@ -12,10 +13,11 @@ import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
 import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
+import { isSocketPath } from '../net/address.js';
 import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
 import { LightClient } from './client.js';
-import { dial, isSocketPath, prepare } from './connection.js';
+import { dial, prepare } from './connection.js';
 import type { ConnectOptions } from './options.js';
 import { lightSources } from './sources.js';
 import { Waits } from './waits.js';

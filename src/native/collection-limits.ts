@@ -2,6 +2,8 @@
  * Size limits for compact encodings. They affect memory, speed, the order of set members, and the result of
  * `OBJECT ENCODING`. The limit of scripts is among them, because it must also be the same on all peers.
  */
+import { object, unknownNames, whole } from '../option-checks.js';
+
 /** Limits of compact encodings and of scripts, named like the options of Redis. All sizes are inclusive. */
 export interface CollectionLimits {
   /** Fields of a hash stored as a listpack, 0 to 32,767. Default: 512. */
@@ -44,7 +46,8 @@ interface Range {
 const entries = (byDefault: number): Range => ({ byDefault, min: 0, max: 32_767 });
 const value: Range = { byDefault: 64, min: 0, max: 16_384 };
 
-const RANGES: Readonly<Record<Name, Range>> = {
+/** The default and the range of each limit. */
+export const LIMIT_RANGES: Readonly<Record<Name, Range>> = {
   hashMaxListpackEntries: entries(512),
   hashMaxListpackValue: value,
   setMaxIntsetEntries: { byDefault: 512, min: 0, max: 2 ** 30 - 1 },
@@ -59,7 +62,7 @@ const RANGES: Readonly<Record<Name, Range>> = {
   luaTimeLimit: { byDefault: 5_000, min: 0, max: 2 ** 31 - 1 },
 };
 
-const NAMES = Object.keys(RANGES) as readonly Name[];
+const NAMES = Object.keys(LIMIT_RANGES) as readonly Name[];
 
 /** Returns the Redis option of a limit: `hash-max-listpack-entries` for `hashMaxListpackEntries`. */
 export function redisNameOf(limit: string): string {
@@ -74,29 +77,21 @@ export const LIMITS_BY_REDIS_NAME: ReadonlyMap<string, Name> = new Map(
 /** Returns the greatest value of the limit with this Redis name, or `undefined` if there is no such limit. */
 export function greatestLimit(redisName: string): number | undefined {
   const name = LIMITS_BY_REDIS_NAME.get(redisName);
-  return name && RANGES[name].max;
+  return name && LIMIT_RANGES[name].max;
 }
 
 function checkLimit(name: Name, given: unknown): number {
-  const { byDefault, min, max } = RANGES[name];
+  const { byDefault, min, max } = LIMIT_RANGES[name];
   if (given === undefined) return byDefault;
-  if (typeof given !== 'number') throw new TypeError(`limits.${name} must be a number`);
-  const isSize = name !== 'listMaxListpackSize' || given !== 0;
-  if (Number.isInteger(given) && given >= min && given <= max && isSize) return given;
-  const but = name === 'listMaxListpackSize' ? ', and not 0' : '';
-  throw new RangeError(`limits.${name} must be an integer from ${min} to ${max}${but}, not ${given}`);
+  if (name === 'listMaxListpackSize' && given === 0)
+    throw new RangeError(`limits.${name} must be an integer from ${min} to ${max}, and not 0, not 0`);
+  return whole(given, `limits.${name}`, min, max);
 }
 
-/** Adds the defaults. Throws a `TypeError` or `RangeError` with the name of the limit. */
-export function checkLimits(given: Partial<CollectionLimits> | undefined): CollectionLimits {
-  if (given !== undefined && (typeof given !== 'object' || given === null)) {
-    throw new TypeError('limits must be an object');
-  }
-  for (const name of Object.keys(given ?? {})) {
-    if (!Object.hasOwn(RANGES, name)) {
-      throw new TypeError(`unknown limit ${JSON.stringify(name)}; known: ${NAMES.join(', ')}`);
-    }
-  }
-  const checked = NAMES.map((name): [Name, number] => [name, checkLimit(name, given?.[name])]);
+/** Checks the option `limits`, and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the limit. */
+export function checkLimits(given: unknown = {}): CollectionLimits {
+  const limits = object(given, 'limits');
+  unknownNames(limits, NAMES, 'limit');
+  const checked = NAMES.map((name): [Name, number] => [name, checkLimit(name, Reflect.get(limits, name))]);
   return Object.fromEntries(checked) as Record<Name, number>;
 }

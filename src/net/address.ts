@@ -25,6 +25,8 @@ export function parseAddress(text: string): Address {
   if (typeof text !== 'string') throw bad('not a string');
   const bracketed = /^\[([^\]]*)\]:(.*)$/.exec(text);
   const colon = text.lastIndexOf(':');
+  if (/^\d{1,5}$/.test(text))
+    throw bad(`a port alone is no address; write host:port, such as 127.0.0.1:${text}`);
   if (bracketed === null && colon < 0) throw bad('the port is missing, expected host:port');
   const host = bracketed?.[1] ?? text.slice(0, colon);
   const port = bracketed?.[2] ?? text.slice(colon + 1);
@@ -65,6 +67,16 @@ LOOPBACK.addAddress('::1', 'ipv6');
 /** Whether only this machine can reach the host. Returns false for names other than `localhost`. */
 export function isLoopback(host: string): boolean {
   return host.toLowerCase() === 'localhost' || LOOPBACK.check(host, isIPv6(host) ? 'ipv6' : 'ipv4');
+}
+
+/** Whether the host is `0.0.0.0` or `::`, which stand for all addresses of a machine. */
+export function isAnyAddress(host: string): boolean {
+  return /^[0.:]+$/.test(host);
+}
+
+/** Whether the address of a light client is the path of a Unix domain socket, and not `host:port`. */
+export function isSocketPath(address: string): boolean {
+  return address.includes('/');
 }
 
 /** A member as named in the configuration. */

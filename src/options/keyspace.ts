@@ -1,5 +1,7 @@
-/** Options that limit the memory of a keyspace or store. */
+/** The options that a `Keyspace` and a store have in common. */
 import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
+import type { Checked } from './rows.js';
+import type { OPTIONS } from './table.js';
 
 /** Limits the memory of keys and values. */
 export interface MemoryOptions {
@@ -43,40 +45,29 @@ export interface MemoryOptions {
   maxMemorySamples?: number | undefined;
 }
 
-/** The names of {@link MemoryOptions}. */
-export const MEMORY_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'maxMemorySamples'] as const;
-
-/** All policies. */
-export const POLICIES: readonly MaxMemoryPolicy[] = [
-  'noeviction',
-  'allkeys-lru',
-  'volatile-lru',
-  'allkeys-lfu',
-  'volatile-lfu',
-  'allkeys-random',
-  'volatile-random',
-  'volatile-ttl',
-];
-const SAMPLES_DEFAULT = 5;
-/** Maximum of `maxMemorySamples`. */
-export const SAMPLES_MAX = 64;
-
-/** Adds the defaults. Returns `undefined` if no option is set. Throws `TypeError` or `RangeError`. */
-export function checkMemoryOptions(options: MemoryOptions): NativeMemoryLimit | undefined {
-  const { maxMemory, maxMemoryPolicy: policy = 'noeviction', maxMemorySamples } = options;
-  const samples = maxMemorySamples ?? SAMPLES_DEFAULT;
-  if (maxMemory !== undefined) whole(maxMemory, 'maxMemory', Number.MAX_SAFE_INTEGER);
-  if (!POLICIES.includes(policy)) {
-    throw new TypeError(`maxMemoryPolicy must be one of: ${POLICIES.join(', ')}`);
-  }
-  whole(samples, 'maxMemorySamples', SAMPLES_MAX);
-  const given = MEMORY_OPTIONS.some((name) => options[name] !== undefined);
-  return given ? { bytes: maxMemory ?? 0, policy, samples } : undefined;
+/** Enables keyspace notifications. */
+export interface NotificationOptions {
+  /**
+   * The events that are published in the channels `__keyspace@0__:KEY` (`K`) and `__keyevent@0__:EVENT` (`E`).
+   * `'KEA'` selects all usual events, `'Ex'` expired keys. `docs/guides/pubsub.md` lists the letters. Default: none.
+   *
+   * Redis: `notify-keyspace-events`.
+   */
+  notifyKeyspaceEvents?: string | undefined;
 }
 
-function whole(value: unknown, name: string, max: number): void {
-  if (typeof value !== 'number') throw new TypeError(`${name} must be a number`);
-  if (!Number.isInteger(value) || value < 1 || value > max) {
-    throw new RangeError(`${name} must be an integer from 1 to ${max}, not ${value}`);
-  }
+/**
+ * Returns the memory options in the form of the addon, or `undefined` if the application has set none of them.
+ * `checked` contains the same options with their defaults.
+ */
+export function memoryLimitOf(
+  given: MemoryOptions,
+  checked: Checked<typeof OPTIONS, 'keyspace'>,
+): NativeMemoryLimit | undefined {
+  if ((given.maxMemory ?? given.maxMemoryPolicy ?? given.maxMemorySamples) === undefined) return undefined;
+  return {
+    bytes: checked.maxMemory ?? 0,
+    policy: checked.maxMemoryPolicy,
+    samples: checked.maxMemorySamples,
+  };
 }

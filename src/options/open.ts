@@ -1,22 +1,21 @@
-/** Checks the options of `open` and adds the defaults. Unknown options and invalid values throw at once. */
+/** The options of `open`: their interface, and the rules between them. `table.ts` has a row for each. */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import type { BackupOptions } from '../backups/schedule.js';
-import { checkSignal } from '../commands/options.js';
-import { EVENTS, type Logger, type StoreEvents } from '../events.js';
-import { limits } from '../limits.js';
+import type { Logger, StoreEvents } from '../events.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
-import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
-import { checkKeyspaceEvents, type NotificationOptions } from '../native/keyspace-events.js';
+import type { CollectionLimits } from '../native/collection-limits.js';
 import { isLoopback, parseAddress } from '../net/address.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { directory, text, unknownNames, whole } from '../option-checks.js';
+import { object, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
-import { checkMemoryOptions, MEMORY_OPTIONS, type MemoryOptions } from './keyspace.js';
+import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
+import { type Checked, checkValues, refusedNames } from './rows.js';
+import { DEFAULT_NAME, OPTIONS } from './table.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
 /**
@@ -148,240 +147,116 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
 /** Listeners for each event. */
 export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[E]) => void };
 
-/** Options of `open` with all defaults. */
-export interface CheckedOptions {
+/** The options of a store in this process with their defaults, each checked by itself. */
+type Values = Checked<typeof OPTIONS, 'data'>;
+
+/** The options of a store in this process with all defaults, and with what follows from several of them together. */
+export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'tls' | 'resp'> {
   readonly self: LinkPeer;
-  readonly role: PeerRole;
-  /** Ordered by name. */
+  /** The peers that found the cluster, or through which this process finds it. Ordered by name. */
   readonly peers: readonly LinkPeer[];
   /** Whether the store has a log. */
   readonly replicated: boolean;
-  readonly dir: string | undefined;
-  readonly secret: string | undefined;
   readonly tls: TlsSource | undefined;
-  readonly insecure: boolean;
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
-  readonly shards: number;
-  readonly replaceAfterMs: number | undefined;
-  readonly fsync: FsyncMode;
-  readonly timeoutMs: number;
-  readonly failFast: boolean;
-  readonly openTimeoutMs: number;
-  readonly closeTimeoutMs: number;
-  readonly timers: Timers;
-  /** The timers that the application has set. */
+  /** The timers that the application has set. They must equal those of the cluster, while the defaults need not. */
   readonly givenTimers: Partial<Timers>;
-  readonly limits: CollectionLimits;
-  readonly snapshotLogBytes: number;
-  readonly notifyKeyspaceEvents: string;
-  readonly rollbackWindowMs: number;
   readonly memoryLimit: NativeMemoryLimit | undefined;
   readonly resp: CheckedRespOptions | undefined;
-  readonly backup: Required<BackupOptions> | undefined;
-  readonly signal: AbortSignal | undefined;
-  readonly on: StoreListeners;
-  readonly logger: Logger | undefined;
 }
 
-const NAMES = [
-  'connect',
-  'redis',
-  'username',
-  'password',
-  'name',
-  'peers',
-  'role',
-  'dir',
-  'secret',
-  'tls',
-  'insecure',
-  'listen',
-  'replaceAfterMs',
-  'shards',
-  'fsync',
-  'timeoutMs',
-  'failFast',
-  'openTimeoutMs',
-  'closeTimeoutMs',
-  'timers',
-  'limits',
-  'snapshotLogBytes',
-  'notifyKeyspaceEvents',
-  'rollbackWindowMs',
-  ...MEMORY_OPTIONS,
-  'resp',
-  'backup',
-  'signal',
-  'on',
-  'logger',
-] as const satisfies readonly (keyof OpenOptions)[];
+/** The options that each shard worker receives. */
+export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
 
 /**
- * Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option.
+ * Returns the options for the shard workers, which get a structured clone. It omits objects and functions that belong
+ * to the application's thread, and secrets. Only the worker with the sockets gets `secret` and the certificates.
  */
-export function checkOpenOptions(options: OpenOptions, defaultTimers: Timers): CheckedOptions {
-  if (typeof options !== 'object' || options === null) throw new TypeError('options must be an object');
-  unknownNames(options, NAMES, 'option');
-  if ((options.username ?? options.password) !== undefined)
-    throw new TypeError('username and password need connect; for Redis clients, set resp.password');
-  const role = checkRole(options);
-  const name = text(options.name ?? (role === 'replica' ? `replica-${randomName()}` : 'main'), 'name');
-  const peers = checkPeers(options.peers);
-  const self = checkSelf(name, role, peers, options.name !== undefined);
-  const fsync = options.fsync ?? 'always';
-  if (fsync !== 'always' && fsync !== 'everysec') throw new TypeError("fsync must be 'always' or 'everysec'");
-  if (options.fsync !== undefined && options.dir === undefined) throw new TypeError('fsync needs dir');
-  if (options.listen !== undefined) parseAddress(text(options.listen, 'listen'));
-  const listen = options.listen ?? (self.address === '' ? undefined : self.address);
-  const replicated = options.peers !== undefined || options.dir !== undefined;
-  const shards = whole(options.shards ?? 1, 'shards', 1, limits.shardsMax);
-  if (shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
+export function workerSettingsOf(options: CheckedOptions) {
+  const { signal, on, logger, tls, secret, resp, ...settings } = options;
+  return settings;
+}
+
+/**
+ * Checks the options of a store in this process, and adds the defaults. Throws a `TypeError` or `RangeError` with the
+ * name of the option.
+ */
+export function checkOpenOptions(options: OpenOptions): CheckedOptions {
+  checkNames(options);
+  const values = checkValues(OPTIONS, options, 'data');
+  const peers = Object.entries(values.peers ?? {})
+    .map(([name, address]) => ({ name, address }))
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  checkWitness(values, peers);
+  const self = checkSelf(values, peers);
+  const listen = values.listen ?? (self.address === '' ? undefined : self.address);
+  const replicated = values.peers !== undefined || values.dir !== undefined;
+  if (options.fsync !== undefined && values.dir === undefined) throw new TypeError('fsync needs dir');
+  if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
+  checkTimers(values.timers);
   return {
+    ...values,
     self,
-    role,
     peers: peers.length === 0 ? [self] : peers,
     replicated,
-    shards,
-    fsync,
-    dir: options.dir === undefined ? undefined : directory(options.dir, 'dir'),
-    ...checkSecurity(options, replicated ? listen : undefined),
     listen,
-    replaceAfterMs:
-      options.replaceAfterMs === undefined
-        ? undefined
-        : whole(options.replaceAfterMs, 'replaceAfterMs', 1_000, 2 ** 40),
-    failFast: checkFailFast(options),
-    timeoutMs: whole(options.timeoutMs ?? 10_000, 'timeoutMs', 1, 2 ** 31 - 1),
-    openTimeoutMs: whole(options.openTimeoutMs ?? 60_000, 'openTimeoutMs', 1, 2 ** 31 - 1),
-    closeTimeoutMs: whole(options.closeTimeoutMs ?? 10_000, 'closeTimeoutMs', 1, 2 ** 31 - 1),
-    timers: checkTimers(options.timers ?? {}, defaultTimers),
-    givenTimers: options.timers ?? {},
-    limits: checkLimits(options.limits),
-    notifyKeyspaceEvents: checkKeyspaceEvents(options),
-    snapshotLogBytes: whole(options.snapshotLogBytes ?? 64 * 1024 * 1024, 'snapshotLogBytes', 1024, 2 ** 40),
-    rollbackWindowMs: whole(options.rollbackWindowMs ?? 86_400_000, 'rollbackWindowMs', 0, 2 ** 40),
-    memoryLimit: checkMemoryOptions(options),
-    resp: checkResp(options, self, peers),
-    backup: checkBackup(options.backup),
-    signal: checkSignal(options.signal),
-    on: checkListeners(options.on ?? {}),
-    logger: checkLogger(options.logger),
+    tls: checkSecurity(values, replicated ? listen : undefined),
+    givenTimers: Object.fromEntries(
+      Object.entries(options.timers ?? {}).filter(([, ms]) => ms !== undefined),
+    ),
+    memoryLimit: memoryLimitOf(options, values),
+    resp:
+      values.resp && checkResp(values.resp, options.resp ?? {}, { self, peers, insecure: values.insecure }),
   };
 }
 
-/** A digest of a JSON value as 32 hex digits. */
-export function digestOf(value: unknown): string {
-  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32);
+/** Refuses unknown names, and the options of other kinds of store. */
+function checkNames(options: OpenOptions): void {
+  unknownNames(object(options, 'options'), Object.keys(OPTIONS));
+  if ((options.username ?? options.password) !== undefined)
+    throw new TypeError('username and password need connect; for Redis clients, set resp.password');
+  const [foreign] = refusedNames(OPTIONS, options, 'data');
+  if (foreign !== undefined) throw new TypeError(`${foreign} needs connect or redis`);
 }
 
-function checkFailFast({ failFast = false }: OpenOptions): boolean {
-  if (typeof failFast !== 'boolean') throw new TypeError('failFast must be true or false');
-  return failFast;
-}
-
-/** Checks how the port of the peers is protected. */
-function checkSecurity(options: OpenOptions, listen: string | undefined) {
-  const { insecure = false } = options;
-  if (typeof insecure !== 'boolean') throw new TypeError('insecure must be a boolean');
-  if (options.tls !== undefined && (options.peers ?? listen) === undefined)
+/** Checks how the port of the peers is protected. Returns the source of its certificates, if it uses TLS. */
+function checkSecurity(values: Values, listen: string | undefined): TlsSource | undefined {
+  if (values.tls !== undefined && (values.peers ?? listen) === undefined)
     throw new TypeError('tls needs peers; for Redis clients, set resp.tls');
-  const secret = options.secret === undefined ? undefined : text(options.secret, 'secret');
-  const tls = checkPeerTls(options.tls, listen !== undefined);
-  if (secret === undefined && !insecure) {
-    if (options.tls && 'optional' in options.tls && options.tls.optional)
-      throw new TypeError('tls.optional needs secret or insecure');
-    if (tls === undefined && listen !== undefined && !isLoopback(parseAddress(listen).host)) {
-      const choices = 'set secret (--secret-file), tls (--tls-cert) or insecure (--insecure)';
-      throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
-    }
+  const tls = checkPeerTls(values.tls, listen !== undefined);
+  if (values.secret !== undefined || values.insecure) return tls;
+  if (values.tls?.optional) throw new TypeError('tls.optional needs secret or insecure');
+  if (tls === undefined && listen !== undefined && !isLoopback(parseAddress(listen).host)) {
+    const choices = 'set secret (--secret-file), tls (--tls-cert) or insecure (--insecure)';
+    throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
   }
-  return { secret, tls, insecure };
+  return tls;
 }
 
-function checkRole(options: OpenOptions): PeerRole {
-  const { role = 'member', peers } = options;
-  if (role === 'member' || role === 'replica') return role;
-  if (role !== 'witness') throw new TypeError("role must be 'member', 'replica' or 'witness'");
-  if (Object.keys(peers ?? {}).length < 2) throw new TypeError("role: 'witness' needs other peers");
-  const needsData = (['resp', 'backup'] as const).find((name) => options[name] !== undefined);
+function checkWitness(values: Values, peers: readonly LinkPeer[]): void {
+  if (values.role !== 'witness') return;
+  if (peers.length < 2) throw new TypeError("role: 'witness' needs other peers");
+  const needsData = (['resp', 'backup'] as const).find((name) => values[name] !== undefined);
   if (needsData !== undefined) throw new TypeError(`a witness has no data; set ${needsData} on another peer`);
-  return role;
 }
 
-/** Returns this process as the others see it. */
-function checkSelf(name: string, role: PeerRole, peers: readonly LinkPeer[], isNamed: boolean): LinkPeer {
+/** Returns this process as the others see it. `peers` is empty for a process alone. */
+function checkSelf({ name: given, role }: Values, peers: readonly LinkPeer[]): LinkPeer {
+  const name = given ?? (role === 'replica' ? `replica-${randomBytes(4).toString('hex')}` : DEFAULT_NAME);
   const self = peers.find((peer) => peer.name === name);
   if (role === 'replica' && peers.length === 0) throw new TypeError("role: 'replica' needs peers");
   if (self !== undefined || role === 'replica' || peers.length === 0) return self ?? { name, address: '' };
   const names = peers.map((peer) => peer.name).join(', ');
-  if (!isNamed) throw new TypeError(`peers needs name; set it to the name of this peer, one of ${names}`);
+  if (given === undefined)
+    throw new TypeError(`peers needs name; set it to the name of this peer, one of ${names}`);
   throw new TypeError(`name ${JSON.stringify(name)} is not among the peers: ${names}`);
 }
 
-function randomName(): string {
-  return randomBytes(4).toString('hex');
-}
-
-/** Returns the peers in the order of their names. Empty for a process alone. */
-function checkPeers(peers: OpenOptions['peers']): LinkPeer[] {
-  if (peers === undefined) return [];
-  if (typeof peers !== 'object' || peers === null || Array.isArray(peers)) {
-    throw new TypeError('peers must be an object of name to address');
-  }
-  const byAddress = new Map<string, string>();
-  const names = Object.keys(peers).sort();
-  if (names.length === 0) throw new TypeError('peers must not be empty');
-  return names.map((peer) => {
-    const address = text(peers[peer], `peers.${peer}`);
-    parseAddress(address);
-    const twin = byAddress.get(address);
-    if (twin !== undefined)
-      throw new TypeError(`peers ${twin} and ${peer} have the same address, ${address}`);
-    byAddress.set(address, peer);
-    return { name: peer, address };
-  });
-}
-
-function checkTimers(given: Partial<Timers>, defaults: Timers): Timers {
-  if (typeof given !== 'object' || given === null) throw new TypeError('timers must be an object');
-  unknownNames(given, Object.keys(defaults), 'timer');
-  for (const [name, value] of Object.entries(given)) {
-    if (typeof value !== 'number' || !(value > 0))
-      throw new RangeError(`timers.${name} must be a positive number`);
-  }
-  const timers = { ...defaults, ...given };
-  const { drift, heartbeatMs, leaseMs, electionTimeoutMs } = timers;
+function checkTimers({ drift, heartbeatMs, leaseMs, electionTimeoutMs }: Timers): void {
   if (drift >= 0.5) throw new RangeError('timers.drift must be below 0.5');
   if (leaseMs < 3 * heartbeatMs)
     throw new RangeError('timers.leaseMs must be at least three times timers.heartbeatMs');
   if (electionTimeoutMs < leaseMs)
     throw new RangeError('timers.electionTimeoutMs must be at least timers.leaseMs');
-  return timers;
-}
-
-function checkBackup(backup: OpenOptions['backup']): CheckedOptions['backup'] {
-  if (backup === undefined) return undefined;
-  if (typeof backup !== 'object' || backup === null) throw new TypeError('backup must be an object');
-  unknownNames(backup, ['dir', 'everyMs', 'keep'], 'option of backup');
-  return {
-    dir: directory(backup.dir, 'backup.dir'),
-    everyMs: whole(backup.everyMs ?? 3_600_000, 'backup.everyMs', 1_000, 2 ** 31 - 1),
-    keep: whole(backup.keep ?? 24, 'backup.keep', 1, 10_000),
-  };
-}
-
-export function checkLogger(logger: Logger | undefined): Logger | undefined {
-  const methods = [logger?.info, logger?.warn, logger?.error];
-  if (logger === undefined || methods.every((method) => typeof method === 'function')) return logger;
-  throw new TypeError('logger must have the methods info, warn and error, as console has');
-}
-
-export function checkListeners(on: StoreListeners): StoreListeners {
-  if (typeof on !== 'object' || on === null) throw new TypeError('on must be an object of event to listener');
-  unknownNames(on, EVENTS, 'event');
-  for (const [event, listener] of Object.entries(on)) {
-    if (typeof listener !== 'function') throw new TypeError(`on.${event} must be a function`);
-  }
-  return on;
 }

@@ -1,11 +1,11 @@
-/** Checks the option `resp` of `open`, and adds its defaults. */
+/** The option `resp` of `open`: its interface, and the rules between its parts. `table.ts` has their rows. */
 import { hostname } from 'node:os';
-import { limits } from '../limits.js';
-import { formatAddress, isLoopback, parseAddress } from '../net/address.js';
+import { isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
 import type { LinkPeer } from '../net/link.js';
-import type { TlsSource } from '../net/tls-files.js';
-import { directory, socketPath, text, unknownNames, whole } from '../option-checks.js';
-import { checkRespTls, type RespTlsOptions } from './tls.js';
+import { TlsSource } from '../net/tls-files.js';
+import type { Checked } from './rows.js';
+import type { RESP_OPTIONS } from './table.js';
+import type { RespTlsOptions } from './tls.js';
 
 /** Addresses for Redis clients: a port, a Unix domain socket, or both. */
 export interface RespOptions {
@@ -64,15 +64,16 @@ export interface RespOptions {
   maxInputBytes?: number | undefined;
 }
 
-/** Addresses for Redis clients with all defaults. */
-export interface CheckedRespOptions<Tls = TlsSource> {
+/** The parts of `resp` with their defaults, each checked by itself. */
+type RespValues = Checked<typeof RESP_OPTIONS>;
+
+/** The option `resp` with all defaults, and with what follows from its parts together. */
+export interface CheckedRespOptions<Tls = TlsSource> extends Omit<RespValues, 'tls'> {
   readonly tls: Tls | undefined;
+  /** `undefined` if there is only a Unix domain socket. */
   readonly tcp: { readonly port: number; readonly host: string } | undefined;
-  readonly path: string | undefined;
   readonly access: ReturnType<typeof checkAccess>;
   readonly discovery: Discovery;
-  readonly maxClients: number;
-  readonly maxInputBytes: number;
 }
 
 /** How Sentinel and cluster clients find the port. */
@@ -88,104 +89,61 @@ export interface Discovery {
   readonly isCluster: boolean;
 }
 
-const RESP_NAMES = [
-  ...(['port', 'host', 'path', 'tls', 'password', 'users', 'aclFile', 'protectedMode'] as const),
-  ...(['announceHost', 'announcePort', 'masterName', 'cluster', 'maxClients', 'maxInputBytes'] as const),
-] satisfies (keyof RespOptions)[];
+/** What the option `resp` depends on outside of itself. */
+interface Surroundings {
+  readonly self: LinkPeer;
+  /** Empty for a process alone. */
+  readonly peers: readonly LinkPeer[];
+  readonly insecure: boolean;
+}
 
-/** Matches `0.0.0.0` and `::`. */
-const ALL_ADDRESSES = /^[0.:]+$/;
-
-/** Returns `undefined` without the option. Throws a `TypeError` or `RangeError` for an invalid value. */
-export function checkResp(
-  { resp, insecure }: { readonly resp?: RespOptions; readonly insecure?: boolean | undefined },
-  self: LinkPeer,
-  peers: readonly LinkPeer[],
-): CheckedRespOptions | undefined {
-  if (resp === undefined) return undefined;
-  if (typeof resp !== 'object' || resp === null) throw new TypeError('resp must be an object');
-  unknownNames(resp, RESP_NAMES, 'option of resp');
-  const { port, host, path } = resp;
-  const { maxClients = limits.respConnectionsMax, maxInputBytes = limits.respInputBytesMax } = resp;
-  if (port === undefined && (path === undefined || host !== undefined))
+/** Checks that the parts of `resp` fit together, or throws a `TypeError`. `given` is the option without defaults. */
+export function checkResp(resp: RespValues, given: RespOptions, store: Surroundings): CheckedRespOptions {
+  const { port, host, path, tls } = resp;
+  if (port === undefined && (path === undefined || given.host !== undefined))
     throw new TypeError('resp needs a port or a path, and resp.host needs a port');
   const needsPort = (['tls', 'announceHost', 'announcePort', 'cluster'] as const).find((name) => resp[name]);
   if (port === undefined && needsPort !== undefined) throw new TypeError(`resp.${needsPort} needs a port`);
-  const tcp =
-    port === undefined
-      ? undefined
-      : { port: whole(port, 'resp.port', 0, 65_535), host: text(host ?? '127.0.0.1', 'resp.host') };
   return {
-    tcp,
-    tls: checkRespTls(resp.tls),
-    access: checkAccess(resp, insecure),
-    discovery: checkDiscovery(resp, self, peers),
-    path: path === undefined ? undefined : socketPath(path, 'resp.path'),
-    maxClients: whole(maxClients, 'resp.maxClients', 1, 2 ** 31 - 1),
-    maxInputBytes: whole(
-      maxInputBytes,
-      'resp.maxInputBytes',
-      limits.respInputBytesMin,
-      Number.MAX_SAFE_INTEGER,
-    ),
+    ...resp,
+    tcp: port === undefined ? undefined : { port, host },
+    tls: tls && new TlsSource({ ...tls, option: 'resp.tls', usages: ['serverAuth'], rules: {} }),
+    access: checkAccess(resp, store.insecure),
+    discovery: discoveryOf(resp, store),
   };
 }
 
-function checkDiscovery(resp: RespOptions, self: LinkPeer, peers: readonly LinkPeer[]): Discovery {
-  const { announceHost, announcePort, masterName = 'mymaster', cluster = false } = resp;
-  if (typeof cluster !== 'boolean') throw new TypeError('resp.cluster must be a boolean');
-  if (!/^[!-~]+$/.test(text(masterName, 'resp.masterName')))
-    throw new TypeError('resp.masterName must consist of ASCII characters other than spaces');
-  let host =
-    announceHost === undefined ? (resp.host ?? '127.0.0.1') : text(announceHost, 'resp.announceHost');
-  if (announceHost !== undefined) checkAnnouncedHost(host);
-  else if (ALL_ADDRESSES.test(host) && self.address !== '') host = parseAddress(self.address).host;
-  else if (ALL_ADDRESSES.test(host)) host = peers.length === 0 ? '' : hostname();
-  const isOneMachine = peers.every(({ address }) => isLoopback(parseAddress(address).host));
+function discoveryOf(resp: RespValues, store: Surroundings): Discovery {
+  const host = resp.announceHost ?? reachableHostOf(resp.host, store);
+  const isOneMachine = store.peers.every(({ address }) => isLoopback(parseAddress(address).host));
   return {
     host,
-    port: announcePort === undefined ? undefined : whole(announcePort, 'resp.announcePort', 1, 65_535),
+    port: resp.announcePort,
     isTls: resp.tls !== undefined,
-    isShared: announceHost !== undefined || isOneMachine || !isLoopback(host),
-    masterName,
-    isCluster: cluster,
+    isShared: resp.announceHost !== undefined || isOneMachine || !isLoopback(host),
+    masterName: resp.masterName,
+    isCluster: resp.cluster,
   };
 }
 
-function checkAnnouncedHost(host: string): void {
-  try {
-    if (!ALL_ADDRESSES.test(parseAddress(formatAddress({ host, port: 1 })).host)) return;
-  } catch {
-    // The error of the parser would name a port.
-  }
-  throw new TypeError('resp.announceHost must be a host name or the IP address of a machine, without a port');
+/** No client can connect to `0.0.0.0`. So a port that listens there is announced with the host that the peers use. */
+function reachableHostOf(host: string, { self, peers }: Surroundings): string {
+  if (!isAnyAddress(host)) return host;
+  if (self.address !== '') return parseAddress(self.address).host;
+  return peers.length === 0 ? '' : hostname();
 }
 
 /** Checks how the port for Redis clients is protected. `resp/acl/setup.ts` checks the rules of the users. */
-function checkAccess(resp: RespOptions, insecure = false) {
-  const { host = 'localhost', password, users, aclFile, tls } = resp;
+function checkAccess(resp: RespValues, insecure: boolean) {
+  const { host, password, users, aclFile, tls } = resp;
   const { protectedMode = !insecure && tls?.caFile === undefined } = resp;
-  if (typeof protectedMode !== 'boolean') throw new TypeError('resp.protectedMode must be a boolean');
-  if (users !== undefined) {
-    if (typeof users !== 'object' || users === null || Symbol.iterator in users)
-      throw new TypeError('resp.users must be an object of name to rules');
-    if (aclFile !== undefined) throw new TypeError('set either resp.users or resp.aclFile');
-    for (const [name, rules] of Object.entries(users)) text(rules, `resp.users.${name}`);
-  }
-  if (
-    protectedMode &&
-    !insecure &&
-    (password ?? users ?? aclFile ?? tls) === undefined &&
-    !isLoopback(host)
-  ) {
+  if (users !== undefined && aclFile !== undefined)
+    throw new TypeError('set either resp.users or resp.aclFile');
+  const isOpenToAll = (password ?? users ?? aclFile ?? tls) === undefined && !isLoopback(host);
+  if (isOpenToAll && protectedMode && !insecure) {
     const choices =
       'set resp.password (--resp-password-file), resp.aclFile (--acl-file) or insecure (--insecure)';
     throw new TypeError(`every process that reaches resp.host ${host} could use all data; ${choices}`);
   }
-  return {
-    password: password === undefined ? undefined : text(password, 'resp.password'),
-    users: users && { ...users },
-    aclFile: aclFile === undefined ? undefined : directory(aclFile, 'resp.aclFile'),
-    protectedMode,
-  };
+  return { password, users, aclFile, protectedMode };
 }

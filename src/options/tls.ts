@@ -1,8 +1,8 @@
 /** The TLS options of peers, of the port for Redis clients, and of clients. */
-import { isIP } from 'node:net';
-import { resolve } from 'node:path';
-import type { TlsRules } from '../net/tls.js';
 import { TlsSource, type Usage } from '../net/tls-files.js';
+import { checkGroup } from './rows.js';
+import { TLS_OPTIONS } from './table.js';
+import { pemFile } from './value-kinds.js';
 
 /** TLS on the port for Redis clients. The files are in PEM format. Changed files are loaded within 2 seconds. */
 export interface RespTlsOptions {
@@ -42,60 +42,24 @@ export interface ClientTlsOptions {
   serverName?: string | undefined;
 }
 
-type AnyTlsOptions = ClientTlsOptions & TlsRules;
-
-const FILES = ['certFile', 'keyFile', 'caFile'] as const;
-/** PEM, or PEM in Base64 as in a Secret of Kubernetes. */
-const CONTENT = /-----BEGIN|^LS0tLS1CRUdJT|\n/;
-
 /** Checks the option `tls` of a process that uses the port of the peers. Throws a `TypeError`. */
-export function checkPeerTls(tls: AnyTlsOptions | undefined, listens: boolean): TlsSource | undefined {
+export function checkPeerTls(tls: object | undefined, listens: boolean): TlsSource | undefined {
   if (tls === undefined) return undefined;
-  const files = checkFiles(tls, 'tls', FILES, ['peerName', 'optional']);
-  const { peerName = 'holdfast-peer', optional = false } = tls;
-  if (typeof optional !== 'boolean') throw new TypeError('tls.optional must be a boolean');
+  const { peerName, optional, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'data');
+  requireFiles(files, ['certFile', 'keyFile', 'caFile']);
   const usages: Usage[] = listens ? ['serverAuth', 'clientAuth'] : ['clientAuth'];
-  return new TlsSource({
-    ...files,
-    usages,
-    rules: { peerName: dnsName(peerName, 'tls.peerName'), optional },
-  });
+  return new TlsSource({ ...files, option: 'tls', usages, rules: { peerName, optional } });
 }
 
-/** Checks the option `resp.tls`. Throws a `TypeError`. */
-export function checkRespTls(tls: RespTlsOptions | undefined): TlsSource | undefined {
+/** Checks the option `tls` of a client. Throws a `TypeError`. */
+export function checkClientTls(tls: ClientTlsOptions | undefined): TlsSource | undefined {
   if (tls === undefined) return undefined;
-  const files = checkFiles(tls, 'resp.tls', ['certFile', 'keyFile'], []);
-  return new TlsSource({ ...files, usages: ['serverAuth'], rules: {} });
+  const { serverName, ...files } = checkGroup(TLS_OPTIONS, tls, 'tls', 'connect');
+  if ((files.certFile ?? files.keyFile) !== undefined) requireFiles(files, ['certFile', 'keyFile']);
+  return new TlsSource({ ...files, option: 'tls', usages: ['clientAuth'], rules: { serverName } });
 }
 
-/** Checks the TLS option of a client. Throws a `TypeError`. */
-export function checkClientTls(tls: ClientTlsOptions | undefined, option = 'tls'): TlsSource | undefined {
-  if (tls === undefined) return undefined;
-  const hasCertificate = (tls?.certFile ?? tls?.keyFile) !== undefined;
-  const files = checkFiles(tls, option, hasCertificate ? ['certFile', 'keyFile'] : [], ['serverName']);
-  const serverName = dnsName(tls.serverName, `${option}.serverName`);
-  return new TlsSource({ ...files, usages: ['clientAuth'], rules: { serverName } });
-}
-
-/** No error contains a value, because a caller may have passed a key instead of its path. */
-function checkFiles(tls: AnyTlsOptions, option: string, required: readonly string[], others: string[]) {
-  if (typeof tls !== 'object' || tls === null) throw new TypeError(`${option} must be an object`);
-  const known = [...FILES, ...others];
-  const unknown = Object.keys(tls).find((name) => !known.includes(name));
-  if (unknown !== undefined)
-    throw new TypeError(`unknown option of ${option} ${JSON.stringify(unknown)}; known: ${known.join(', ')}`);
-  const [certFile, keyFile, caFile] = FILES.map((name) => {
-    const path = tls[name];
-    if (path === undefined && !required.includes(name)) return undefined;
-    if (typeof path === 'string' && path !== '' && !CONTENT.test(path)) return resolve(path);
-    throw new TypeError(`${option}.${name} must be the path of a file`);
-  });
-  return { option, certFile, keyFile, caFile };
-}
-
-function dnsName(name: unknown, option: string): string | undefined {
-  if (name === undefined || (typeof name === 'string' && /^\w[\w.-]*$/.test(name) && !isIP(name)))
-    return name;
-  throw new TypeError(`${option} must be a DNS name`);
+/** The rows cannot require these files, because a client needs none of them and a peer needs all. */
+function requireFiles<Files>(files: Files, names: readonly (keyof Files & string)[]): void {
+  for (const name of names) pemFile.check(files[name], `tls.${name}`, 'data');
 }

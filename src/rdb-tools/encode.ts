@@ -1,6 +1,7 @@
 /** Converts keys to facts for the native writer. */
 
 import { isMap, isUint8Array } from 'node:util/types';
+import { whole } from '../option-checks.js';
 import type { RdbType } from '../rdb/filter.js';
 import { FACT, type FactWriter, KEY_FLAG } from './facts.js';
 import type { RdbCount, RdbGroup, RdbStream, RdbWritten, RdbWrittenField, RdbWrittenKey } from './shapes.js';
@@ -30,10 +31,10 @@ type Bytes = string | Uint8Array;
 export function writeHead(out: FactWriter, key: RdbWrittenKey): void {
   const { db = 0, expireAtMs, idleS, freq, type } = key;
   if (!Object.hasOwn(TYPE_BYTES, type)) throw new TypeError(`unknown type ${JSON.stringify(type)}`);
-  inRange('db', db, 0, DATABASE_MAX);
-  inRange('expireAtMs', expireAtMs ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+  whole(db, 'db', 0, DATABASE_MAX);
+  whole(expireAtMs ?? 0, 'expireAtMs', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   if (!isCount(idleS ?? 0)) throw new RangeError('idleS must be an integer from 0 on');
-  inRange('freq', freq ?? 0, 0, FREQ_MAX);
+  whole(freq ?? 0, 'freq', 0, FREQ_MAX);
   const flags =
     (expireAtMs === undefined ? 0 : KEY_FLAG.expiry) |
     (idleS === undefined ? 0 : KEY_FLAG.idle) |
@@ -113,7 +114,7 @@ function isIterable(value: object): value is Iterable<unknown> {
 }
 
 function writeField(out: FactWriter, { field, value, expireAtMs = 0 }: RdbWrittenField): void {
-  inRange('expireAtMs of a field', expireAtMs, 0, FIELD_EXPIRY_MAX);
+  whole(expireAtMs, 'expireAtMs of a field', 0, FIELD_EXPIRY_MAX);
   out.u8(FACT.expiringPair);
   out.i64(expireAtMs);
   out.bytes(bytesOf(field, 'field'));
@@ -184,9 +185,4 @@ function isCount(value: RdbCount): boolean {
   return typeof value === 'bigint'
     ? value >= 0n && value < 2n ** 64n - 1n
     : Number.isSafeInteger(value) && value >= 0;
-}
-
-function inRange(name: string, value: number, min: number, max: number): void {
-  if (!Number.isSafeInteger(value) || value < min || value > max)
-    throw new RangeError(`${name} must be an integer from ${min} to ${max}`);
 }

@@ -1,3 +1,4 @@
+import { whole } from '../option-checks.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
@@ -103,8 +104,7 @@ const BIGGEST_MAX = 10_000;
 export async function inspectRdb(source: RdbSource, options: InspectOptions = {}): Promise<Report> {
   checkOptions(options, ['biggest', 'slots', 'onProgress', 'signal']);
   const { biggest = BIGGEST_DEFAULT, slots = false, signal } = options;
-  if (!Number.isInteger(biggest) || biggest < 0 || biggest > BIGGEST_MAX)
-    throw new RangeError(`biggest must be an integer from 0 to ${BIGGEST_MAX}`);
+  whole(biggest, 'biggest', 0, BIGGEST_MAX);
   const path = pathOf(source);
   const toolOptions = { biggest, slots };
   if (path !== undefined) return runWatched(toolWork({ tool: 'inspect', path, toolOptions }), options);

@@ -1,4 +1,5 @@
 import { native } from '../native/addon.js';
+import { whole } from '../option-checks.js';
 import { asFailure } from '../rdb/corrupt.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
 import { type OpenSource, openFile, openSource, pathOf, type RdbSource } from '../rdb/source.js';
@@ -196,8 +197,7 @@ export function readRdb(
 export function readRdb(source: RdbSource, options: ReadOptions = {}): RdbReading<unknown> {
   checkOptions(options, OPTIONS);
   const { strings = false, valueBytesMax = VALUE_BYTES_MAX_DEFAULT, oversized = 'error' } = options;
-  if (!Number.isSafeInteger(valueBytesMax) || valueBytesMax < 1)
-    throw new RangeError('valueBytesMax must be an integer of at least 1');
+  whole(valueBytesMax, 'valueBytesMax', 1);
   if (!['error', 'omit', 'parts'].includes(oversized))
     throw new RangeError(`oversized must be 'error', 'omit' or 'parts', not ${JSON.stringify(oversized)}`);
   const bytesOf = strings ? (bytes: Buffer) => bytes.toString() : (bytes: Buffer) => Buffer.from(bytes);

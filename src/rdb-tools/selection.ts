@@ -1,5 +1,7 @@
 /** Options that select and rename keys, shared by several functions. */
+
 import { isUint8Array } from 'node:util/types';
+import { whole } from '../option-checks.js';
 import type { RdbType } from '../rdb/filter.js';
 
 /** All types, as `TYPE` returns them, and `module`. */
@@ -29,8 +31,7 @@ export function checkSelection({ match, types = [], db, prefix }: KeySelection):
   const unknown = types.find((type) => !RDB_TYPES.includes(type));
   if (unknown !== undefined)
     throw new RangeError(`unknown type ${JSON.stringify(unknown)}; known: ${RDB_TYPES.join(', ')}`);
-  if (db !== undefined && (!Number.isInteger(db) || db < 0 || db > DATABASE_MAX))
-    throw new RangeError(`db must be an integer from 0 to ${DATABASE_MAX}`);
+  if (db !== undefined) whole(db, 'db', 0, DATABASE_MAX);
   return {
     types: [...types],
     ...(match !== undefined && { pattern: bytesOf(match, 'match') }),

@@ -1,5 +1,6 @@
 /** Helpers of the tools: checks of options, and progress of tools that run on the calling thread. */
 
+import { trueOrFalse, unknownNames } from '../option-checks.js';
 import type { Listener } from './source.js';
 import type { Watched } from './watched.js';
 
@@ -23,16 +24,18 @@ const KINDS: Readonly<Record<string, 'boolean' | 'function' | 'string'>> = {
   dropFunctions: 'boolean',
   slots: 'boolean',
   stripTtl: 'boolean',
+  stale: 'boolean',
   strings: 'boolean',
 };
 
 /** Throws for unknown options and wrong types. */
 export function checkOptions(options: object, known: readonly string[]): void {
+  unknownNames(options, known);
   for (const [name, value] of Object.entries(options)) {
-    if (!known.includes(name))
-      throw new TypeError(`unknown option ${JSON.stringify(name)}; known: ${known.join(', ')}`);
     const kind = KINDS[name];
-    if (kind !== undefined && value !== undefined && typeof value !== kind)
+    if (kind === undefined || value === undefined) continue;
+    if (kind === 'boolean') trueOrFalse(value, name);
+    else if (typeof value !== kind)
       throw new TypeError(`${name} must be a ${kind}, not ${value === null ? 'null' : typeof value}`);
   }
 }

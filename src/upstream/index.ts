@@ -8,6 +8,7 @@ import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js'
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import { messageOf } from '../kinds.js';
+import { trueOrFalse, whole } from '../option-checks.js';
 import { type ClientTlsOptions, checkClientTls } from '../options/tls.js';
 import { parseRedisAddress, type RedisAddress, redisAt, redisLabel } from '../redis-client/redis-address.js';
 import type { UpstreamServices } from '../resp/commands/replicaof.js';
@@ -132,8 +133,7 @@ export class Upstream {
   takeOver(options: TakeOverOptions = {}): Promise<boolean> {
     checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });
     const { force = false, timeoutMs = TAKE_OVER_MS } = options;
-    if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > TAKE_OVER_MS_MAX)
-      throw new RangeError(`timeoutMs must be an integer from 1 to ${TAKE_OVER_MS_MAX}`);
+    whole(timeoutMs, 'timeoutMs', 1, TAKE_OVER_MS_MAX);
     return this.#takeOver(force, timeoutMs);
   }
 
@@ -274,7 +274,9 @@ function checkTypes<O extends object>(method: string, options: O, types: Record<
   checkNames(method, options, Object.keys(types));
   for (const [name, value] of Object.entries(options)) {
     const type = types[name as keyof O];
-    if (value !== undefined && typeof value !== type)
+    if (value === undefined) continue;
+    if (type === 'boolean') trueOrFalse(value, `option '${name}' of ${method}`);
+    else if (typeof value !== type)
       throw new TypeError(`option '${name}' of ${method} must have the type ${type}`);
   }
 }

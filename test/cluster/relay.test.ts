@@ -26,11 +26,11 @@ async function openRelay(peers: readonly LinkPeer[]): Promise<RelayNetwork> {
   const { port1, port2 } = new MessageChannel();
   const backlog = backlogBytes();
   const shards = [{ replica: keyspace.id }];
-  const setup = { peers, backlog, shards, timers: TIMERS } as unknown as WorkerSetup;
   const [self = expect.fail('no peers')] = peers;
+  const settings = { peers, listen: self.address, timers: TIMERS };
+  const setup = { settings, backlog, shards } as unknown as WorkerSetup;
   const sockets: SocketsSetup = {
     secret: undefined,
-    listen: self.address,
     lostData: false,
     relays: [{ port: port1, shards: [1] }],
   };

@@ -9,9 +9,8 @@ import { type Platform, processPlatform } from '../../src/cluster/worker/platfor
 import { RelayNetwork } from '../../src/cluster/worker/relay.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { native } from '../../src/native/addon.js';
-import { checkLimits } from '../../src/native/collection-limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
-import { TIMERS } from '../../src/raft/limits.js';
+import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 
 const WAIT = { timeout: 10_000 };
 
@@ -20,28 +19,24 @@ function createWorker(platform: Platform = processPlatform) {
   const replica = native.replicaCreate();
   const { port1, port2 } = new MessageChannel();
   const self = { name: 'a', address: '127.0.0.1:1' };
-  const [timers, limits] = [TIMERS, checkLimits(undefined)];
   const backlog = backlogBytes();
   const setup: WorkerSetup = {
-    self,
+    settings: workerSettingsOf(
+      checkOpenOptions({
+        name: self.name,
+        peers: { a: self.address },
+        rollbackWindowMs: 0,
+        snapshotLogBytes: 1e9,
+      }),
+    ),
     runId: 'run',
-    role: 'member',
-    peers: [self],
-    timers,
-    givenTimers: {},
-    limits,
-    shardCount: 1,
-    timeoutMs: 10_000,
-    rollbackWindowMs: 0,
     shards: [{ shard: 0, replica, disk: undefined }],
     freshness: new Float64Array(1),
     backlog,
-    dir: undefined,
-    fsync: 'always',
-    snapshotLogBytes: 1e9,
     sockets: undefined,
     relay: undefined,
   };
+  const { timers, limits } = setup.settings;
   const post = (message: FromWorker): void => {
     if (message.type === 'outcomes') client.outcomes(message.outcomes, message.base);
   };

@@ -12,7 +12,7 @@ describe('options', () => {
   const peers = { a: '127.0.0.1:7600', b: '127.0.0.1:7601', c: '127.0.0.1:7602' };
 
   test.each<[string, unknown, RegExp]>([
-    ['an unknown option', { name: 'a', peers, shard: 3 }, /unknown option "shard"/],
+    ['an unknown option', { name: 'a', peers, shard: 3 }, /unknown option 'shard'/],
     ['a list of peers without the own name', { name: 'd', peers }, /"d" is not among the peers/],
     ['no own name', { peers }, /peers needs name; .* a, b, c$/],
     [
@@ -31,7 +31,7 @@ describe('options', () => {
     ['fsync without a directory', { name: 'a', peers, fsync: 'always' }, /fsync needs dir/],
     ['an empty secret', { name: 'a', peers, secret: '' }, /secret must be a non-empty string/],
     ['a text for a number', { name: 'a', peers, timeoutMs: '5' }, /timeoutMs must be a number/],
-    ['an unknown timer', { name: 'a', peers, timers: { heartbeat: 5 } }, /unknown timer "heartbeat"/],
+    ['an unknown timer', { name: 'a', peers, timers: { heartbeat: 5 } }, /unknown timer 'heartbeat'/],
     [
       'a promise shorter than three heartbeats',
       { name: 'a', peers, timers: { leaseMs: 10 } },
@@ -44,7 +44,7 @@ describe('options', () => {
     ],
     ['clocks that drift by half', { name: 'a', peers, timers: { drift: 0.9 } }, /timers.drift must be below/],
     ['a listener that is none', { on: { leader: true } }, /on.leader must be a function/],
-    ['a listener of nothing', { on: { leaders: () => {} } }, /unknown event "leaders"/],
+    ['a listener of nothing', { on: { leaders: () => {} } }, /unknown event 'leaders'/],
     ['options that are none', null, /options must be an object/],
   ])('refuse %s', async (_name, options, message) => {
     await expect(open(options as never)).rejects.toThrow(message);
@@ -213,7 +213,7 @@ describe('misuse of an open store', () => {
   test('throws at once, and names what is wrong', async () => {
     await using store = await open();
     const wrong = store as unknown as Record<string, (...args: unknown[]) => unknown>;
-    expect(() => wrong.on?.('nope', () => {})).toThrow(/unknown event "nope"/);
+    expect(() => wrong.on?.('nope', () => {})).toThrow(/unknown event 'nope'/);
     expect(() => wrong.load?.(5)).toThrow(/path must be/);
     expect(() => wrong.load?.('file', { progress: 1 })).toThrow(/'progress'/);
     expect(() => store.transfer(7)).toThrow(/no shard 7/);

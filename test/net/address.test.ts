@@ -17,6 +17,7 @@ describe('addresses', () => {
   it.each([
     ['', 'the port is missing'],
     ['localhost', 'the port is missing'],
+    ['7600', 'write host:port, such as 127.0.0.1:7600'],
     [':7600', 'the host is missing'],
     ['localhost:', 'the port is not'],
     ['localhost:65536', 'the port is not'],

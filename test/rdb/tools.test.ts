@@ -531,7 +531,7 @@ describe('options', () => {
   test('that are unknown are refused', async () => {
     const bytes = smallFile();
     const misspelled = { slot: true } as object;
-    await expect(inspectRdb(bytes, misspelled)).rejects.toThrow('unknown option "slot"');
+    await expect(inspectRdb(bytes, misspelled)).rejects.toThrow("unknown option 'slot'");
     await expect(checkRdb(bytes, misspelled)).rejects.toThrow(TypeError);
     await expect(all(diffRdb(bytes, bytes, misspelled))).rejects.toThrow(TypeError);
     await expect(all(rdbJson(bytes, misspelled))).rejects.toThrow(TypeError);

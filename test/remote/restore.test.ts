@@ -213,7 +213,7 @@ describe('a restore that ends early', () => {
 
   it.each<[object, ErrorConstructor, string]>([
     [{ onConflict: 'merge' }, TypeError, 'onConflict must be one of'],
-    [{ onconflict: 'skip' }, TypeError, 'unknown option "onconflict"'],
+    [{ onconflict: 'skip' }, TypeError, "unknown option 'onconflict'"],
     [{ match: null }, TypeError, 'match must be'],
     [{ prefix: 5 }, TypeError, 'prefix must be'],
     [{ types: ['hsah'] }, RangeError, 'unknown type "hsah"'],
@@ -223,7 +223,7 @@ describe('a restore that ends early', () => {
     [{ timeoutMs: -1 }, RangeError, 'timeoutMs must be'],
     [{ retryMs: Number.NaN }, RangeError, 'retryMs must be a number from 0 to 600000'],
     [{ secret: 5 }, TypeError, 'secret must be'],
-    [{ version: 10 }, TypeError, 'unknown option "version"'],
+    [{ version: 10 }, TypeError, "unknown option 'version'"],
   ])('refuses %o', async (options, kind, message) => {
     for (const to of [cluster.address('a'), 'redis://127.0.0.1:1']) {
       const refusal = await restoreRdb(sample.path, to, options).catch((error: unknown) => error);

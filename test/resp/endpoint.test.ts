@@ -301,7 +301,7 @@ describe('opening and closing', () => {
 
   test('options are checked', async () => {
     // @ts-expect-error an option that does not exist
-    await expect(open({ resp: { port: 1, ssl: true } })).rejects.toThrow('unknown option of resp "ssl"');
+    await expect(open({ resp: { port: 1, ssl: true } })).rejects.toThrow("unknown option 'ssl' of resp");
     await expect(open({ resp: {} })).rejects.toThrow('resp needs a port or a path');
     await expect(open({ resp: { path: '/a', host: '::1' } })).rejects.toThrow('resp.host needs a port');
     await expect(open({ resp: { port: 65_536 } })).rejects.toThrow(RangeError);

@@ -6,7 +6,6 @@ import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
-import { TIMERS } from '../../dist/raft/limits.js';
 import { start } from '../cli/run-cli.js';
 import { TcpProxy } from '../net/tcp-proxy.js';
 import { Authority, LOCAL_NAMES, pemOf } from '../support/certificates.js';
@@ -222,7 +221,7 @@ describe('the announced address', () => {
 
   const discoveryOf = (resp: RespOptions) => {
     const peers = { a: '10.0.0.1:7600', b: '10.0.0.2:7600' };
-    return checkOpenOptions({ name: 'a', peers, insecure: true, resp }, TIMERS).resp?.discovery;
+    return checkOpenOptions({ name: 'a', peers, insecure: true, resp }).resp?.discovery;
   };
 
   test('is never a wildcard, or the loopback address of another machine', () => {

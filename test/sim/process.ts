@@ -5,9 +5,9 @@ import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { HoldfastError } from '../../src/errors.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
-import { checkLimits } from '../../src/native/collection-limits.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
+import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
@@ -195,26 +195,26 @@ export class Process {
     const { swarm } = this.#world;
     const self = { name: this.#peer.name, address: `${this.#peer.name}:1` };
     return {
-      self,
+      settings: {
+        ...workerSettingsOf(checkOpenOptions({})),
+        self,
+        role: this.#peer.role,
+        peers: [],
+        timers: swarm.timers,
+        shards: swarm.shards,
+        timeoutMs: TIMEOUT_MS,
+        dir: this.#peer.disk.dir,
+        snapshotLogBytes: swarm.snapshotLogBytes,
+        failFast: swarm.failFast ?? false,
+        rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
+      },
       runId: this.#peer.runId,
-      role: this.#peer.role,
-      peers: [],
-      timers: swarm.timers,
-      givenTimers: {},
-      limits: checkLimits(undefined),
-      shardCount: swarm.shards,
       shards: this.replicas.map(({ id }, shard) => ({
         shard,
         replica: id,
         disk: this.#disk.connect(this.#peer.disk.log(shard)),
       })),
-      timeoutMs: TIMEOUT_MS,
       freshness: this.freshness,
-      fsync: 'always',
-      dir: this.#peer.disk.dir,
-      snapshotLogBytes: swarm.snapshotLogBytes,
-      failFast: swarm.failFast,
-      rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       backlog: backlogBytes(),
       sockets: undefined,
       relay: undefined,

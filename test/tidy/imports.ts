@@ -8,7 +8,7 @@ import type { SourceFile } from './tree.js';
  */
 const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
-  ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram'],
+  ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram', 'digest'],
   ['option-checks'],
   ['native', 'shortage', 'private-files'],
   ['resp-codec'],

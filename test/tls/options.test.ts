@@ -8,7 +8,6 @@ import { Redis } from 'ioredis';
 import { describe, expect, it } from 'vitest';
 import { checkOpenOptions } from '../../dist/options/open.js';
 import { checkPeerTls } from '../../dist/options/tls.js';
-import { TIMERS } from '../../dist/raft/limits.js';
 import { Authority, DAY_MS, LOCAL_NAMES, pemOf } from '../support/certificates.js';
 import { authorities, WITHIN } from './support.js';
 
@@ -17,7 +16,7 @@ const tls = authority.issue();
 const pem = pemOf(tls);
 const keyLine = pem.key.split('\n')[2] ?? '';
 const peers = { main: '127.0.0.1:0' };
-const checking = (options: object) => () => checkOpenOptions(options, TIMERS);
+const checking = (options: object) => () => checkOpenOptions(options);
 
 function fileWith(text: string): string {
   const path = join(dir, 'written');
@@ -44,10 +43,10 @@ describe('open', WITHIN, () => {
     ['for Redis clients, set resp.tls', { tls, resp: { port: 0 } }],
     ['tls.caFile must be the path', { peers, tls: { ...tls, caFile: undefined } }],
     ['tls.keyFile must be the path', { peers, tls: { ...tls, keyFile: pem.key } }],
-    ['unknown option of tls "key"', { peers, tls: { ...tls, key: pem.key } }],
+    ["unknown option 'key' of tls", { peers, tls: { ...tls, key: pem.key } }],
     ['tls.peerName must be a DNS name', { peers, tls: { ...tls, peerName: '.example.com' } }],
     ['tls.optional needs secret', { peers, tls: { ...tls, optional: true } }],
-    ['insecure must be a boolean', { peers, insecure: 'false' }],
+    ['insecure must be true or false', { peers, insecure: 'false' }],
     ['resp.tls needs a port', { resp: { path: 'socket', tls } }],
     ['tls.keyFile must be the path', { connect: 'localhost:1', tls: { certFile: tls.certFile } }],
     ['need a rediss:// address', { redis: 'redis://localhost:1', tls }],

@@ -6,12 +6,12 @@ import { examples, type Finish } from '../help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
 
-const FILE = 'RDB file; - for stdin';
+const FILE = 'path of an RDB file, or - for stdin';
 const BIGGEST_MAX = 10_000;
 const TIMEOUT_MS_MAX = 600_000;
 const DATABASE_MAX = 2 ** 31 - 1;
 const PREFIX_MEANS =
-  "put this before the name of every key (keys that begin with a text are chosen by --match 'text*')";
+  "text to put before the name of every key; to select keys by their prefix, use --match 'text*'";
 const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream', 'module'];
 const VERSIONS = [9, 10, 11, 12];
 
@@ -20,8 +20,8 @@ function inspect(finish: Finish): Command {
   return new Command('inspect')
     .description('count the keys of an RDB file by type and encoding, and verify its structure and checksum')
     .argument('<file>', FILE)
-    .option('--biggest <n>', 'how many of the biggest keys are named', wholeNumber(0, BIGGEST_MAX), 10)
-    .option('--slots', 'count keys by slot, as a cluster would spread them')
+    .option('--biggest <n>', 'number of the biggest keys to list', wholeNumber(0, BIGGEST_MAX), 10)
+    .option('--slots', 'also count the keys in each hash slot, to show how a cluster would distribute them')
     .option('--json', 'print the counts as JSON')
     .addHelpText('after', examples('holdfast rdb inspect dump.rdb --biggest 50 --slots'))
     .action(async (file: string, options: { biggest: number; slots?: true; json?: true }) => {
@@ -32,7 +32,7 @@ function inspect(finish: Finish): Command {
 
 function check(finish: Finish): Command {
   return new Command('check')
-    .description('verify everything in an RDB file; exit 1 if it is damaged, and say where')
+    .description('verify all values of an RDB file; if it is damaged, print the offset and exit with 1')
     .argument('<file>', FILE)
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -49,7 +49,10 @@ function json(finish: Finish): Command {
   return new Command('json')
     .description('print the keys and values of an RDB file as JSON')
     .argument('<file>', FILE)
-    .option('--canonical', 'one form for equal data: keys, fields and members in the order of their bytes')
+    .option(
+      '--canonical',
+      'sort keys, fields and members by their bytes, so that equal data has equal output',
+    )
     .addHelpText(
       'after',
       examples('holdfast rdb json dump.rdb', 'holdfast rdb json --canonical dump.rdb | sha256sum'),
@@ -63,7 +66,7 @@ function json(finish: Finish): Command {
 function diff(finish: Finish): Command {
   return new Command('diff')
     .description(
-      'print the keys and libraries of functions that differ between two RDB files; exit 1 if there are any',
+      'print the keys and libraries of functions that differ between two RDB files; exit with 1 if there are any',
     )
     .argument('<before>', FILE)
     .argument('<after>', FILE)
@@ -77,21 +80,31 @@ function diff(finish: Finish): Command {
 
 function convert(finish: Finish): Command {
   return new Command('convert')
-    .description('write another RDB file: for other servers, with some of the keys, under other names')
+    .description('copy an RDB file, and change its version, select keys or rename them')
     .argument('<in>', FILE)
-    .argument('<out>', 'file to write, replaced when the new one is complete; - for stdout')
+    .argument(
+      '<out>',
+      'file to write, or - for stdout; an existing file is replaced when the new one is complete',
+    )
     .addOption(
-      new Option('--rdb-version <n>', 'version to write: 9 for Redis 5, 10 for 7.0, 11 for 7.2, 12 for 7.4')
+      new Option(
+        '--rdb-version <n>',
+        'RDB version to write: 9 for Redis 5, 10 for 7.0, 11 for 7.2, 12 for 7.4',
+      )
         .argParser(oneOf(VERSIONS))
         .default(10),
     )
-    .option('--match <glob>', 'only keys whose names match the pattern')
-    .option('--type <type>', `only keys of this type, one of ${TYPES.join(', ')}; may be repeated`, addType)
-    .option('--db <n>', 'only keys of this database', wholeNumber(0, DATABASE_MAX))
+    .option('--match <glob>', 'include only the keys that match this pattern, as in KEYS (default: all)')
+    .option(
+      '--type <type>',
+      `include only the keys of this type, one of ${TYPES.join(', ')}; may be repeated`,
+      addType,
+    )
+    .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
     .option('--prefix <text>', PREFIX_MEANS)
-    .option('--strip-ttl', 'leave out when keys and fields of hashes expire')
-    .option('--drop-functions', 'leave out libraries of functions, which version 9 cannot hold')
-    .option('--json', 'print what was done as JSON')
+    .option('--strip-ttl', 'remove the expiry times of keys and of hash fields')
+    .option('--drop-functions', 'omit the libraries of functions, which RDB version 9 cannot store')
+    .option('--json', 'print the summary as JSON')
     .addHelpText(
       'after',
       examples(
@@ -113,9 +126,13 @@ function restore(finish: Finish): Command {
     .description('restore the keys of an RDB file into a running store, or into Redis')
     .argument('<file>', 'RDB file')
     .requiredOption('--to <host:port,...>', ELSEWHERE, serverAddresses)
-    .option('--match <glob>', 'only keys whose names match the pattern')
-    .option('--type <type>', `only keys of this type, one of ${TYPES.join(', ')}; may be repeated`, addType)
-    .option('--db <n>', 'only keys of this database', wholeNumber(0, DATABASE_MAX))
+    .option('--match <glob>', 'include only the keys that match this pattern, as in KEYS (default: all)')
+    .option(
+      '--type <type>',
+      `include only the keys of this type, one of ${TYPES.join(', ')}; may be repeated`,
+      addType,
+    )
+    .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
     .option('--prefix <text>', PREFIX_MEANS)
     .addOption(
       new Option('--on-conflict <mode>', 'what happens to a key that is there already')
@@ -192,10 +209,10 @@ function addType(text: string, types: readonly string[] = []): readonly string[]
 /** Defines `holdfast rdb` and its subcommands. */
 export function rdb(finish: Finish): Command {
   const command = new Command('rdb')
-    .description('look into RDB files, compare, convert and restore them, and take backups')
+    .description('inspect, compare, convert and restore RDB files, and take backups')
     .addHelpText(
       'after',
-      `${examples('holdfast rdb inspect dump.rdb')}\n\nExit code 2 also tells that a file cannot be used.`,
+      `${examples('holdfast rdb inspect dump.rdb')}\n\nExit code 2 can also mean that a file cannot be used.`,
     );
   for (const make of [inspect, check, json, diff, convert, restore, backup]) command.addCommand(make(finish));
   return command;

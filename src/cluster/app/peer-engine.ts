@@ -74,9 +74,7 @@ export class PeerEngine implements Engine {
       this.#deliver('quorum', { lost: isLost, missing: this.#missing }),
     );
     this.#peer = new Peer({
-      ...options,
-      shardCount: options.shards,
-      hasRespWorker: options.resp !== undefined,
+      options,
       lostData: attempt.lost !== undefined,
       snapshot: (path, form) => saveFile(this.keyspaces, path, form),
       onEvent: (event) => this.#emit(event),

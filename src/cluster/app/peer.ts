@@ -15,9 +15,9 @@ import { limits } from '../../limits.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
 import type { DiskNotice } from '../../log/disk-protocol.js';
 import { DiskThread } from '../../log/disk-thread.js';
-import { type Argument, type NativeMemoryLimit, native } from '../../native/addon.js';
+import { type Argument, native } from '../../native/addon.js';
 import { backlogBytes } from '../../net/backlog.js';
-import type { TlsSource } from '../../net/tls-files.js';
+import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
@@ -42,35 +42,11 @@ import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 /** How long a worker may take to stop. */
 const STOP_MS = 5_000;
 
-/** Options of a {@link Peer}. */
-export interface PeerOptions
-  extends Pick<
-    WorkerSetup,
-    | 'self'
-    | 'role'
-    | 'peers'
-    | 'shardCount'
-    | 'timers'
-    | 'givenTimers'
-    | 'limits'
-    | 'timeoutMs'
-    | 'failFast'
-    | 'dir'
-    | 'fsync'
-    | 'snapshotLogBytes'
-    | 'rollbackWindowMs'
-    | 'replaceAfterMs'
-  > {
-  /** How long `close()` may take to pass the vote on. */
-  readonly closeTimeoutMs: number;
-  readonly secret: string | undefined;
-  readonly tls: TlsSource | undefined;
-  readonly memoryLimit: NativeMemoryLimit | undefined;
-  readonly listen: string | undefined;
+/** The options of the store, and what a {@link Peer} needs beyond them. */
+export interface PeerDeps {
+  readonly options: CheckedOptions;
   /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
   readonly lostData: boolean;
-  /** Whether a worker for Redis clients needs ports to the shards. */
-  readonly hasRespWorker: boolean;
   /** Writes all shards of this peer as one file. */
   readonly snapshot: Snapshot;
   /** Reports an event to the application. Must not throw. */
@@ -97,7 +73,8 @@ export class Peer {
   /** The shared memory in which the shard workers and the disk thread record durations. */
   readonly timings: readonly ShardTimings[];
   readonly syncDurations = newDurations();
-  readonly #options: PeerOptions;
+  readonly #options: CheckedOptions;
+  readonly #deps: PeerDeps;
   readonly #workers: Worker[] = [];
   readonly #freshness: Float64Array;
   readonly #backlog: Int32Array;
@@ -124,10 +101,12 @@ export class Peer {
   /** Set when the threads are stopped: the error for further queries. */
   #ended: HoldfastError | undefined;
 
-  constructor(options: PeerOptions) {
-    const { shardCount } = options;
+  constructor(deps: PeerDeps) {
+    const { options } = deps;
+    const shardCount = options.shards;
     const shards = Array.from({ length: shardCount }, (_, shard) => shard);
     this.#options = options;
+    this.#deps = deps;
     this.#freshness = new Float64Array(new SharedArrayBuffer(8 * shardCount));
     this.timings = shards.map(newTimings);
     this.#backlog = backlogBytes();
@@ -148,7 +127,7 @@ export class Peer {
     this.#data = new DataService({
       clients: this.clients,
       temporary: options.dir ?? tmpdir(),
-      snapshot: options.snapshot,
+      snapshot: deps.snapshot,
       staleness: () => this.staleness(),
       post: (message) => this.#workers[0]?.postMessage(message satisfies ToWorker),
     });
@@ -157,7 +136,7 @@ export class Peer {
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
   async start(): Promise<void> {
     if (!this.#lockDirectory()) return this.#ready.promise;
-    const workers = Math.min(this.#options.shardCount, availableParallelism());
+    const workers = Math.min(this.#options.shards, availableParallelism());
     if (this.#options.dir !== undefined) {
       const onError = ({ code, message }: HoldfastError) => this.#fault({ code, message });
       const onFull = (notice: DiskNotice) => this.#event({ event: 'disk', ...notice });
@@ -183,8 +162,7 @@ export class Peer {
           : {
               secret: this.#options.secret,
               tls: this.#options.tls?.current,
-              listen: this.#options.listen,
-              lostData: this.#options.lostData,
+              lostData: this.#deps.lostData,
               relays: relays.map(({ port1 }, n) => ({ port: port1, shards: this.#shardsOf(n + 1, workers) })),
             };
       this.#startWorker(i, workers, sockets, relays[i - 1]?.port2);
@@ -224,7 +202,7 @@ export class Peer {
 
   /** Whether this peer has caught up in at least one shard. */
   get hasData(): boolean {
-    return this.#notReady.size < this.#options.shardCount;
+    return this.#notReady.size < this.#options.shards;
   }
 
   /** Returns why local reads are refused now. */
@@ -235,9 +213,8 @@ export class Peer {
   /** Returns why leased reads of this key are refused now. */
   notLeased(key: Argument | undefined): HoldfastError {
     if (this.#failure !== undefined) return this.#failure;
-    const { shardCount } = this.#options;
     const slot = key === undefined ? 0 : native.slotOf(typeof key === 'object' ? key : String(key));
-    const leader = this.nameOf(this.#leaders[shardOfSlot(slot, shardCount)] ?? 0);
+    const leader = this.nameOf(this.#leaders[shardOfSlot(slot, this.#options.shards)] ?? 0);
     const where = leader === undefined ? 'its shard has no leader' : `${leader} leads its shard`;
     return new HoldfastError('NOT_LEASED', `this peer holds no lease for the key: ${where}`);
   }
@@ -307,7 +284,7 @@ export class Peer {
     await this.#data.close();
     if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
     const unsafe = await this.#leave();
-    if (unsafe !== undefined) this.#options.onUnsafeClose(unsafe);
+    if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
     this.#ended = error;
     this.#refuse(error);
     this.#disk?.stopWaiting();
@@ -341,46 +318,19 @@ export class Peer {
     sockets: SocketsSetup | undefined,
     relay: WorkerSetup['relay'],
   ): void {
-    const {
-      self,
-      role,
-      peers,
-      shardCount,
-      timers,
-      givenTimers,
-      limits,
-      timeoutMs,
-      dir,
-      fsync,
-      snapshotLogBytes,
-    } = this.#options;
     const shards = this.#shardsOf(i, workers).map((shard) => {
       return { shard, replica: this.replicas[shard] ?? 0, disk: this.#disk?.connect() };
     });
-    const [freshness, backlog] = [this.#freshness, this.#backlog];
     const setup: WorkerSetup = {
-      self,
-      role,
-      peers,
-      shardCount,
-      timers,
-      givenTimers,
-      limits,
-      timeoutMs,
-      dir,
-      fsync,
-      snapshotLogBytes,
+      settings: workerSettingsOf(this.#options),
+      runId: this.#runId,
       shards,
-      freshness,
-      backlog,
+      freshness: this.#freshness,
+      backlog: this.#backlog,
+      timings: this.timings,
       sockets,
       relay,
-      timings: this.timings,
-      runId: this.#runId,
-      failFast: this.#options.failFast,
-      replaceAfterMs: this.#options.replaceAfterMs,
       respPort: this.#openRespPort(),
-      rollbackWindowMs: this.#options.rollbackWindowMs,
     };
     const ports = [
       ...[relay, setup.respPort],
@@ -389,7 +339,7 @@ export class Peer {
     ];
     const transferList: Transferable[] = ports.filter((port) => port !== undefined);
     const worker = new Worker(new URL('../worker/worker.js', import.meta.url), {
-      name: `holdfast-${self.name}-${i}`,
+      name: `holdfast-${this.#options.self.name}-${i}`,
       workerData: setup,
       transferList,
       // Flags and preloaded modules of the application do not apply to this thread.
@@ -407,7 +357,7 @@ export class Peer {
 
   /** Adds one end of a channel to {@link shardPorts}, and returns the other. */
   #openRespPort(): MessagePort | undefined {
-    if (!this.#options.hasRespWorker) return undefined;
+    if (this.#options.resp === undefined) return undefined;
     const { port1, port2 } = new MessageChannel();
     this.shardPorts.push(port1);
     return port2;
@@ -481,7 +431,7 @@ export class Peer {
   /** Events during `close()` are not reported. */
   #event(event: HostEvent): void {
     if (event.event === 'leader') this.#leaders[event.shard] = event.leader;
-    if (this.#ended === undefined) this.#options.onEvent(event);
+    if (this.#ended === undefined) this.#deps.onEvent(event);
   }
 
   /** The worker with the sockets sends this first. The other workers then open their shards. */
@@ -501,7 +451,7 @@ export class Peer {
     }
     for (const worker of this.#workers) worker.postMessage({ type: 'fault', failure } satisfies ToWorker);
     this.#refuse(this.#failure);
-    this.#options.onFault(this.#failure);
+    this.#deps.onFault(this.#failure);
   }
 
   #refuse(error: HoldfastError): void {

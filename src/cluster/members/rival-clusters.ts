@@ -3,10 +3,11 @@
  * one cluster has taken the place of the other, both could acknowledge writes for the same application. So the process of
  * the wrong one must also stop.
  */
+
+import { digestOf } from '../../digest.js';
 import { HoldfastError } from '../../errors.js';
 import { type Hello, zeroId } from '../../net/handshake.js';
 import type { LinkPeer } from '../../net/link.js';
-import { digestOf } from '../../options/open.js';
 
 /** Returns what a hello contains for each member of its cluster. */
 export function memberDigest({ name, address }: LinkPeer): string {

@@ -69,13 +69,14 @@ interface Recovered {
  */
 export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { setup, shard, founding, platform, post, fault, guard } = deps;
+  const { settings } = setup;
   const { clock } = platform;
-  const dir = setup.dir === undefined ? undefined : shardDirectory(setup.dir, shard);
+  const dir = settings.dir === undefined ? undefined : shardDirectory(settings.dir, shard);
   const recovered = await recover(deps, dir);
   const { log, mark, entries } = recovered;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
-  const isWitness = setup.role === 'witness';
+  const isWitness = settings.role === 'witness';
   const machine = isWitness ? platform.witness(deps.replica) : platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
@@ -100,7 +101,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     clock,
     fault,
     guard,
-    logBytesMax: setup.snapshotLogBytes,
+    logBytesMax: settings.snapshotLogBytes,
     isOutdated: (mark) => versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
@@ -139,9 +140,9 @@ function newRaft(
     hardState,
     snapshot: mark,
     entries,
-    isWitness: setup.role === 'witness',
+    isWitness: setup.settings.role === 'witness',
     restarted: deps.restarted,
-    unsynced: setup.fsync === 'everysec',
+    unsynced: setup.settings.fsync === 'everysec',
     incomplete: deps.incomplete,
   };
   const raft = new TimedRaft(options, platform.raft.rules, setup.timings?.[shard]?.commit);
@@ -163,9 +164,9 @@ function newHost(
     post,
     guard,
     alarm,
-    failFast: setup.failFast ?? false,
+    failFast: setup.settings.failFast,
     freshness: setup.freshness,
-    timeoutMs: setup.timeoutMs,
+    timeoutMs: setup.settings.timeoutMs,
   });
 }
 
@@ -176,11 +177,12 @@ function newChanges(
 ): Pick<OpenedShard, 'members' | 'versions'> {
   const { shard, network, setup } = deps;
   const { clock, versions } = deps.platform;
-  const { replaceAfterMs, rollbackWindowMs } = setup;
-  const self = { ...setup.self, id: deps.self, role: setup.role, runId: setup.runId };
+  const { settings } = setup;
+  const { replaceAfterMs, rollbackWindowMs } = settings;
+  const self = { ...settings.self, id: deps.self, role: settings.role, runId: setup.runId };
   const shared = { self, shard, host, clock, network };
   return {
-    members: new MemberChanges({ ...shared, replaceAfterMs, peers: setup.peers }),
+    members: new MemberChanges({ ...shared, replaceAfterMs, peers: settings.peers }),
     versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
 }

@@ -99,11 +99,11 @@ export class Sockets implements Network {
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
   ) {
-    this.#self = memberOf(self, setup.role);
-    this.known = new KnownMembers(this.#self, setup.peers, members);
+    this.#self = memberOf(self, setup.settings.role);
+    this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#membership = membership;
     this.service = new MemberService({
-      shardCount: setup.shardCount,
+      shardCount: setup.settings.shards,
       network: this,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
@@ -122,7 +122,7 @@ export class Sockets implements Network {
       port.on('message', (message: FromRelay) => this.#fromRelay(port, message));
     }
     const isAlone =
-      sockets.listen === undefined && this.known.targets().every(({ address }) => address === '');
+      setup.settings.listen === undefined && this.known.targets().every(({ address }) => address === '');
     this.#link = isAlone ? undefined : this.#newLink(setup, sockets);
   }
 
@@ -320,11 +320,11 @@ export class Sockets implements Network {
     return new Link({
       peers: this.known.targets(),
       backlog: setup.backlog,
-      listen: sockets.listen,
+      listen: setup.settings.listen,
       tls: sockets.tls,
       ...(sockets.secret === undefined ? {} : { secret: sockets.secret }),
       limits: {
-        linkStallMs: Math.max(limits.linkStallMs, 3 * setup.timers.heartbeatMs),
+        linkStallMs: Math.max(limits.linkStallMs, 3 * setup.settings.timers.heartbeatMs),
         ...(sockets.relays.length > 0 && { linkHeartbeatGatherMs: limits.linkHeartbeatGatherThreadsMs }),
       },
       random: Math.random,
@@ -375,12 +375,12 @@ export class Sockets implements Network {
   }
 
   /** Replies to the command-line tool. */
-  #reply(request: unknown, { shardCount }: WorkerSetup): unknown {
+  #reply(request: unknown, { settings }: WorkerSetup): unknown {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
     const shards = this.statuses().sort((a, b) => a.shard - b.shard);
     const { name, isWitness } = this.#self;
-    return { name, isWitness, peers: this.#infos(), shardCount, shards };
+    return { name, isWitness, peers: this.#infos(), shardCount: settings.shards, shards };
   }
 
   #receive(from: MemberId, frame: Frame): void {

@@ -43,19 +43,19 @@ export function recoverSurvivor({
   const { founding } = membership;
   const previous = network.members;
   const shards = network.statuses();
-  if (setup.role !== 'member')
+  if (setup.settings.role !== 'member')
     throw new HoldfastError(
       'ERR',
-      `${self.name} is a ${setup.role} and cannot lead. Recover a member instead`,
+      `${self.name} is a ${setup.settings.role} and cannot lead. Recover a member instead`,
     );
   if (founding === undefined || previous === undefined || shards.some(({ ready }) => !ready)) {
     const step =
       identity === undefined
         ? 'Recover a peer that is open'
-        : `Stop it, and run \`holdfast recover ${setup.dir}\``;
+        : `Stop it, and run \`holdfast recover ${setup.settings.dir}\``;
     throw new HoldfastError('ERR', `${self.name} has not caught up since its start. ${step}`);
   }
-  if (shards.length < setup.shardCount)
+  if (shards.length < setup.settings.shards)
     throw new HoldfastError('ERR', `${self.name} is being recovered already`);
   // The status of another thread can be older than the last connection.
   const isConnected = ({ voters }: HostStatus) =>

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
+import { digestOf } from '../../digest.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { RespPort, StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
@@ -11,7 +12,6 @@ import { native } from '../../native/addon.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeMessage } from '../../net/codec/message-codec.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import { digestOf } from '../../options/open.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
@@ -51,7 +51,8 @@ interface WorkerThread {
 }
 
 const setup: WorkerSetup = workerData;
-const isWitness = setup.role === 'witness';
+const { settings } = setup;
+const isWitness = settings.role === 'witness';
 const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
@@ -132,8 +133,8 @@ async function stop(othersClean: boolean): Promise<void> {
  * exists.
  */
 function withSockets(sockets: SocketsSetup): WorkerThread {
-  const { self, role, peers, dir, shardCount: shards, timers } = setup;
-  const limits: FoundingLimits = { ...setup.limits };
+  const { self, role, peers, dir, shards, timers } = settings;
+  const limits: FoundingLimits = { ...settings.limits };
   identity = sockets.lostData ? undefined : openIdentity(limits);
   const restarted = identity?.founding !== undefined;
   const { isSameBoot = false, incomplete = false } = identity ?? {};
@@ -175,7 +176,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     void network.close();
   });
   const started = (founding: FoundingRecord): void => {
-    checkTimers(founding, setup.givenTimers);
+    checkTimers(founding, settings.givenTimers);
     const founded = { type: 'founded', founding, self: id, restarted, isSameBoot, incomplete } as const;
     network.membersChanged();
     post(founded);
@@ -185,7 +186,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     const { founding } = membership;
     const begun = network
       .start()
-      .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs(sockets))));
+      .then(() => (founding ? started(founding) : network.foundAfter(foundingDelayMs())));
     begun.catch((error) => worker.fault(failureOf(error)));
   }
   return threadWithSockets(worker, network);
@@ -207,9 +208,9 @@ function threadWithSockets(worker: ShardWorker, network: Sockets): WorkerThread 
   };
 }
 
-function foundingDelayMs({ listen }: SocketsSetup): number {
-  if (listen === undefined) return 0;
-  return setup.peers.length === 1 ? FOUND_AFTER_MS.alone : FOUND_AFTER_MS.withPeers;
+function foundingDelayMs(): number {
+  if (settings.listen === undefined) return 0;
+  return settings.peers.length === 1 ? FOUND_AFTER_MS.alone : FOUND_AFTER_MS.withPeers;
 }
 
 /** Passes the events of the sockets on. None arrives before `thread` is set. */
@@ -253,7 +254,7 @@ function connected(worker: ShardWorker, { id, name }: ConnectedPeer, up: boolean
 
 /** Returns undefined without a directory, and after a fault. */
 function openIdentity(limits: FoundingLimits): Identity | undefined {
-  const { self, dir, shardCount: shards } = setup;
+  const { self, dir, shards } = settings;
   if (dir === undefined) return undefined;
   try {
     return Identity.open(dir, { name: self.name, isWitness, expected: { shards, limits } });
@@ -271,7 +272,8 @@ function reportRefusal(name: string | undefined, error: unknown): void {
 
 /** This process belongs to a cluster now. If it has lost data, its old files are moved away. */
 function storeFounding(founding: FoundingRecord, incarnation: string): void {
-  const { self, dir, sockets, givenTimers } = setup;
+  const { self, dir, givenTimers } = settings;
+  const { sockets } = setup;
   checkTimers(founding, givenTimers);
   if (dir === undefined || !sockets?.lostData) {
     identity?.found(founding);

@@ -13,12 +13,12 @@
  * lost only if the client closes the connection during the pop or before it has received the reply.
  */
 
-import { isAbortSignal } from '../../kinds.js';
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import { whole } from '../../option-checks.js';
 import { bytes, type OneOrMore, oneOf, type Pairs, pushAll, pushCounted } from '../arguments.js';
 import { installMethod } from '../client-api.js';
 import type { Definition } from '../definition.js';
-import { checkNames, countOption, optionsOf } from '../options.js';
+import { checkNames, checkSignal, countOption, optionsOf } from '../options.js';
 import * as shape from '../shapes.js';
 import type { Bulk } from '../variants.js';
 import type { ListEnd, LmpopOptions, PoppedItems } from './lists.js';
@@ -171,17 +171,9 @@ function waitOptions(method: string, options: WaitOptions | undefined, others: s
   if (options === undefined) return {};
   checkNames(method, options, ['timeoutMs', 'signal', ...others]);
   const { timeoutMs, signal } = options;
-  if (timeoutMs !== undefined && typeof timeoutMs !== 'number') {
-    throw new TypeError("option 'timeoutMs' must be a number");
-  }
-  if (timeoutMs !== undefined && !(Number.isSafeInteger(timeoutMs) && timeoutMs >= 1)) {
-    throw new RangeError(
-      `option 'timeoutMs' must be an integer of at least 1, not ${timeoutMs}; leave it out to wait for ever`,
-    );
-  }
-  if (signal !== undefined && !isAbortSignal(signal)) {
-    throw new TypeError("option 'signal' must be an AbortSignal");
-  }
+  if (timeoutMs !== undefined)
+    whole(timeoutMs, "option 'timeoutMs'", 1, Number.MAX_SAFE_INTEGER, 'leave it out to wait for ever');
+  checkSignal(signal);
   return { timeoutMs, signal };
 }
 

@@ -1,5 +1,7 @@
 /** Stream commands. */
+
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
+import { trueOrFalse } from '../../option-checks.js';
 import { argument, bytes, count, type OneOrMore, type Pairs, pushAll, pushPairs } from '../arguments.js';
 import type { Definitions } from '../definition.js';
 import { bytesOption, checkNames, countOption, flag, optionsOf } from '../options.js';
@@ -166,8 +168,7 @@ const TRIM_NAMES = ['maxLen', 'minId', 'approximate', 'limit'] as const;
 /** Appends the trim options in the order that Redis requires. */
 function pushTrimming(argv: Argument[], options: StreamTrimOptions): Argument[] {
   const { maxLen, minId, approximate = false, limit } = options;
-  if (typeof approximate !== 'boolean') throw new TypeError("option 'approximate' must be true or false");
-  const sign = approximate ? '~' : '=';
+  const sign = trueOrFalse(approximate, "option 'approximate'") ? '~' : '=';
   if (maxLen !== undefined) argv.push('MAXLEN', sign, count(maxLen, "option 'maxLen'"));
   if (minId !== undefined) argv.push('MINID', sign, bytes(minId, "option 'minId'"));
   if (approximate && maxLen === undefined && minId === undefined) {

@@ -40,7 +40,6 @@ export function checkRestoreOptions(options: RestoreRdbOptions): CheckedRestoreO
 /** @throws TypeError or RangeError for an invalid option. */
 export function checkBackupOptions(options: BackupRdbOptions): TimeLimits {
   checkOptions(options, ['version', 'stale', ...REMOTE]);
-  if (typeof (options.stale ?? false) !== 'boolean') throw new TypeError('stale must be true or false');
   if (options.version !== undefined) checkVersion(options.version);
   return checkTimeLimits(options);
 }

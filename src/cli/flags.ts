@@ -1,0 +1,35 @@
+/** Adds the flags of the table of options to commands, and reads their values. */
+import { type Command, Option } from 'commander';
+import { FLAGS, type Flag, variableOf } from '../options/flags.js';
+import { parserOf } from './arguments.js';
+
+/** Returns an option with an environment variable that is named after its flag. */
+export function withVariable(flags: string, description: string): Option {
+  const option = new Option(flags, description);
+  return option.env(variableOf(option.name()));
+}
+
+function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {
+  const option = new Option(syntax === undefined ? name : `${name} <${syntax.placeholder}>`, help);
+  if (syntax !== undefined) option.argParser(parserOf(syntax));
+  return variable === undefined ? option : option.env(variable);
+}
+
+/** Adds flags of the table to a command. */
+export function withFlags(command: Command, flags: readonly Flag[]): Command {
+  for (const flag of flags) command.addOption(commanderOptionOf(flag));
+  return command;
+}
+
+/** Returns the parsed value of each flag of the table that the arguments or the environment have set. */
+export function flagValuesOf(command: Command): Map<Flag, unknown> {
+  const values = new Map<Flag, unknown>();
+  for (const flag of FLAGS) {
+    const key = commanderOptionOf(flag).attributeName();
+    // Commander makes `true` the default of a flag such as `--no-protected-mode`. That must not replace the default of
+    // the option, which can depend on other options.
+    const isSet = (command.getOptionValueSource(key) ?? 'default') !== 'default';
+    if (isSet) values.set(flag, command.getOptionValue(key));
+  }
+  return values;
+}

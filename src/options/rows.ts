@@ -1,0 +1,132 @@
+/** What a row of the table of options consists of, and how options are checked against rows. */
+import { object, unknownNames } from '../option-checks.js';
+import type { Syntax } from './syntax.js';
+
+/**
+ * What options are passed to. `keyspace`: `new Keyspace()`. `data`: `open()` for a store in this process, with or
+ * without a log. `connect` and `redis`: `open()` with the option of that name, so the data is in another process.
+ */
+export type StoreKind = 'keyspace' | 'data' | 'connect' | 'redis';
+
+/** The values that an option accepts, including their range. `T` is the type of a checked value. */
+export interface Kind<T> {
+  /** Describes the values in the reference, as Markdown. */
+  readonly description: string;
+  /** Returns the value to use, or throws a `TypeError` or `RangeError` that starts with `name`. */
+  check(value: unknown, name: string, store: StoreKind): T;
+  /** How flags and environment variables spell a value. Missing for values without a text, such as functions. */
+  readonly syntax?: Syntax<T>;
+  /** Writes a default for the reference, as Markdown. Without this function, it appears as in a program. */
+  format?(value: T): string;
+  /** For an object of further options, such as `resp`: their rows. */
+  readonly rows?: Rows;
+}
+
+/** A flag that needs more than a name. */
+export interface FlagDetails<T> {
+  readonly name: `--${string}`;
+  /** Replaces the help text of the row, if the flag takes something else than the option. */
+  readonly help?: string;
+  /** Replaces the syntax of the kind. */
+  readonly syntax?: Syntax<T>;
+  /** The flag takes no value. It sets its option to true, or to false if its name starts with `--no-`. */
+  readonly isSwitch?: true;
+  /**
+   * False for a switch that lowers the security. The variable of a switch counts as set whatever it contains, so
+   * `HOLDFAST_INSECURE=false` would open the port.
+   */
+  readonly hasVariable?: false;
+  /**
+   * The value is a secret, which must not be an argument, because all users of a machine can see those. So the flag
+   * names a file with the value. Without the flag, the value comes from this variable.
+   */
+  readonly secretVariable?: string;
+}
+
+/** What applies if an option is not set. */
+type Fallback<T> =
+  /** A fixed value. Help and reference show `defaultText` instead of it, if there is one. */
+  | { readonly default: T; readonly defaultText?: string }
+  /** The checked option is `undefined`. The text describes what that means, such as `no limit`. */
+  | { readonly defaultText: string }
+  /** Leaving the option out is an error. */
+  | { readonly required: true };
+
+/** Everything that is known about an option, apart from its type and docstring. */
+export type Row<T> = Fallback<T> & {
+  readonly kind: Kind<T>;
+  /** The kinds of store that accept the option. Inside of an object such as `resp`, the default is all of its kinds. */
+  readonly stores?: readonly StoreKind[];
+  /** The flag of `holdfast serve`, or false for none. `--max-memory` also reads `HOLDFAST_MAX_MEMORY`. */
+  readonly flag: `--${string}` | FlagDetails<T> | false;
+  /**
+   * What the option does, with its unit and without its default, for `--help` and for the reference. In `--help`,
+   * the name of another option in backticks becomes its flag.
+   */
+  readonly help: string;
+  /** Further sentences that only the reference shows, as Markdown. Links are relative to `docs/reference`. */
+  readonly details?: string;
+};
+
+/** Rows by the name of their option. */
+export type Rows = Readonly<Record<string, Row<unknown>>>;
+
+/** A row for each property of `Options`, with a kind that fits its type. */
+export type RowsOf<Options, Extra = unknown> = {
+  readonly [Name in keyof Options]-?: Row<Exclude<Options[Name], undefined>> & Extra;
+};
+
+type Accepts<R, Store> = R extends { stores: readonly (infer Accepted)[] } ? Accepted & Store : Store;
+
+/** The options of `R` that a kind of store accepts, after their check and with their defaults. */
+export type Checked<R extends Rows, Store extends StoreKind = StoreKind> = {
+  readonly [Name in keyof R as [Accepts<R[Name], Store>] extends [never] ? never : Name]:
+    | ReturnType<R[Name]['kind']['check']>
+    | (R[Name] extends { default: unknown } | { required: true } ? never : undefined);
+};
+
+/** Returns the names of the options that a kind of store accepts. */
+export function namesFor(rows: Rows, store: StoreKind): string[] {
+  return Object.keys(rows).filter((name) => rows[name]?.stores?.includes(store) ?? true);
+}
+
+/** Returns the properties of `given` that have a value, but that this kind of store does not accept. */
+export function refusedNames(rows: Rows, given: object, store: StoreKind): string[] {
+  const accepted = namesFor(rows, store);
+  return Object.keys(given).filter(
+    (name) => !accepted.includes(name) && Reflect.get(given, name) !== undefined,
+  );
+}
+
+/**
+ * Checks each option that `store` accepts, and adds the defaults. Other properties of `given` are ignored, because the
+ * callers have different advice for them. `prefix` precedes the names in errors, such as `resp.`.
+ */
+export function checkValues<R extends Rows, Store extends StoreKind>(
+  rows: R,
+  given: object,
+  store: Store,
+  prefix = '',
+): Checked<R, Store> {
+  const checked: Record<string, unknown> = {};
+  const accepted = namesFor(rows, store);
+  for (const [name, row] of Object.entries(rows).filter(([name]) => accepted.includes(name))) {
+    const value: unknown = Reflect.get(given, name);
+    if (value !== undefined || 'required' in row) checked[name] = row.kind.check(value, prefix + name, store);
+    else checked[name] = 'default' in row ? row.default : undefined;
+  }
+  return checked as Checked<R, Store>;
+}
+
+/** Checks an option that is an object of further options. An error for an unknown name calls it a `noun`, if set. */
+export function checkGroup<R extends Rows, Store extends StoreKind>(
+  rows: R,
+  given: unknown,
+  name: string,
+  store: Store,
+  noun?: string,
+): Checked<R, Store> {
+  const options = object(given, name);
+  unknownNames(options, namesFor(rows, store), noun, noun === undefined ? name : undefined);
+  return checkValues(rows, options, store, `${name}.`);
+}

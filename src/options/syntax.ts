@@ -1,0 +1,144 @@
+/** How the values of options are written as text, in flags and in environment variables. */
+import { messageOf } from '../kinds.js';
+import {
+  type CollectionLimits,
+  checkLimits,
+  LIMITS_BY_REDIS_NAME,
+  redisNameOf,
+} from '../native/collection-limits.js';
+import { parseAddress } from '../net/address.js';
+import { isWhole, parseSize } from '../option-checks.js';
+
+/** The text form of a value of the type `T`. */
+export interface Syntax<T> {
+  /** Stands for the value in a help text, such as `ms` in `--open-timeout-ms <ms>`. */
+  readonly placeholder: string;
+  /** The texts that are valid, if they are few enough for a help text to list them. */
+  readonly choices?: readonly string[];
+  /**
+   * Returns the value of a text, or throws a `TypeError` or `RangeError`. The message is a sentence without the name
+   * of the option. Only the caller knows whether the text came from a flag or from a variable.
+   */
+  parse(text: string): T;
+  /** Writes a default for a help text. Without this function, `String` is used. */
+  format?(value: T): string;
+}
+
+const MS_PER_SECOND = 1_000;
+
+/** The text is the value. It is checked later, with all other options. */
+export function verbatim(placeholder: string): Syntax<string> {
+  return { placeholder, parse: (text) => text };
+}
+
+/** Decimal digits. */
+export function digits(placeholder: string, min: number, max: number): Syntax<number> {
+  const parse = (text: string): number => {
+    if (/^\d{1,15}$/.test(text) && isWhole(Number(text), min, max)) return Number(text);
+    throw new RangeError(`It must be an integer from ${min} to ${max}.`);
+  };
+  return { placeholder, parse };
+}
+
+/** Whole seconds, for an option that takes milliseconds. */
+export function wholeSeconds(minMs: number, maxMs: number): Syntax<number> {
+  const seconds = digits('seconds', Math.ceil(minMs / MS_PER_SECOND), Math.floor(maxMs / MS_PER_SECOND));
+  return {
+    placeholder: seconds.placeholder,
+    parse: (text) => seconds.parse(text) * MS_PER_SECOND,
+    format: (ms) => String(ms / MS_PER_SECOND),
+  };
+}
+
+/** A number of bytes with an optional unit as in `redis.conf`, such as `512mb`. */
+export function size(min: number, max: number): Syntax<number> {
+  const upTo = max === Number.MAX_SAFE_INTEGER ? '' : ` and up to ${formatSize(max)}`;
+  const range = `${min === 1 ? 'above 0' : `of at least ${formatSize(min)}`}${upTo}`;
+  const parse = (text: string): number => {
+    const bytes = parseSize(text) ?? Number.NaN;
+    if (isWhole(bytes, min, max)) return bytes;
+    throw new RangeError(`It must be a number of bytes ${range}, as 512mb (b, k, kb, m, mb, g, gb).`);
+  };
+  return { placeholder: 'size', parse, format: formatSize };
+}
+
+/** Writes bytes in the largest of `units` that divides them. The units stand for the powers of 1,024. */
+export function formatSize(bytes: number, units: readonly string[] = ['', 'kb', 'mb', 'gb']): string {
+  const power = bytes === 0 ? 0 : units.findLastIndex((_, exponent) => bytes % 1024 ** exponent === 0);
+  return `${bytes / 1024 ** power}${units[power]}`;
+}
+
+/** One of a few words. */
+export function word<const T extends string>(placeholder: string, choices: readonly T[]): Syntax<T> {
+  const parse = (text: string): T => {
+    const chosen = choices.find((choice) => choice === text);
+    if (chosen === undefined) throw new TypeError(`Allowed choices are ${choices.join(', ')}.`);
+    return chosen;
+  };
+  return { placeholder, choices, parse };
+}
+
+/** `yes` or `no`, as in `redis.conf`. */
+export const yesOrNo: Syntax<boolean> = {
+  placeholder: 'yes|no',
+  parse(text) {
+    if (text !== 'yes' && text !== 'no') throw new TypeError('It must be yes or no.');
+    return text === 'yes';
+  },
+  format: (value) => (value ? 'yes' : 'no'),
+};
+
+/** `host:port`. */
+export const hostAndPort: Syntax<string> = {
+  placeholder: 'host:port',
+  parse(text) {
+    try {
+      parseAddress(text);
+    } catch (error) {
+      throw new TypeError(`${messageOf(error)}.`);
+    }
+    return text;
+  },
+};
+
+/** `a=host:port,b=host:port`. */
+export const peerList: Syntax<Readonly<Record<string, string>>> = {
+  placeholder: 'name=host:port,...',
+  parse(text) {
+    const peers = new Map<string, string>();
+    for (const part of text.split(',')) {
+      const [, name, where] = /^\s*([^=\s]+)=(\S+)\s*$/.exec(part) ?? [];
+      if (name === undefined || where === undefined)
+        throw new TypeError(`${JSON.stringify(part)} is not name=host:port.`);
+      if (peers.has(name)) throw new TypeError(`Two peers are named ${name}.`);
+      peers.set(name, hostAndPort.parse(where));
+    }
+    return Object.fromEntries(peers);
+  },
+};
+
+/** Collection limits with their Redis names: `hash-max-listpack-entries=512,...`. */
+export const limitList: Syntax<CollectionLimits> = {
+  placeholder: 'name=n,...',
+  parse(text) {
+    const given = new Map<string, number>();
+    for (const part of text.split(',')) {
+      const [, redisName = '', number] = /^\s*([^=\s]+)=(-?\d{1,15})\s*$/.exec(part) ?? [];
+      if (number === undefined) throw new TypeError(`${JSON.stringify(part)} is not name=number.`);
+      const name = LIMITS_BY_REDIS_NAME.get(redisName.toLowerCase());
+      if (name === undefined) {
+        const known = [...LIMITS_BY_REDIS_NAME.keys()].join(', ');
+        throw new TypeError(`There is no limit ${redisName}; known: ${known}.`);
+      }
+      if (given.has(name)) throw new TypeError(`${redisName} is given twice.`);
+      given.set(name, Number(number));
+    }
+    try {
+      return checkLimits(Object.fromEntries(given));
+    } catch (error) {
+      // The user has written the name of Redis, and would not recognize that of the option.
+      const named = messageOf(error).replace(/^limits\.(\w+)/, (_, name: string) => redisNameOf(name));
+      throw new RangeError(`${named}.`);
+    }
+  },
+};

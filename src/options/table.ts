@@ -1,0 +1,520 @@
+/**
+ * The table of all options of `open()` and `new Keyspace()`. The checks, the defaults, the flags and variables of
+ * `holdfast serve`, and the tables in `docs/reference` come from it. See "Add an option" in CONTRIBUTING.md.
+ *
+ * A row describes one option by itself. Rules between options, such as "`fsync` needs `dir`", are in the file that has
+ * their interface. This file must not load the addon, because `holdfast --help` reads it.
+ */
+import type { BackupOptions } from '../backups/schedule.js';
+import { limits } from '../limits.js';
+import { checkLimits } from '../native/collection-limits.js';
+import { TIMERS } from '../raft/limits.js';
+import type { Timers } from '../raft/types.js';
+import type { OpenOptions } from './open.js';
+import type { RespOptions } from './resp.js';
+import type { RowsOf, StoreKind } from './rows.js';
+import { wholeSeconds } from './syntax.js';
+import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
+import * as kind from './value-kinds.js';
+
+/** A store in this process, with or without a log. */
+const DATA = ['data'] as const;
+const DATA_AND_KEYSPACE = ['data', 'keyspace'] as const;
+/** The stores that keep their data in another process. */
+const REMOTE = ['connect', 'redis'] as const;
+/** Every result of `open()`. */
+const ALL_STORES = ['data', 'connect', 'redis'] as const;
+
+const MiB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+/** The maximum of sizes and durations that have no natural one. */
+const HUGE = 2 ** 40;
+const BACKUP_EVERY_MS_MIN = 1_000;
+
+/** The name of a store in this process without the option `name`, unless it is a replica. */
+export const DEFAULT_NAME = 'main';
+
+/** The environment variables that contain the secrets of a store. */
+export const SECRET_VARIABLES = { peers: 'HOLDFAST_SECRET', resp: 'HOLDFAST_RESP_PASSWORD' } as const;
+
+/** The rows of the option `tls`. `checkPeerTls` and `checkClientTls` know which files are required. */
+export const TLS_OPTIONS = {
+  certFile: {
+    kind: kind.pemFile,
+    defaultText: 'no TLS',
+    flag: '--tls-cert',
+    help: 'certificate (PEM) that this process presents, followed by those of intermediate authorities',
+  },
+  keyFile: {
+    kind: kind.pemFile,
+    defaultText: 'none',
+    flag: '--tls-key',
+    help: 'private key (PEM) of `tls.certFile`, without a passphrase',
+  },
+  caFile: {
+    kind: kind.pemFile,
+    defaultText: 'none',
+    flag: '--tls-ca',
+    help: 'root authorities (PEM) against which the certificate of the other side is checked',
+    details: 'A peer needs all three files. With `connect` or `redis`, the default is what Node.js trusts',
+  },
+  peerName: {
+    kind: kind.dnsName,
+    default: 'holdfast-peer',
+    stores: DATA,
+    flag: '--tls-peer-name',
+    help: 'DNS name that a certificate must contain to count as that of a peer',
+  },
+  optional: {
+    kind: kind.boolean,
+    default: false,
+    stores: DATA,
+    flag: { name: '--tls-optional', isSwitch: true, hasVariable: false },
+    help: 'accept peers with either the secret or a certificate, so that a running cluster can move to TLS',
+  },
+  serverName: {
+    kind: kind.dnsName,
+    defaultText: 'the host of the address',
+    stores: REMOTE,
+    flag: false,
+    help: 'DNS name that the certificate of the server must contain',
+  },
+} satisfies RowsOf<PeerTlsOptions & ClientTlsOptions>;
+
+const RESP_TLS_OPTIONS = {
+  certFile: {
+    kind: kind.pemFile,
+    required: true,
+    flag: '--resp-tls-cert',
+    help: 'certificate (PEM) of the port for Redis clients, which then accepts only TLS',
+  },
+  keyFile: {
+    kind: kind.pemFile,
+    required: true,
+    flag: '--resp-tls-key',
+    help: 'private key (PEM) of `resp.tls.certFile`, without a passphrase',
+  },
+  caFile: {
+    kind: kind.pemFile,
+    defaultText: 'clients need no certificate',
+    flag: '--resp-tls-ca',
+    help: 'root authorities (PEM) from which each Redis client needs a certificate',
+  },
+} satisfies RowsOf<RespTlsOptions>;
+
+/** The rows of the option `resp`. */
+export const RESP_OPTIONS = {
+  port: {
+    kind: kind.port(0),
+    defaultText: 'none',
+    flag: '--resp-port',
+    help: 'TCP port for Redis clients; with 0, the system selects a free one',
+  },
+  host: {
+    kind: kind.text('host'),
+    default: '127.0.0.1',
+    flag: '--resp-host',
+    help: 'host name or IP address on which `resp.port` listens',
+  },
+  path: {
+    kind: kind.socketPath,
+    defaultText: 'none',
+    flag: '--resp-path',
+    help: 'path of a Unix domain socket for Redis clients',
+  },
+  tls: {
+    kind: kind.group(RESP_TLS_OPTIONS),
+    defaultText: 'none',
+    flag: false,
+    help: 'makes `resp.port` accept only TLS',
+    details: 'See [TLS for clients](../operations/security.md#tls-for-clients)',
+  },
+  password: {
+    kind: kind.text('file'),
+    defaultText: 'none',
+    flag: {
+      name: '--resp-password-file',
+      secretVariable: SECRET_VARIABLES.resp,
+      help: 'file with the password that Redis clients need',
+    },
+    help: 'password of the user `default`, like `requirepass` in Redis',
+  },
+  users: {
+    kind: kind.userRules,
+    defaultText: 'only `default`',
+    flag: false,
+    help: 'users with their rules of `ACL SETUSER`',
+    details: 'See [Users](../operations/users.md)',
+  },
+  aclFile: {
+    kind: kind.path('file'),
+    defaultText: 'none',
+    flag: '--acl-file',
+    help: 'file with the users of Redis clients and their permissions, in the ACL format of Redis',
+  },
+  protectedMode: {
+    kind: kind.boolean,
+    defaultText: '`true`, unless `insecure` or `resp.tls.caFile` is set',
+    flag: {
+      name: '--no-protected-mode',
+      isSwitch: true,
+      hasVariable: false,
+      help: 'serve Redis clients from other machines although they need no password',
+    },
+    help: 'refuse clients from other machines while the user `default` needs no password',
+  },
+  announceHost: {
+    kind: kind.reachableHost,
+    defaultText: '`resp.host`, or the host in `peers`',
+    flag: '--resp-announce-host',
+    help: 'host to which Sentinel and cluster clients are sent for this peer',
+    details: 'See [Sentinel and cluster clients](../guides/sentinel-and-cluster.md#options)',
+  },
+  announcePort: {
+    kind: kind.port(1),
+    defaultText: 'the open port',
+    flag: '--resp-announce-port',
+    help: 'port to which Sentinel and cluster clients are sent, if NAT or a container changes it',
+  },
+  masterName: {
+    kind: kind.asciiName,
+    default: 'mymaster',
+    flag: '--resp-master-name',
+    help: 'name under which Sentinel clients ask for the master; the same on every peer',
+  },
+  cluster: {
+    kind: kind.boolean,
+    default: false,
+    flag: '--resp-cluster',
+    help: 'act as a node of a Redis Cluster, which replies with `MOVED` for the keys of other leaders',
+  },
+  maxClients: {
+    kind: kind.integer(1, 2 ** 31 - 1),
+    default: limits.respConnectionsMax,
+    flag: '--resp-max-clients',
+    help: 'number of connected Redis clients at which further ones are refused',
+    details: 'See [Limits](../guides/redis-clients.md#limits)',
+  },
+  maxInputBytes: {
+    kind: kind.bytes(limits.respInputBytesMin),
+    default: limits.respInputBytesMax,
+    flag: '--resp-max-input',
+    help: 'size of the waiting requests of one Redis client above which it is disconnected',
+  },
+} satisfies RowsOf<RespOptions>;
+
+const BACKUP_OPTIONS = {
+  dir: {
+    kind: kind.path('dir'),
+    required: true,
+    flag: '--backup-dir',
+    help: 'directory for scheduled backups, which are only made if it is set',
+  },
+  everyMs: {
+    kind: kind.milliseconds(BACKUP_EVERY_MS_MIN),
+    default: HOUR_MS,
+    flag: {
+      name: '--backup-every',
+      syntax: wholeSeconds(BACKUP_EVERY_MS_MIN, kind.TIMER_MS_MAX),
+      help: 'seconds from one backup to the next',
+    },
+    help: 'milliseconds from one backup to the next',
+  },
+  keep: {
+    kind: kind.integer(1, 10_000),
+    default: 24,
+    flag: '--backup-keep',
+    help: 'number of backups of this peer that are kept; older ones are deleted',
+  },
+} satisfies RowsOf<BackupOptions>;
+
+/** The Raft core has the defaults, because it also runs without `open()`. */
+const timer = (name: keyof Timers, help: string) =>
+  ({ kind: kind.positiveNumber, default: TIMERS[name], flag: false, help }) as const;
+
+const TIMER_OPTIONS = {
+  heartbeatMs: timer('heartbeatMs', "interval of the leader's heartbeats"),
+  leaseMs: timer(
+    'leaseMs',
+    'duration of a lease; a new leader waits until earlier leases have ended. At least three times `heartbeatMs`',
+  ),
+  electionTimeoutMs: timer(
+    'electionTimeoutMs',
+    'a follower starts an election after a random time between this value and twice this value. At least `leaseMs`',
+  ),
+  stepDownMs: timer('stepDownMs', 'a leader steps down when its lease has been over for this time'),
+  drift: timer('drift', 'largest deviation of a clock from real time, as a fraction below 0.5'),
+} satisfies RowsOf<Timers>;
+
+/** The rows of {@link OpenOptions}, in the order of `--help` and of the reference. */
+export const OPTIONS = {
+  name: {
+    kind: kind.text('name'),
+    defaultText: `\`'${DEFAULT_NAME}'\``,
+    stores: ALL_STORES,
+    flag: '--name',
+    help: 'name of this peer, one of those in `peers`',
+    details:
+      "A process with the name of a lost member [takes its place](../operations/members.md). By default, a replica has a random name, and a store with `connect` or `redis` is `'client'`",
+  },
+  peers: {
+    kind: kind.peerAddresses,
+    defaultText: 'this process alone',
+    stores: DATA,
+    flag: '--peers',
+    help: 'names and addresses of the peers that create the cluster, including this one',
+    details: 'Later starts use them only to find the cluster',
+  },
+  role: {
+    kind: kind.choice('role', ['member', 'replica', 'witness']),
+    default: 'member',
+    stores: DATA,
+    flag: '--role',
+    help: 'a member has the data and a vote, a replica only the data, and a witness only a vote',
+    details:
+      'See [Replicas](../operations/members.md#replicas) and [witnesses](../operations/members.md#two-copies-and-a-witness)',
+  },
+  dir: {
+    kind: kind.path('dir'),
+    defaultText: 'memory only',
+    stores: DATA,
+    flag: '--dir',
+    help: 'directory for the log and for snapshots; each peer needs its own',
+  },
+  listen: {
+    kind: kind.address,
+    defaultText: 'its address in `peers`',
+    stores: DATA,
+    flag: '--listen',
+    help: 'address on which this process listens for other peers, if NAT or a container changes it',
+  },
+  shards: {
+    kind: kind.integer(1, limits.shardsMax),
+    default: 1,
+    stores: DATA,
+    flag: '--shards',
+    help: 'number of shards, each with its own log and leader; fixed at the first start of the cluster',
+  },
+  fsync: {
+    kind: kind.choice('mode', ['always', 'everysec']),
+    default: 'always',
+    stores: DATA,
+    flag: '--fsync',
+    help: 'whether a write is synced to disk before it is acknowledged, or within one second; needs `dir`',
+  },
+  secret: {
+    kind: kind.text('file'),
+    defaultText: 'none',
+    stores: DATA,
+    flag: {
+      name: '--secret-file',
+      secretVariable: SECRET_VARIABLES.peers,
+      help: 'file with the shared secret that authenticates the peers',
+    },
+    help: 'shared secret of the peers; it authenticates them, but encrypts nothing',
+    details: 'See [Security](../operations/security.md)',
+  },
+  tls: {
+    kind: kind.group(TLS_OPTIONS),
+    defaultText: 'none',
+    stores: ALL_STORES,
+    flag: false,
+    help: 'encrypts the connections of this process',
+    details:
+      'Peers use [mutual TLS](../operations/security.md#tls-between-peers). With `connect` or `redis`, it is [TLS of this client](../operations/security.md#tls-for-clients)',
+  },
+  insecure: {
+    kind: kind.boolean,
+    default: false,
+    stores: DATA,
+    flag: { name: '--insecure', isSwitch: true, hasVariable: false },
+    help: 'allow listening beyond loopback without authentication, so that the whole network can use all data',
+  },
+  resp: {
+    kind: kind.group(RESP_OPTIONS),
+    defaultText: 'none',
+    stores: DATA,
+    flag: false,
+    help: 'a port, a Unix domain socket, or both',
+    details:
+      'They serve [Redis clients](../guides/redis-clients.md) and [light clients](../guides/light-clients.md)',
+  },
+  maxMemory: {
+    kind: kind.bytes(1),
+    defaultText: 'no limit',
+    stores: DATA_AND_KEYSPACE,
+    flag: '--max-memory',
+    help: 'limit for the memory of the keys and values of all shards; the same on every peer',
+    details: 'See [Memory](../guides/memory.md#limit)',
+  },
+  maxMemoryPolicy: {
+    kind: kind.choice('policy', [
+      'noeviction',
+      'allkeys-lru',
+      'volatile-lru',
+      'allkeys-lfu',
+      'volatile-lfu',
+      'allkeys-random',
+      'volatile-random',
+      'volatile-ttl',
+    ]),
+    default: 'noeviction',
+    stores: DATA_AND_KEYSPACE,
+    flag: '--max-memory-policy',
+    help: 'which keys are evicted at `maxMemory`; the same on every peer',
+  },
+  maxMemorySamples: {
+    kind: kind.integer(1, 64),
+    default: 5,
+    stores: DATA_AND_KEYSPACE,
+    flag: '--max-memory-samples',
+    help: 'number of keys that are sampled for each eviction; the same on every peer',
+  },
+  notifyKeyspaceEvents: {
+    kind: kind.eventLetters,
+    default: '',
+    defaultText: 'none',
+    stores: DATA_AND_KEYSPACE,
+    flag: '--notify-keyspace-events',
+    help: "letters of the keyspace notifications to publish, as in Redis, such as `'KEA'`",
+    details: 'See [Keyspace notifications](../guides/pubsub.md#keyspace-notifications)',
+  },
+  limits: {
+    kind: kind.collectionLimits,
+    default: checkLimits(),
+    defaultText: 'as in Redis',
+    stores: DATA_AND_KEYSPACE,
+    flag: {
+      name: '--limits',
+      help: 'limits of compact encodings and of scripts, such as hash-max-listpack-entries=512,lua-time-limit=500',
+    },
+    help: 'limits of compact encodings and of scripts; the same on every peer',
+    details: 'See [Collection limits](#collection-limits)',
+  },
+  backup: {
+    kind: kind.group(BACKUP_OPTIONS),
+    defaultText: 'none',
+    stores: DATA,
+    flag: false,
+    help: "makes backups of this peer's memory at an interval",
+    details: 'See [Scheduled backups](files.md#scheduled-backups)',
+  },
+  timeoutMs: {
+    kind: kind.milliseconds(1),
+    default: 10_000,
+    stores: ALL_STORES,
+    flag: false,
+    help: 'milliseconds after which a call rejects with `NO_QUORUM` or `TIMEOUT`',
+  },
+  failFast: {
+    kind: kind.boolean,
+    default: false,
+    stores: DATA,
+    flag: { name: '--fail-fast', isSwitch: true },
+    help: 'reject calls with `NO_QUORUM` at once while this peer reaches neither a leader nor a majority',
+    details: 'See [Isolated peers](../operations/failures.md#isolated-peers)',
+  },
+  openTimeoutMs: {
+    kind: kind.milliseconds(1),
+    default: 60_000,
+    stores: ALL_STORES,
+    flag: '--open-timeout-ms',
+    help: 'milliseconds that the start may wait for the other peers and their data',
+    details:
+      'Then `open()` rejects with `NO_QUORUM` if they cannot be reached, or with `TIMEOUT` if this peer is too slow',
+  },
+  closeTimeoutMs: {
+    kind: kind.milliseconds(1),
+    default: 10_000,
+    stores: DATA,
+    flag: '--close-timeout-ms',
+    help: 'milliseconds that this peer may take to pass on its vote when it stops',
+    details: 'See [Rolling deployments](../operations/members.md#rolling-deployments)',
+  },
+  replaceAfterMs: {
+    kind: kind.milliseconds(1_000, HUGE),
+    defaultText: 'never',
+    stores: DATA,
+    flag: '--replace-after-ms',
+    help: 'milliseconds that a member may be away before a spare process takes its vote',
+    details: 'See [Change the members](../operations/members.md#change-the-members)',
+  },
+  rollbackWindowMs: {
+    kind: kind.milliseconds(0, HUGE),
+    default: 24 * HOUR_MS,
+    stores: DATA,
+    flag: '--rollback-window-ms',
+    help: 'milliseconds after a deployment in which you can return to the previous release; the same on every peer',
+    details: 'See [Upgrades](../operations/upgrades.md)',
+  },
+  snapshotLogBytes: {
+    kind: kind.bytes(1024, HUGE),
+    default: 64 * MiB,
+    stores: DATA,
+    flag: '--snapshot-log-bytes',
+    help: 'size of the log at which a shard writes a snapshot and removes old log entries',
+  },
+  timers: {
+    kind: kind.group(TIMER_OPTIONS, 'timer'),
+    default: TIMERS,
+    defaultText: 'see [Timers](#timers)',
+    stores: DATA,
+    flag: false,
+    help: 'timers of leases and elections; fixed at the first start of the cluster',
+  },
+  connect: {
+    kind: kind.respAddresses,
+    defaultText: 'none',
+    stores: ['connect'],
+    flag: false,
+    help: 'use the data of a peer at these addresses instead of a copy',
+    details: 'See [Light clients](../guides/light-clients.md)',
+  },
+  username: {
+    kind: kind.text('name'),
+    default: 'default',
+    stores: ['connect'],
+    flag: false,
+    help: 'the user of this light client; needs `password`',
+    details: 'See [Users](../operations/users.md#light-clients)',
+  },
+  password: {
+    kind: kind.text('password'),
+    defaultText: 'none',
+    stores: ['connect'],
+    flag: false,
+    help: 'the password of `username`',
+  },
+  redis: {
+    kind: kind.redisAddresses,
+    defaultText: 'none',
+    stores: ['redis'],
+    flag: false,
+    help: 'keep the data in Redis, Valkey or a Redis Cluster',
+    details: 'See [On Redis](../guides/on-redis.md)',
+  },
+  logger: {
+    kind: kind.logger,
+    defaultText: 'none',
+    stores: ALL_STORES,
+    flag: false,
+    help: 'logs every event; `console` and pino fit',
+    details: 'See [Logs](../operations/monitoring.md#logs)',
+  },
+  signal: {
+    kind: kind.abortSignal,
+    defaultText: 'none',
+    stores: ALL_STORES,
+    flag: false,
+    help: 'aborts `open()`',
+  },
+  on: {
+    kind: kind.listeners,
+    default: {},
+    defaultText: 'none',
+    stores: ALL_STORES,
+    flag: false,
+    help: 'listeners for events, including those during `open()`',
+    details: 'See [Events](errors.md#events)',
+  },
+} satisfies RowsOf<OpenOptions, { readonly stores: readonly StoreKind[] }>;

@@ -1,0 +1,267 @@
+/** The kinds of values that options have. Each kind has a check, a description, and if possible a text form. */
+import { isIP } from 'node:net';
+import { resolve } from 'node:path';
+import { EVENTS, type Logger } from '../events.js';
+import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
+import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
+import * as checks from '../option-checks.js';
+import type { StoreListeners } from './open.js';
+import { type Checked, checkGroup, type Kind, type Rows } from './rows.js';
+import * as syntax from './syntax.js';
+
+/** The longest delay of Node's timers. A longer one fires at once. */
+export const TIMER_MS_MAX = 2 ** 31 - 1;
+const MS_PER_HOUR = 3_600_000;
+const PORT_MAX = 65_535;
+/** The letters of `notify-keyspace-events`. */
+const EVENT_LETTERS = 'Ag$lshzxeKEtmdn';
+/** PEM, or PEM in Base64 as in a Secret of Kubernetes. */
+const PEM_CONTENT = /-----BEGIN|^LS0tLS1CRUdJT|\n/;
+
+const withCommas = (number: number): string => number.toLocaleString('en-US');
+const withByteUnit = (bytes: number): string => syntax.formatSize(bytes, [' bytes', ' KiB', ' MiB', ' GiB']);
+
+/** `true` or `false`. A flag takes `yes` or `no`. */
+export const boolean: Kind<boolean> = {
+  description: 'boolean',
+  check: checks.trueOrFalse,
+  syntax: syntax.yesOrNo,
+};
+
+/** An integer from `min` to `max`. `placeholder` stands for it in `--help`. */
+export function integer(min: number, max: number, placeholder = 'n'): Kind<number> {
+  return {
+    description: `${withCommas(min)} to ${withCommas(max)}`,
+    check: (value, name) => checks.whole(value, name, min, max),
+    syntax: syntax.digits(placeholder, min, max),
+    format: withCommas,
+  };
+}
+
+/** A TCP port. `min` is 0 for a listener, which then gets a free port from the system. */
+export function port(min: 0 | 1): Kind<number> {
+  return integer(min, PORT_MAX, 'port');
+}
+
+/** A duration. By default, it is short enough for a timer. */
+export function milliseconds(min: number, max = TIMER_MS_MAX): Kind<number> {
+  const inHours = (ms: number): string =>
+    ms > 0 && ms % MS_PER_HOUR === 0 ? ` = ${ms / MS_PER_HOUR} h` : '';
+  return {
+    ...integer(min, max),
+    description: min > 1 ? `milliseconds, at least ${withCommas(min)}` : 'milliseconds',
+    syntax: { ...syntax.digits('ms', min, max), format: (ms) => `${ms}${inHours(ms)}` },
+    format: (ms) => `${withCommas(ms)}${inHours(ms)}`,
+  };
+}
+
+/** A number of bytes. A flag also takes a unit, as in `512mb`. */
+export function bytes(min: number, max = Number.MAX_SAFE_INTEGER): Kind<number> {
+  return {
+    ...integer(min, max),
+    description: min > 1 ? `bytes, at least ${withByteUnit(min)}` : 'bytes',
+    syntax: syntax.size(min, max),
+    format: withByteUnit,
+  };
+}
+
+/** A number above 0, which may have a fraction. */
+export const positiveNumber: Kind<number> = {
+  description: 'number',
+  check(value, name) {
+    if (typeof value === 'number' && value > 0) return value;
+    throw new RangeError(`${name} must be a positive number`);
+  },
+};
+
+/** One of a few strings. `placeholder` stands for it in `--help`. */
+export function choice<const T extends string>(placeholder: string, choices: readonly T[]): Kind<T> {
+  return {
+    description: choices.map((one) => `\`'${one}'\``).join(', '),
+    check: (value, name) => checks.oneOf(value, name, choices),
+    syntax: syntax.word(placeholder, choices),
+  };
+}
+
+/** A string that is not empty. `placeholder` stands for it in `--help`. */
+export function text(placeholder: string): Kind<string> {
+  return { description: 'string', check: checks.text, syntax: syntax.verbatim(placeholder) };
+}
+
+/** The path of a directory or a file. The checked value is absolute. */
+export function path(placeholder: 'dir' | 'file'): Kind<string> {
+  return { description: 'path', check: checks.directory, syntax: syntax.verbatim(placeholder) };
+}
+
+/** The path of a Unix domain socket, which the system limits in length. */
+export const socketPath: Kind<string> = {
+  description: 'path',
+  check: checks.socketPath,
+  syntax: syntax.verbatim('path'),
+};
+
+/** An object of further options. An error for an unknown name calls it a `noun`, such as `timer`. */
+export function group<R extends Rows>(rows: R, noun?: string): Kind<Checked<R>> {
+  return {
+    description: 'object',
+    rows,
+    check: (value, name, store) => checkGroup(rows, value, name, store, noun),
+  };
+}
+
+/** The path of a certificate or a key. The error omits the value, because it may be a key instead of its path. */
+export const pemFile: Kind<string> = {
+  ...path('file'),
+  check(value, name) {
+    if (typeof value === 'string' && value !== '' && !PEM_CONTENT.test(value)) return resolve(value);
+    throw new TypeError(`${name} must be the path of a file`);
+  },
+};
+
+/** A name in a certificate. IP addresses are refused. */
+export const dnsName: Kind<string> = {
+  ...text('name'),
+  description: 'DNS name',
+  check(value, name) {
+    if (typeof value === 'string' && /^\w[\w.-]*$/.test(value) && !isIP(value)) return value;
+    throw new TypeError(`${name} must be a DNS name`);
+  },
+};
+
+/** A name that can stand between the spaces of a reply. */
+export const asciiName: Kind<string> = {
+  ...text('name'),
+  check(value, name) {
+    const given = checks.text(value, name);
+    if (/^[!-~]+$/.test(given)) return given;
+    throw new TypeError(`${name} must consist of ASCII characters other than spaces`);
+  },
+};
+
+/** A host to which clients can connect, so neither `0.0.0.0` nor `::`. */
+export const reachableHost: Kind<string> = {
+  ...text('host'),
+  check(value, name) {
+    const host = checks.text(value, name);
+    try {
+      if (!isAnyAddress(parseAddress(formatAddress({ host, port: 1 })).host)) return host;
+    } catch {
+      // The error of the parser would name a port that the user has not written.
+    }
+    throw new TypeError(`${name} must be a host name or the IP address of a machine, without a port`);
+  },
+};
+
+/** `host:port`. */
+export const address: Kind<string> = {
+  description: '`host:port`',
+  syntax: syntax.hostAndPort,
+  check(value, name) {
+    const given = addressText(value, name);
+    parseAddress(given);
+    return given;
+  },
+};
+
+/** A number is probably meant as a port. As a text it gets the error of `parseAddress`, which shows the right form. */
+function addressText(value: unknown, name: string): string {
+  return typeof value === 'number' ? String(value) : checks.text(value, name);
+}
+
+/** Names with different addresses. */
+export const peerAddresses: Kind<Readonly<Record<string, string>>> = {
+  description: 'name to `host:port`',
+  syntax: syntax.peerList,
+  check(value, name, store) {
+    const given = Object.entries(checks.record(value, name, 'name to address'));
+    if (given.length === 0) throw new TypeError(`${name} must not be empty`);
+    const byAddress = new Map<string, string>();
+    for (const [peer, where] of given) {
+      const checked = address.check(where, `${name}.${peer}`, store);
+      const twin = byAddress.get(checked);
+      if (twin !== undefined)
+        throw new TypeError(`${name} ${twin} and ${peer} have the same address, ${checked}`);
+      byAddress.set(checked, peer);
+    }
+    return Object.fromEntries(Array.from(byAddress, ([where, peer]) => [peer, where]));
+  },
+};
+
+/** One value or an array of them. The checked value is an array that is not empty. */
+function oneOrMore(description: string, check: (value: unknown, name: string) => string): Kind<string[]> {
+  const checkAll = (value: unknown, name: string): string[] => {
+    const values = [value].flat();
+    if (values.length === 0) throw new TypeError(`${name} must not be empty`);
+    return values.map((one) => check(one, name));
+  };
+  return { description: `${description}, or a list`, check: checkAll };
+}
+
+/** Ports or Unix domain sockets on which peers serve Redis clients. */
+export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
+  const given = addressText(value, name);
+  // Errors and events contain the address, so it must not contain a password.
+  if (/:\/\/|:.*@/.test(given))
+    throw new TypeError(`${name} must be host:port or a path; for credentials, set username and password`);
+  if (isSocketPath(given)) return checks.socketPath(given, name);
+  if (parseAddress(given).port === 0)
+    throw new TypeError(`${name}: port 0 is no address of a peer: ${given}`);
+  return given;
+});
+
+/** `redis://` addresses. `parseRedisAddress` checks them, because their meaning depends on the option `tls`. */
+export const redisAddresses = oneOrMore('`redis://` address', checks.text);
+
+/** Users with rules of `ACL SETUSER`. `resp/acl/setup.ts` checks the rules. */
+export const userRules: Kind<Readonly<Record<string, string>>> = {
+  description: 'name to rules',
+  check(value, name) {
+    const users = Object.entries(checks.record(value, name, 'name to rules'));
+    return Object.fromEntries(users.map(([user, rules]) => [user, checks.text(rules, `${name}.${user}`)]));
+  },
+};
+
+/** Limits of compact encodings. They have their own table, which the founding record of a cluster uses too. */
+export const collectionLimits: Kind<CollectionLimits> = {
+  description: 'object',
+  check: checkLimits,
+  syntax: syntax.limitList,
+};
+
+/** The letters that select keyspace notifications. */
+export const eventLetters: Kind<string> = {
+  ...text('letters'),
+  description: 'letters',
+  check(value, name) {
+    if (typeof value === 'string' && [...value].every((letter) => EVENT_LETTERS.includes(letter)))
+      return value;
+    throw new TypeError(`${name} must be a string of these letters: ${EVENT_LETTERS}`);
+  },
+};
+
+/** An `AbortSignal` of any realm. */
+export const abortSignal: Kind<AbortSignal> = { description: '`AbortSignal`', check: checks.abortSignal };
+
+/** An object like `console`. */
+export const logger: Kind<Logger> = {
+  description: '`{ info, warn, error }`',
+  check(value, name) {
+    const given = value as Logger | null;
+    if (given && [given.info, given.warn, given.error].every((method) => typeof method === 'function'))
+      return given;
+    throw new TypeError(`${name} must have the methods info, warn and error, as console has`);
+  },
+};
+
+/** Functions by the name of an event. */
+export const listeners: Kind<StoreListeners> = {
+  description: 'event to listener',
+  check(value, name) {
+    const given = checks.record(value, name, 'event to listener');
+    checks.unknownNames(given, EVENTS, 'event');
+    for (const [event, listener] of Object.entries(given)) {
+      if (typeof listener !== 'function') throw new TypeError(`${name}.${event} must be a function`);
+    }
+    return given;
+  },
+};

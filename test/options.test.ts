@@ -1,0 +1,176 @@
+/**
+ * The table of options against the reference and the flags. `HOLDFAST_WRITE_DOCS=1` writes the generated parts of the
+ * pages, which stand between `<!-- generated: NAME -->` and `<!-- end -->`.
+ */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { flagValuesOf } from '../src/cli/flags.js';
+import { program } from '../src/cli/program.js';
+import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
+import { FLAGS, optionsOf, rowsByPath } from '../src/options/flags.js';
+import { checkOpenOptions, workerSettingsOf } from '../src/options/open.js';
+import { namesFor, type Row, type Rows, type RowsOf } from '../src/options/rows.js';
+import { OPTIONS } from '../src/options/table.js';
+import * as kind from '../src/options/value-kinds.js';
+import { ROOT } from './support/markdown.js';
+
+const code = (text: string): string => `\`${text}\``;
+
+function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]) =>
+    `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
+}
+
+function defaultOf(row: Row<unknown>): string {
+  if ('required' in row) return 'required';
+  if (row.defaultText !== undefined || !('default' in row)) return row.defaultText ?? '';
+  const literal = typeof row.default === 'string' ? `'${row.default}'` : String(row.default);
+  return row.kind.format?.(row.default) ?? code(literal);
+}
+
+/** Names the options `connect` and `redis` if a row depends on them. */
+function storesOf({ stores = [] }: Row<unknown>, name: string): string | undefined {
+  const remote = stores.filter((store) => (store === 'connect' || store === 'redis') && store !== name);
+  if (remote.length === 0) return undefined;
+  return `${stores.includes('data') ? 'Also' : 'Only'} with ${remote.map(code).join(' or ')}`;
+}
+
+function optionTable(rows: readonly [string, Row<unknown>][]): string {
+  const lines = rows.map(([name, row]) => {
+    const type = row.kind.rows !== undefined && name in OPTIONS ? `[object](#${name})` : row.kind.description;
+    const meaning = [row.help, row.details, storesOf(row, name)].filter((part) => part !== undefined);
+    return [code(name), type, defaultOf(row), meaning.join('. ')];
+  });
+  return table(['Option', 'Type', 'Default', 'Meaning'], lines);
+}
+
+const partsOf = (name: keyof typeof OPTIONS): Rows => OPTIONS[name].kind.rows ?? {};
+
+const GENERATED: Readonly<Record<string, () => string>> = {
+  open: () => optionTable(Object.entries(OPTIONS)),
+  tls: () => optionTable(rowsByPath(partsOf('tls'), 'tls.')),
+  resp: () => optionTable(rowsByPath(partsOf('resp'), 'resp.')),
+  backup: () => optionTable(rowsByPath(partsOf('backup'), 'backup.')),
+  timers: () =>
+    table(
+      ['Timer', 'Default', 'Meaning'],
+      Object.entries(partsOf('timers')).map(([name, row]) => [code(name), defaultOf(row), row.help]),
+    ),
+  keyspace: () =>
+    `These options have the same meaning as above: ${namesFor(OPTIONS, 'keyspace').map(code).join(', ')}.`,
+  limits: () =>
+    table(
+      ['Limit', 'Redis', 'Range', 'Default'],
+      Object.entries(LIMIT_RANGES).map(([name, { min, max, byDefault }]) => [
+        code(name),
+        code(redisNameOf(name)),
+        kind.integer(min, max).description,
+        byDefault.toLocaleString('en-US'),
+      ]),
+    ),
+  flags: () =>
+    table(
+      ['Flag', 'Value', 'Environment variable', 'Option of [open()](options.md)'],
+      FLAGS.map(({ name, syntax, variable, secretVariable, option }) => [
+        code(name),
+        syntax === undefined ? 'none' : code(syntax.placeholder),
+        `${variable === undefined ? 'none' : code(variable)}${secretVariable === undefined ? '' : `, or the value in ${code(secretVariable)}`}`,
+        code(option),
+      ]),
+    ),
+};
+
+describe('the reference', () => {
+  const MARKED = /(?<=<!-- generated: (\w+) -->\n).*?(?=<!-- end -->)/gs;
+  const paths = ['options.md', 'command-line.md'].map((name) => `${ROOT}docs/reference/${name}`);
+
+  test.each(paths)('%s shows the table; HOLDFAST_WRITE_DOCS=1 updates it', (path) => {
+    const text = readFileSync(path, 'utf8');
+    const generated = text.replaceAll(MARKED, (_, name: string) => `\n${GENERATED[name]?.()}\n\n`);
+    if (process.env.HOLDFAST_WRITE_DOCS === '1') writeFileSync(path, generated);
+    else expect(text).toBe(generated);
+  });
+
+  test('has a place for each generated part, and a part for each object of options', () => {
+    const marked = paths.flatMap((path) =>
+      [...readFileSync(path, 'utf8').matchAll(MARKED)].map(([, name]) => name),
+    );
+    expect(marked.sort()).toEqual(Object.keys(GENERATED).sort());
+    const objects = Object.entries(OPTIONS).filter(([, row]) => row.kind.rows !== undefined);
+    expect(marked).toEqual(expect.arrayContaining(objects.map(([name]) => name)));
+  });
+});
+
+describe('the table', () => {
+  test('needs a row of the right kind for each option', () => {
+    const size = { kind: kind.integer(1, 9), default: 1, flag: false, help: '' } as const;
+    const rows = { size } satisfies RowsOf<{ size?: number }>;
+    // @ts-expect-error `colour` has no row
+    rows satisfies RowsOf<{ size?: number; colour?: string }>;
+    // @ts-expect-error the kind of `size` is no string
+    rows satisfies RowsOf<{ size?: string }>;
+    expect(namesFor(rows, 'data')).toEqual(['size']);
+  });
+
+  test.each(rowsByPath(OPTIONS).filter(([, row]) => 'default' in row))(
+    'accepts the default of %s',
+    (name, row) => {
+      const value = 'default' in row && row.default;
+      expect(row.kind.check(value, name, 'data')).toEqual(value);
+    },
+  );
+
+  test('passes options to the workers, except secrets and functions', () => {
+    const settings = workerSettingsOf(
+      checkOpenOptions({
+        dir: 'data',
+        secret: 'hunter2',
+        resp: { port: 0, password: 'hunter2' },
+        closeTimeoutMs: 5,
+        logger: console,
+        on: { fault: () => {} },
+        signal: new AbortController().signal,
+      }),
+    );
+    expect(structuredClone(settings)).toMatchObject({ closeTimeoutMs: 5, timeoutMs: 10_000 });
+    expect(JSON.stringify(settings)).not.toContain('hunter2');
+  });
+
+  test.each([{ listen: '7600' }, { listen: 7600 }, { peers: { main: 7600 } }])(
+    'shows the form of an address for the bare port in %j',
+    (options) => {
+      expect(() => checkOpenOptions(options as never)).toThrow('write host:port, such as 127.0.0.1:7600');
+    },
+  );
+});
+
+describe('the flags of serve', () => {
+  function optionsFor(line: string) {
+    const serve = program(() => {}).commands.find((command) => command.name() === 'serve') ?? expect.fail();
+    serve.parseOptions(line.split(' '));
+    return optionsOf(flagValuesOf(serve));
+  }
+
+  test('set only their own options', () => {
+    expect(optionsFor('--shards 3')).toEqual({ shards: 3 });
+  });
+
+  test('reach nested options, in the unit of the option', () => {
+    const line =
+      '--resp-tls-ca ca --resp-cluster yes --no-protected-mode --backup-every 2 --max-memory 1kb --insecure';
+    expect(optionsFor(line)).toEqual({
+      resp: { tls: { caFile: 'ca' }, cluster: true, protectedMode: false },
+      backup: { everyMs: 2_000 },
+      maxMemory: 1_024,
+      insecure: true,
+    });
+  });
+
+  test('have a help text with the default in the unit of the flag, and with flags instead of options', () => {
+    const helpOf = (name: string) => FLAGS.find((flag) => flag.name === name)?.help;
+    expect(helpOf('--backup-every')).toContain('(default: 3600');
+    expect(helpOf('--snapshot-log-bytes')).toContain('(default: 64mb)');
+    expect(helpOf('--fsync')).toContain('needs --dir; one of always, everysec (default: always)');
+  });
+});
