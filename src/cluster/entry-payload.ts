@@ -283,14 +283,14 @@ export function requestsOf(payload: Uint8Array): Buffer[] {
 
 /** The outcome of a request. `native/src/replica/outcomes.rs` describes the layout. */
 export interface RequestOutcome {
-  readonly kind: 'reply' | 'gone' | 'gap' | 'expired';
+  readonly kind: (typeof OUTCOME_KINDS)[number];
   readonly seq: number;
   /** Position of the reply, if `kind` is `reply`. */
   readonly replyAt: number;
   readonly replyEnd: number;
 }
 
-const OUTCOME_KINDS = ['reply', 'gone', 'gap', 'expired'] as const;
+const OUTCOME_KINDS = ['reply', 'gone', 'gap', 'expired', 'forgotten'] as const;
 const OUTCOME_HEADER_BYTES = 13;
 
 /** Decodes a sequence of outcomes. */

@@ -439,7 +439,7 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   /** Returns the outcomes of an entry that another thread has executed, `null` for none. */
   replicaCollect(id: number): Buffer | null;
   /** The outcomes of the session's requests from `firstSeq` on, as far as the replica has kept them. */
-  replicaRemembered(id: number, session: number, firstSeq: number): Buffer;
+  replicaRemembered(id: number, session: number, firstSeq: number, seenIndex: number): Buffer;
   /** Returns the bytes of long requests of which parts are missing. */
   replicaReceivedBytes(id: number): number;
   /** What a snapshot contains besides the keys. */

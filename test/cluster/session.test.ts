@@ -52,7 +52,7 @@ describe('a session', () => {
     const session = newSession();
     session.add(1, requests('A'), 1_000);
     const [open, run] = readRuns(session.takeRuns(0));
-    expect(open).toMatchObject({ session: 0, names: ['HOLDFAST.SESSION OPEN 100'] });
+    expect(open).toMatchObject({ session: 0, names: ['HOLDFAST.SESSION OPEN 100 0'] });
     expect(run).toEqual({ session: 100, firstSeq: 1, lowestUnacked: 1, names: ['A'] });
     session.settle(reply(1));
     session.add(1, requests('B'), 1_000);
@@ -157,7 +157,7 @@ describe('a session', () => {
     const session = afterA();
     expect(session.settle(expired)).toEqual([]);
     const [open, run] = readRuns(session.takeRuns(0));
-    expect(open?.names).toEqual(['HOLDFAST.SESSION OPEN 101']);
+    expect(open?.names).toEqual(['HOLDFAST.SESSION OPEN 101 0']);
     expect(run).toEqual({ session: 101, firstSeq: 1, lowestUnacked: 1, names: ['B', 'C', 'D'] });
     expect(session.requestIdOf(1)).toBe(2);
     session.settle(reply(3));
@@ -188,13 +188,13 @@ describe('a session', () => {
   it('continues in another session after a long silence, unless a reply is awaited', () => {
     const pauseMs = 10 * 60_000;
     const session = afterA();
-    expect(session.renew(pauseMs)).toEqual([]);
+    session.renew(pauseMs);
     expect(session.id).toBe(100);
     session.settle(reply(3));
     expect(session.needsTouch(pauseMs, 1)).toBe(false);
-    expect(session.renew(pauseMs)).toEqual([]);
+    session.renew(pauseMs);
     expect(readRuns(session.takeRuns(pauseMs))).toMatchObject([
-      { names: ['HOLDFAST.SESSION OPEN 101'] },
+      { names: ['HOLDFAST.SESSION OPEN 101 0'] },
       { session: 101, firstSeq: 1, names: ['D'] },
     ]);
   });
@@ -203,9 +203,10 @@ describe('a session', () => {
     const session = newSession();
     session.add(1, requests('A'), 1_000);
     session.takeRuns(0);
+    session.seenIndex = 12;
     expect(session.settle({ kind: 'expired', seq: 1, replyAt: 0, replyEnd: 0 })).toEqual([]);
     expect(readRuns(session.takeRuns(0)).map((run) => run.names)).toEqual([
-      ['HOLDFAST.SESSION OPEN 100'],
+      ['HOLDFAST.SESSION OPEN 100 12'],
       ['A'],
     ]);
   });
@@ -280,7 +281,7 @@ describe('a session', () => {
     expect(abandoned.map(({ mayTakeEffect }) => mayTakeEffect)).toEqual([true, ...Array(5_000).fill(false)]);
     expect(session.pending).toBe(1);
     expect(readRuns(session.takeRuns(10_000))).toEqual([
-      { session: 0, firstSeq: 0, lowestUnacked: 0, names: ['HOLDFAST.SESSION OPEN 101'] },
+      { session: 0, firstSeq: 0, lowestUnacked: 0, names: ['HOLDFAST.SESSION OPEN 101 0'] },
       { session: 101, firstSeq: 1, lowestUnacked: 1, names: ['NEW'] },
     ]);
     expect(session.requestIdOf(1)).toBe(5_002);
@@ -302,12 +303,11 @@ describe('a session', () => {
     session.takeRuns(0);
     session.add(1, requests('B'), 1e9);
     session.resend();
-    expect(session.renew(60_000)).toEqual([]);
-    expect(session.renew(6 * 60_000)).toEqual([
+    expect(session.settle({ kind: 'forgotten', seq: 1, replyAt: 0, replyEnd: 0 })).toEqual([
       { firstId: 1, count: 1, code: 'SESSION_EXPIRED', mayTakeEffect: true },
     ]);
     expect(readRuns(session.takeRuns(6 * 60_000))).toMatchObject([
-      { names: ['HOLDFAST.SESSION OPEN 101'] },
+      { names: ['HOLDFAST.SESSION OPEN 101 0'] },
       { session: 101, firstSeq: 1, names: ['B'] },
     ]);
   });

@@ -1,5 +1,5 @@
 /** A shard's host on the real core and the real keyspace; time, peers and disk are the test's. */
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import {
   decodeProposal,
@@ -314,7 +314,7 @@ describe('a host', () => {
     expect(sizes()).toEqual([5, 0, 0]);
 
     const [inquiry = expect.fail('it was sent')] = decodeProposal(runs()[1] ?? Buffer.alloc(0)) ?? [];
-    const open = encodeControl('HOLDFAST.SESSION', 'OPEN', 77);
+    const open = encodeControl('HOLDFAST.SESSION', 'OPEN', 77, 0);
     const data = encodePayload(1, TIME, [0, 0], [open, inquiry], false);
     const entries = [{ index: 1, term: 1, kind: 'normal', data } as const];
     const append = { ...envelope, prevIndex: 0, prevTerm: 0, commit: 1, sentAt: now(), entries };
@@ -437,7 +437,13 @@ describe('a host', () => {
   it('takes part in the protocol while an entry is being executed', async () => {
     const { host, machine, posted, messages, tick, envelope, now } = follow();
     const entry = (index: number) => {
-      const data = encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', index)], false);
+      const data = encodePayload(
+        1,
+        TIME,
+        [0, 0],
+        [encodeControl('HOLDFAST.SESSION', 'OPEN', index, 0)],
+        false,
+      );
       return { index, term: 1, kind: 'normal', data } as const;
     };
     machine.slow = true;
@@ -476,20 +482,23 @@ describe('a host', () => {
     ]);
   });
 
-  it('drops the outcomes of an entry if the session expired while it was being executed', async () => {
+  it('drops the outcomes of an entry if its session ended while it was being executed', async () => {
     const { host, machine, posted, tick } = open([1]);
     tick(10);
     machine.slow = true;
     host.requests(1, request('SET', 'k', 'v'));
     await turn();
     expect(host.applying).toBe(true);
-    tick(6 * 60_000);
+    // A new session starts when more than 1,024 chunks have timed out.
+    for (let i = 0; i < 1_024; i++) host.requests(1, request('SET', 'k', 'v'));
+    tick(60_000);
     host.requests(1, request('SET', 'k', 'w'));
     await turn();
     machine.slow = false;
     machine.onFinished();
+    await vi.waitFor(() => expect(posted.some(({ type }) => type === 'outcomes')).toBe(true));
     expect(posted.filter(({ type }) => type === 'outcomes')).toEqual([
-      expect.objectContaining({ type: 'outcomes', base: 1 }),
+      expect.objectContaining({ type: 'outcomes', base: 1_025 }),
     ]);
   });
 

@@ -239,7 +239,7 @@ test('a read in a transaction does not change the random numbers of a later writ
         outagePending: false,
       };
       const runs = [
-        encodeControl('HOLDFAST.SESSION', 'OPEN', 7),
+        encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0),
         encodeRun({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
       ];
       return String(native.replicaApply(id, index, encodePayload(1, time, [1, 2], runs), 7, 100_000));
@@ -264,7 +264,7 @@ test('entries under way share the free memory, also on a peer that has loaded a 
     const writer = new RequestWriter();
     writer.write(['SETRANGE', index, 10e6, 'x']);
     const runs = [
-      encodeControl('HOLDFAST.SESSION', 'OPEN', 7),
+      encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0),
       ...(measuredAt === undefined ? [] : [encodeControl('HOLDFAST.ROOM', 25e6, measuredAt)]),
       encodeRun({ session: 7, firstSeq: index, lowestUnacked: index, count: 1 }, [writer.take()]),
     ];

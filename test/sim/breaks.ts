@@ -103,7 +103,7 @@ function forgetfulLeader(): () => void {
         const session = known.size + 1;
         bytes.writeBigUInt64LE(BigInt(session), 0);
         bytes.writeBigUInt64LE(1n, 8);
-        return [encodeControl('HOLDFAST.SESSION', 'OPEN', session), bytes];
+        return [encodeControl('HOLDFAST.SESSION', 'OPEN', session, 0), bytes];
       });
       original.call(this, from, changed);
     };

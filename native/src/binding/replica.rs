@@ -243,10 +243,10 @@ fn encoded(outcomes: Outcomes) -> Option<Buffer> {
 
 /// Returns the remembered outcomes of the session's requests from `first_seq` on.
 #[napi(catch_unwind)]
-pub fn replica_remembered(id: u32, session: f64, first_seq: f64) -> Result<Buffer, Refused> {
+pub fn replica_remembered(id: u32, session: f64, first_seq: f64, seen_index: f64) -> Result<Buffer, Refused> {
     let mut outcomes = Outcomes::default();
     with_replica(id, |replica| {
-        replica.remembered(session as u64, first_seq as u64, &mut outcomes)
+        replica.remembered(session as u64, first_seq as u64, seen_index as u64, &mut outcomes)
     })?;
     Ok(outcomes.into_bytes().into())
 }

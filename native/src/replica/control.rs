@@ -20,7 +20,12 @@ const ROOM: &[u8] = b"HOLDFAST.ROOM";
 #[derive(Debug, PartialEq, Eq)]
 pub enum Control<'a> {
     /// Opens a session.
-    Open(SessionId),
+    Open {
+        /// The session.
+        id: SessionId,
+        /// The last entry of which the process knows that it had executed no request of the session.
+        unused_index: u64,
+    },
     /// Keeps a session open.
     Touch(SessionId),
     /// Limits the memory that the following requests of the entry may add.
@@ -50,7 +55,10 @@ impl<'a> Control<'a> {
         let number = |text| std::str::from_utf8(text).ok()?.parse().ok();
         match &argv[..] {
             _ if consumed < bytes.len() => None,
-            [SESSION, b"OPEN", text] => number(text).map(Control::Open),
+            [SESSION, b"OPEN", id, index] => Some(Control::Open {
+                id: number(id)?,
+                unused_index: number(index)?,
+            }),
             [SESSION, b"TOUCH", text] => number(text).map(Control::Touch),
             [ROOM, bytes, index] => Some(Control::Room {
                 bytes: number(bytes).filter(|&bytes| bytes < 1 << 60)?,

@@ -185,9 +185,9 @@ impl Replica {
     }
 
     /// Adds the remembered outcomes of a session from `seq` on. Callers need them after a snapshot has
-    /// replaced the entries with their requests.
-    pub fn remembered(&self, session: SessionId, seq: u64, outcomes: &mut Outcomes) {
-        self.sessions.remembered(session, seq, outcomes);
+    /// replaced the entries with their requests. See [`Sessions::remembered`].
+    pub fn remembered(&self, session: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
+        self.sessions.remembered(session, seq, seen_index, outcomes);
     }
 
     /// The digest of one of the [`SLICES`] parts of the keyspace. Peers compare it at the same entry.
@@ -300,7 +300,7 @@ impl Replica {
         }
         if !self
             .sessions
-            .begin(run.session, run.lowest_unacked, self.session_ms())
+            .begin(run.session, run.lowest_unacked, self.applied, self.session_ms())
         {
             if let Some(outcomes) = own {
                 outcomes.expired(run.first_seq);
@@ -374,7 +374,7 @@ impl Replica {
     /// Executes a request of the group itself.
     fn control(&mut self, request: &Control<'_>) {
         match request {
-            Control::Open(id) => self.sessions.open(*id, self.session_ms()),
+            Control::Open { id, unused_index } => self.sessions.open(*id, *unused_index, self.session_ms()),
             Control::Touch(id) => self.sessions.touch(*id, self.session_ms()),
             Control::Room { bytes, measured_at } => {
                 self.granted_bytes = Some(self.growth.room(*bytes, *measured_at));

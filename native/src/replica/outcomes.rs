@@ -8,6 +8,7 @@ const REPLY: u8 = 0;
 const GONE: u8 = 1;
 const GAP: u8 = 2;
 const EXPIRED: u8 = 3;
+const FORGOTTEN: u8 = 4;
 
 /// A growing list of outcomes.
 #[derive(Debug, Default)]
@@ -30,10 +31,16 @@ impl Outcomes {
         self.push(GAP, expected, &[]);
     }
 
-    /// The session does not exist or has expired. It is unknown whether the requests from `seq` on took
-    /// effect.
+    /// The session does not exist or has expired. This copy of the requests from `seq` on had no effect, but an
+    /// earlier copy may have had one.
     pub fn expired(&mut self, seq: u64) {
         self.push(EXPIRED, seq, &[]);
+    }
+
+    /// The session is missing in a snapshot, and may have expired in the entries that the snapshot replaces. It is
+    /// unknown whether the requests from `seq` on took effect.
+    pub fn forgotten(&mut self, seq: u64) {
+        self.push(FORGOTTEN, seq, &[]);
     }
 
     /// The bytes.

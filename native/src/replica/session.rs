@@ -38,6 +38,8 @@ struct Session {
     /// The first parts of a long request.
     received: Vec<u8>,
     touched_ms: i64,
+    /// The last log entry with a run of this session.
+    used_index: u64,
 }
 
 fn long_bytes(reply: &Option<Box<[u8]>>) -> usize {
@@ -70,11 +72,22 @@ impl Session {
 pub struct Sessions {
     table: BTreeMap<SessionId, Session>,
     swept_ms: i64,
+    /// The last log entry with a run of a session that has expired since.
+    forgotten_index: u64,
 }
 
 impl Sessions {
-    /// Opens a session, unless it exists.
-    pub fn open(&mut self, id: SessionId, now_ms: i64) {
+    /// Opens a session, unless it exists or may have existed (rule X4).
+    ///
+    /// A process sends this request again until it sees an outcome. One copy can open the session and execute a
+    /// write, while another copy waits in a socket of a suspended machine. If the late copy opened the expired
+    /// session again, the write would take effect twice. So the process states in `unused_index` up to which entry
+    /// it knows that none of its requests was executed. A session that is missing now can only have run later
+    /// requests if it expired with a higher `used_index`.
+    pub fn open(&mut self, id: SessionId, unused_index: u64, now_ms: i64) {
+        if self.forgotten_index > unused_index {
+            return;
+        }
         self.table.entry(id).or_insert_with(|| Session {
             touched_ms: now_ms,
             ..Session::default()
@@ -94,17 +107,22 @@ impl Sessions {
             return;
         }
         self.swept_ms = now_ms;
-        self.table
-            .retain(|_, session| now_ms - session.touched_ms < IDLE_MS);
+        for (_, session) in self
+            .table
+            .extract_if(.., |_, session| now_ms - session.touched_ms >= IDLE_MS)
+        {
+            self.forgotten_index = self.forgotten_index.max(session.used_index);
+        }
     }
 
-    /// Begins a session run. Deletes the replies below `lowest_unacked`. Returns false if there is no such
+    /// Begins a session run in the entry `index`. Deletes the replies below `lowest_unacked`. Returns false if there is no such
     /// session.
-    pub fn begin(&mut self, id: SessionId, lowest_unacked: u64, now_ms: i64) -> bool {
+    pub fn begin(&mut self, id: SessionId, lowest_unacked: u64, index: u64, now_ms: i64) -> bool {
         let Some(session) = self.table.get_mut(&id) else {
             return false;
         };
         session.touched_ms = now_ms;
+        session.used_index = index;
         session.forget_below(lowest_unacked);
         true
     }
@@ -146,10 +164,15 @@ impl Sessions {
         }
     }
 
-    /// Adds the outcomes of the executed requests from `seq` on.
-    pub fn remembered(&self, id: SessionId, seq: u64, outcomes: &mut Outcomes) {
+    /// Adds the outcomes of the executed requests from `seq` on. The process has seen the outcomes of all entries
+    /// up to `seen_index`, and a snapshot has replaced the later ones.
+    pub fn remembered(&self, id: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
         let Some(session) = self.table.get(&id) else {
-            outcomes.expired(seq);
+            if self.forgotten_index > seen_index {
+                outcomes.forgotten(seq);
+            } else {
+                outcomes.expired(seq);
+            }
             return;
         };
         for (n, reply) in (session.oldest_remembered()..).zip(&session.replies) {
@@ -165,11 +188,13 @@ impl Sessions {
     pub fn save(&self) -> Vec<u8> {
         let mut out = Vec::new();
         out.extend(self.swept_ms.to_le_bytes());
+        out.extend(self.forgotten_index.to_le_bytes());
         out.extend((self.table.len() as u32).to_le_bytes());
         for (id, session) in &self.table {
             out.extend(id.to_le_bytes());
             out.extend(session.last_seq.to_le_bytes());
             out.extend(session.touched_ms.to_le_bytes());
+            out.extend(session.used_index.to_le_bytes());
             out.extend((session.replies.len() as u32).to_le_bytes());
             for reply in &session.replies {
                 let length = reply.as_ref().map_or(u32::MAX, |bytes| bytes.len() as u32);
@@ -190,6 +215,7 @@ impl Sessions {
         let mut cursor = Cursor { bytes, at: 0 };
         let mut sessions = Sessions {
             swept_ms: cursor.i64(FIELD)?,
+            forgotten_index: cursor.u64(FIELD)?,
             ..Sessions::default()
         };
         for _ in 0..cursor.u32(FIELD)? {
@@ -197,6 +223,7 @@ impl Sessions {
             let mut session = Session {
                 last_seq: cursor.u64(FIELD)?,
                 touched_ms: cursor.i64(FIELD)?,
+                used_index: cursor.u64(FIELD)?,
                 ..Session::default()
             };
             for _ in 0..cursor.u32(FIELD)? {

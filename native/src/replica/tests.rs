@@ -80,11 +80,18 @@ impl Log {
     }
 
     fn open(&mut self, session: u64) {
-        self.run(
-            0,
-            0,
-            &[request(&["HOLDFAST.SESSION", "OPEN", &session.to_string()])],
-        );
+        self.open_as_of(session, self.index);
+    }
+
+    /// Applies the request of a process that had seen the entries up to `index` when it sent the request.
+    fn open_as_of(&mut self, session: u64, index: u64) {
+        let open = request(&[
+            "HOLDFAST.SESSION",
+            "OPEN",
+            &session.to_string(),
+            &index.to_string(),
+        ]);
+        self.run(0, 0, &[open]);
     }
 
     fn get(&self, key: &str) -> Reply {
@@ -159,7 +166,7 @@ fn a_run_without_requests_reports_a_gap() {
 #[test]
 fn an_entry_is_fast_if_no_request_can_take_long() {
     let log = Log::new();
-    let open = request(&["HOLDFAST.SESSION", "OPEN", "7"]);
+    let open = request(&["HOLDFAST.SESSION", "OPEN", "7", "0"]);
     let is_fast_after = |control: &[u8], requests: &[&[u8]]| {
         let runs: [(_, _, _, &[&[u8]]); 2] = [(0, 0, 0, &[control]), (7, 1, 1, requests)];
         log.replica
@@ -247,6 +254,37 @@ fn an_idle_session_expires() {
 }
 
 #[test]
+fn a_late_copy_does_not_open_an_expired_session_again() {
+    let mut log = Log::new();
+    let write = [request(&["INCR", "n"])];
+    log.open_as_of(7, 0);
+    assert_eq!(log.run(7, 1, &write), "0:1::1");
+    log.clocks.group_ms += IDLE_MS;
+    log.run(0, 0, &[]);
+    let mut restored = Log::new();
+    let sessions = log.replica.save_sessions();
+    restored
+        .replica
+        .restore(log.index, NEWEST, log.clocks, &sessions)
+        .unwrap();
+    restored.index = log.index;
+    for log in [&mut log, &mut restored] {
+        // The second process had already seen the entry that opened the session, but not the write.
+        for seen_index in [0, 1] {
+            log.open_as_of(7, seen_index);
+            assert_eq!(log.run(7, 1, &write), "3:1:");
+        }
+        for (seen_index, expected) in [(1, "4:1:"), (2, "3:1:")] {
+            let mut outcomes = Outcomes::default();
+            log.replica.remembered(7, 1, seen_index, &mut outcomes);
+            assert_eq!(readable(outcomes), expected);
+        }
+        log.open_as_of(7, 2);
+        assert_eq!(log.run(7, 1, &[request(&["SET", "k", "v"])]), "0:1:+OK");
+    }
+}
+
+#[test]
 fn time_added_after_an_outage_does_not_expire_sessions() {
     let mut log = Log::new();
     log.open(7);
@@ -271,7 +309,7 @@ fn replies_are_remembered_until_they_are_acknowledged() {
     );
     let remembered = |log: &Log, from| {
         let mut outcomes = Outcomes::default();
-        log.replica.remembered(7, from, &mut outcomes);
+        log.replica.remembered(7, from, 0, &mut outcomes);
         readable(outcomes)
     };
     assert_eq!(remembered(&log, 1), "0:1:+OK 1:2: 0:3::1");
@@ -290,7 +328,7 @@ fn long_replies_are_remembered_up_to_a_limit() {
     let kinds = |log: &mut Log, first, lowest, requests: &[Vec<u8>]| {
         log.run_acked(7, first, lowest, requests);
         let mut outcomes = Outcomes::default();
-        log.replica.remembered(7, lowest, &mut outcomes);
+        log.replica.remembered(7, lowest, 0, &mut outcomes);
         let all = readable(outcomes);
         let heads = all.split(' ').filter(|arg| arg.contains(':'));
         heads.map(|head| head[..3].to_owned()).collect::<Vec<_>>()
@@ -310,7 +348,7 @@ fn replies_of_reads_are_not_remembered() {
     ];
     assert_eq!(log.run(7, 1, &reads), "0:1:_ 0:2:*2 _ :0 0:3:*2 _ :1");
     let mut outcomes = Outcomes::default();
-    log.replica.remembered(7, 1, &mut outcomes);
+    log.replica.remembered(7, 1, 0, &mut outcomes);
     assert_eq!(readable(outcomes), "1:1: 1:2: 0:3:*2 _ :1");
 }
 
@@ -394,8 +432,8 @@ fn sessions_survive_a_snapshot() {
     assert_eq!(other.applied(), log.index);
     assert_eq!(other.save_sessions(), saved);
     let (mut a, mut b) = (Outcomes::default(), Outcomes::default());
-    log.replica.remembered(7, 1, &mut a);
-    other.remembered(7, 1, &mut b);
+    log.replica.remembered(7, 1, 0, &mut a);
+    other.remembered(7, 1, 0, &mut b);
     assert_eq!(readable(a), readable(b));
     for end in 0..saved.len() {
         assert!(
@@ -456,7 +494,7 @@ fn entries_with_unknown_content_are_refused() {
         Err(ApplyError::Unsupported { unknown, .. }) => unknown,
         other => panic!("{other:?}"),
     };
-    let good = payload(&[&request(&["HOLDFAST.SESSION", "OPEN", "7"])]);
+    let good = payload(&[&request(&["HOLDFAST.SESSION", "OPEN", "7", "0"])]);
     assert!(EntryPayload::parse(&good).is_ok());
     for version in [0, NEWEST + 1, u16::MAX] {
         let other = [&version.to_le_bytes(), &good[KIND_OFFSET..]].concat();
@@ -485,7 +523,7 @@ fn a_transaction_with_an_unknown_command_has_no_effect() {
     assert_eq!(log.run(7, 1, &[refused]), reply);
     assert_eq!(log.get("k"), Reply::Null);
     let mut remembered = Outcomes::default();
-    log.replica.remembered(7, 1, &mut remembered);
+    log.replica.remembered(7, 1, 0, &mut remembered);
     assert_eq!(readable(remembered), "1:1:");
 }
 

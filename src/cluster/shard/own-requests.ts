@@ -106,9 +106,24 @@ export class OwnRequests {
     if (count > 0) post({ type: 'barriers', shard, count, failure: { code, message } });
   }
 
+  /** Handles the outcomes of all entries that were applied since the last call. */
+  applied(outcomes: readonly Buffer[]): void {
+    const { session, machine } = this.#deps;
+    session.seenIndex = machine.applied;
+    if (outcomes[0] !== undefined) this.#settle(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
+  }
+
+  /** A snapshot has replaced entries, so the outcomes of their requests come from its sessions. */
+  snapshotLoaded(): void {
+    const { session, machine } = this.#deps;
+    const { id, pending, firstPendingSeq, seenIndex } = session;
+    session.entriesSkipped();
+    this.applied(pending > 0 ? [machine.remembered(id, firstPendingSeq, seenIndex)] : []);
+  }
+
   /** Request ids depend on the current session, and an outcome can start a new one. */
-  outcomes(outcomes: Buffer | undefined): void {
-    if (outcomes === undefined || outcomes.length === 0) return;
+  #settle(outcomes: Buffer): void {
+    if (outcomes.length === 0) return;
     const { session, post } = this.#deps;
     const base = session.requestIdOf(0);
     const { id, pending } = session;
@@ -131,7 +146,7 @@ export class OwnRequests {
   #sendRequests(now: Milliseconds): void {
     const { session, transport } = this.#deps;
     const { role, leader, id } = this.#deps.raft.status();
-    this.#abandoned(session.renew(now));
+    session.renew(now);
     if (role !== 'leader' && (leader === 0 || !transport.isUp(leader))) return;
     while (session.unsent) {
       const hasCapacity = role === 'leader' ? !this.#proposals.full : transport.hasCapacity(leader);

@@ -3,13 +3,13 @@
  * order. Requests that may be lost with a connection are sent again, in the same order and with the same
  * numbers (rules X1 to X3). The host sends them and passes the time.
  *
- * A process does not close its session, but lets it expire. A close message could overtake delayed requests.
- * They would then open the session again and take effect twice.
+ * A process does not close its session, but lets it expire, as the peers must do for a process that crashes.
  *
  * Requests have two numbers. The *request id* counts all requests of this process to the shard, from 1. The
  * *sequence number* is used in the log. It is `request id - base`, and starts again at 1 in a new session.
  */
 import { LostCommitError } from '../../raft/invariant.js';
+import type { LogIndex } from '../../raft/types.js';
 import {
   encodeControl,
   encodeRun,
@@ -50,11 +50,8 @@ const RUN_BYTES_MAX = 256 * 1024;
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024;
 /** Number of abandoned chunks above which a new session starts without them. */
 const ABANDONED_MAX = 1024;
-/**
- * After this time, a session that is not known to be open may have been opened and have expired. It is half
- * of the time after which sessions expire.
- */
-const UNCONFIRMED_MS = 5 * 60 * 1000;
+/** After this time without a request, a session may expire soon. It is half of the time after which sessions expire. */
+const RENEW_AFTER_MS = 5 * 60 * 1000;
 
 /** After this time without an outcome, a process asks the leader whether requests were lost. */
 const INQUIRY_MS = 1_000;
@@ -80,6 +77,12 @@ export class Inquiries {
 
 /** The requests of one process to one shard. */
 export class Session {
+  /**
+   * The outcomes of all log entries up to this index were passed to {@link settle}. If the session is still not known
+   * to be open, these entries have executed none of its requests. The request that opens the session states this
+   * index, so that the peers can refuse a late copy of it (rule X4).
+   */
+  seenIndex: LogIndex = 0;
   readonly #newId: () => SessionId;
   #id: SessionId;
   /**
@@ -109,8 +112,6 @@ export class Session {
   #gapSeq = 0;
   #pendingBytes = 0;
   #usedAtMs = 0;
-  /** When the first run of this session was sent. */
-  #firstSentAtMs: number | undefined;
 
   constructor(newId: () => SessionId) {
     this.#newId = newId;
@@ -193,10 +194,9 @@ export class Session {
     this.#sentToLeader += parts.length;
     this.#sentBytes += bytes;
     this.#usedAtMs = nowMs;
-    this.#firstSentAtMs ??= nowMs;
     const firstSeq = first.firstId - this.#base;
     const run = encodeRun({ session: this.#id, firstSeq, lowestUnacked: this.firstPendingSeq, count }, parts);
-    return this.#open ? [run] : [encodeControl('HOLDFAST.SESSION', 'OPEN', this.#id), run];
+    return this.#open ? [run] : [encodeControl('HOLDFAST.SESSION', 'OPEN', this.#id, this.seenIndex), run];
   }
 
   /**
@@ -221,24 +221,18 @@ export class Session {
   }
 
   /**
-   * Called before requests are sent. Starts a new session if the current one may have expired, and returns
-   * the requests that get no reply.
-   *
-   * A session that was never confirmed can have been opened and have expired. Opening it again could repeat
-   * requests. A confirmed session can have expired while this process was suspended. A new one is safe if no
-   * sent request waits for its reply.
+   * Called before requests are sent. The session can have expired while this process was suspended, and the next
+   * requests would then risk `SESSION_EXPIRED`. So they get a new session, unless a sent request waits for its reply.
    */
-  renew(nowMs: number): readonly Abandoned[] {
+  renew(nowMs: number): void {
     const isAwaited = (this.#chunks[0]?.copies ?? 0) > 0;
-    const aliveAtMs = this.#open ? this.#usedAtMs : this.#firstSentAtMs;
-    if (aliveAtMs === undefined || nowMs - aliveAtMs < UNCONFIRMED_MS || (this.#open && isAwaited)) return [];
-    return this.#restart();
+    if (this.#open && !isAwaited && nowMs - this.#usedAtMs >= RENEW_AFTER_MS) this.#restart();
   }
 
   /** Whether the session expires soon, because this process has sent nothing for `idleMs`. */
   needsTouch(nowMs: number, idleMs: number): boolean {
     const silentMs = nowMs - this.#usedAtMs;
-    return this.#open && silentMs >= idleMs && silentMs < UNCONFIRMED_MS;
+    return this.#open && silentMs >= idleMs && silentMs < RENEW_AFTER_MS;
   }
 
   /** Called after a snapshot was loaded. It may replace log entries that contain requests of this session. */
@@ -254,6 +248,7 @@ export class Session {
 
   /** Handles the outcome of an applied request. Returns the requests that get no reply. */
   settle(outcome: RequestOutcome): readonly Abandoned[] {
+    if (outcome.kind === 'forgotten') return this.#restart();
     if (outcome.kind === 'expired') return this.#onExpired(this.requestIdOf(outcome.seq));
     this.#open = true;
     if (outcome.kind === 'gap') this.#onGap(outcome.seq);
@@ -346,7 +341,7 @@ export class Session {
 
   /**
    * The session does not exist, so the requests from `id` on had no effect. Either the request that opens the
-   * session was lost, or the session has expired. In the second case, the outcome of requests with several
+   * session was lost or too old, or the session has expired. In the last case, the outcome of requests with several
    * copies is unknown.
    */
   #onExpired(id: number): readonly Abandoned[] {
@@ -369,7 +364,6 @@ export class Session {
     if (last !== undefined) this.#settleUpTo(last.firstId + last.count - 1);
     for (const chunk of this.#chunks) chunk.copies = 0;
     this.#open = false;
-    this.#firstSentAtMs = undefined;
     this.#id = this.#newId();
     this.#base = this.#settled;
     this.resend();

@@ -310,9 +310,7 @@ export class ShardHost {
     this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
     // The snapshot may contain requests of this process. Their entries are never applied here, so the replies
     // come from the sessions in the snapshot (rule X2).
-    const { machine, session } = this.#deps;
-    session.entriesSkipped();
-    if (session.pending > 0) this.#own.outcomes(machine.remembered(session.id, session.firstPendingSeq));
+    this.#own.snapshotLoaded();
     this.#observeReady();
     this.#own.endBarriers();
     this.#setAlarm();
@@ -441,8 +439,7 @@ export class ShardHost {
     this.raft.applied(now, this.applied);
     this.#clockAtMs = Math.min(this.#clockAtMs, now + CLOCK_CHECK_MS.min);
     this.#deps.alarm.changed();
-    if (outcomes.length > 0)
-      this.#own.outcomes(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
+    this.#own.applied(outcomes);
     this.#observeReady();
     this.#own.endBarriers();
     if (this.#proposals.waiting) this.#scheduleFlush();

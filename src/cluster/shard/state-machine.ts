@@ -41,8 +41,8 @@ export interface StateMachine {
    * entry.
    */
   digestAt(index: LogIndex): string;
-  /** Returns the outcomes of requests that a snapshot contains instead of their entries. */
-  remembered(session: SessionId, firstSeq: number): Buffer;
+  /** Returns the outcomes of requests that a snapshot contains instead of the entries after `seenIndex`. */
+  remembered(session: SessionId, firstSeq: number, seenIndex: LogIndex): Buffer;
   /** Returns the cluster version, clocks and sessions at {@link applied}. */
   save(): MachineState;
   /** Continues after a snapshot. The keyspace must already contain its keys. */
@@ -128,8 +128,8 @@ export class Replica implements StateMachine {
     return this.#native.replicaDigestSlice(this.id, Math.floor(index / COMPARE_EVERY_ENTRIES));
   }
 
-  remembered(session: SessionId, firstSeq: number): Buffer {
-    return this.#native.replicaRemembered(this.id, session, firstSeq);
+  remembered(session: SessionId, firstSeq: number, seenIndex: LogIndex): Buffer {
+    return this.#native.replicaRemembered(this.id, session, firstSeq, seenIndex);
   }
 
   /** Size of the received parts of incomplete requests. */
