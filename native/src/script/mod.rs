@@ -20,6 +20,8 @@ mod mentions;
 mod meter;
 mod power;
 mod source;
+#[cfg(test)]
+mod tests;
 
 pub use catalog::{Catalog, Libraries};
 pub use engine::{Call, Engine, Host};

@@ -6,3 +6,6 @@ pub(super) mod effects;
 pub mod history;
 pub(super) mod notify;
 pub(super) mod watch;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,46 @@
+//! Tests of the broker and the backlog, which both wake their readers through an inbox.
+
+mod backlog;
+mod broker;
+
+use super::broker::Inbox;
+use crate::keyspace::blocking::WakeupSocket;
+use std::os::unix::net::UnixStream;
+use std::sync::Arc;
+
+/// An inbox with a wake-up socket of its own.
+struct Reader {
+    inbox: Arc<Inbox>,
+    socket: Arc<WakeupSocket>,
+    _read_end: UnixStream,
+}
+
+impl Reader {
+    fn new() -> Reader {
+        let (socket, _read_end) = WakeupSocket::new().unwrap();
+        Reader {
+            inbox: Inbox::new(socket.clone()),
+            socket,
+            _read_end,
+        }
+    }
+
+    /// Whether the inbox was woken since the last call.
+    fn was_woken(&self) -> bool {
+        self.socket.take_ready().contains(&self.inbox.id())
+    }
+
+    /// Removes the unread messages, and returns them as [`words`]. Returns `None` after an overflow.
+    fn take(&self) -> Option<String> {
+        self.inbox.take(b'*', u64::MAX).map(|resp| words(&resp))
+    }
+}
+
+/// Returns the bulk strings in RESP, with spaces between them.
+fn words(resp: &[u8]) -> String {
+    let lines = std::str::from_utf8(resp).unwrap().lines();
+    lines
+        .filter(|line| !line.starts_with(['*', '$']))
+        .collect::<Vec<_>>()
+        .join(" ")
+}
