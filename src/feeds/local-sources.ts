@@ -1,5 +1,6 @@
 /** Messages and changes from the memory of this process. */
 import { HoldfastError } from '../errors.js';
+import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
 import { decodeReplies, decodeReply } from '../resp-codec/reply.js';
@@ -18,24 +19,26 @@ import {
 /** A native subscriber for a reader that waits with promises. */
 export class Reader {
   readonly subscriber: NativeSubscriber;
+  readonly #keyspaces: readonly number[];
   #isWoken = false;
   #failure: HoldfastError | undefined;
   #resume = (): void => {};
 
   constructor(keyspaces: readonly number[]) {
+    this.#keyspaces = keyspaces;
     this.subscriber = wakeUpSocket.subscriber(keyspaces, {
       ready: () => this.wake(),
       failed: (error) => this.close(error),
     });
   }
 
-  /** Returns an encoded page of changes. Throws `POSITION_LOST`. */
+  /** Returns an encoded page of changes. Throws `POSITION_LOST`, or `ERR` for a pattern that is too slow. */
   page(pattern: Buffer, after: string | undefined): Buffer {
     try {
       return this.subscriber.readChanges(pattern, after);
     } catch (error) {
       const { code, message } = error as HoldfastError;
-      throw new HoldfastError(code === 'POSITION_LOST' ? code : 'FAULTED', message);
+      throw new HoldfastError(code === 'POSITION_LOST' || code === 'ERR' ? code : 'FAULTED', message);
     }
   }
 
@@ -52,6 +55,8 @@ export class Reader {
       else this.#resume = resolve;
     });
     if (this.#failure !== undefined) throw this.#failure;
+    // A panic wakes the readers of its keyspace, which would otherwise wait for messages that cannot come.
+    for (const id of this.#keyspaces) native.checkNotFaulted(id);
     this.#isWoken = false;
   }
 

@@ -49,7 +49,9 @@ export function endOfPage(page: ReplyValue): string {
 
 /** Returns the error for a subscriber that reads too slowly. */
 export function overflow(): HoldfastError {
-  const text = 'more than 32 MiB of messages were not read, and are lost; subscribe again and read faster';
+  const text =
+    'messages are lost, because more than 32 MiB were not read, or because a pattern of more than 256 bytes was too ' +
+    'slow to match; subscribe again and read faster';
   return new HoldfastError('OVERFLOW', text);
 }
 

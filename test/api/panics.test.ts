@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { expect, test, vi } from 'vitest';
+import { localSources } from '../../dist/feeds/local-sources.js';
 import { native } from '../../dist/native/addon.js';
 import { asFailure } from '../../src/rdb/corrupt.js';
 
@@ -54,6 +55,20 @@ test('a panic rejects the calls that wait for a key of the keyspace', async () =
   const settled = Promise.allSettled(waiting);
   panic(keyspace);
   expect(await settled).toEqual(waiting.map(() => ({ status: 'rejected', reason: faulted })));
+});
+
+test('a panic ends the feeds of its store', async () => {
+  const keyspace = new Keyspace();
+  const sources = localSources([keyspace.id]);
+  const messages = sources.messages({ topic: 'channel', names: [Buffer.from('news')], bytes: false });
+  const changes = sources.changes(Buffer.from('*'), false);
+  await messages.start();
+  const position = await changes.now();
+  await changes.read(position);
+  const settled = Promise.allSettled([messages.read(), changes.read(position)]);
+  panic(keyspace);
+  expect(await settled).toEqual(Array(2).fill({ status: 'rejected', reason: faulted }));
+  for (const source of [messages, changes, keyspace]) source.close();
 });
 
 test('a panic while a keyspace is created has a stable code', () => {

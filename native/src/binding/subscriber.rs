@@ -4,6 +4,7 @@ use super::calls::blocked_clients::socket_by_id;
 use super::calls::handle::keyspaces;
 use super::runtime::guard::{Refused, finalize};
 use crate::command;
+use crate::glob;
 use crate::keyspace::Classes;
 use crate::keyspace::changes::broker::{Broker, Inbox, Topic};
 use crate::keyspace::changes::history::{self, ReadError};
@@ -151,6 +152,7 @@ impl Subscriber {
 
 fn lost(error: ReadError) -> Refused {
     let reason = match error {
+        ReadError::SlowPattern => return Refused::new("ERR", glob::TOO_SLOW.to_string()),
         ReadError::Malformed => "is damaged",
         ReadError::Foreign => "belongs to another store, or to writes that this store has lost",
         ReadError::TooOld => "is older than the changes that this process has",

@@ -1,5 +1,6 @@
 //! Parses arguments as strictly as Redis.
 
+use crate::glob;
 use crate::status::Status;
 use std::borrow::Cow;
 
@@ -42,6 +43,24 @@ pub fn limit(arg: &[u8], refusal: &'static str) -> Result<usize, Status> {
 /// Whether `arg` is this option, in upper or lower case. `option` must be in upper case.
 pub fn is_option(arg: &[u8], option: &str) -> bool {
     arg.eq_ignore_ascii_case(option.as_bytes())
+}
+
+/// Returns the items with a name that matches the glob pattern of a request.
+///
+/// # Errors
+/// If the pattern is too slow for one of the names: see [`glob::try_matches`].
+pub fn matching<T>(
+    pattern: &[u8],
+    items: impl IntoIterator<Item = T>,
+    name_of: impl Fn(&T) -> Vec<u8>,
+) -> Result<Vec<T>, Status> {
+    let mut found = Vec::new();
+    for item in items {
+        if glob::try_matches(pattern, &name_of(&item)).ok_or(Status::Text(glob::TOO_SLOW))? {
+            found.push(item);
+        }
+    }
+    Ok(found)
 }
 
 #[cfg(test)]

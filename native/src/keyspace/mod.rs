@@ -350,10 +350,12 @@ impl Keyspace {
         self.faulted.load(Ordering::Relaxed)
     }
 
-    /// Marks the keyspace as faulted, and wakes all blocked clients so that they return an error.
+    /// Marks the keyspace as faulted, and wakes all blocked clients and feeds so that they return an error.
     pub fn set_faulted(&self) {
         self.faulted.store(true, Ordering::Relaxed);
         self.wake_all();
+        self.listeners().broker.wake_all();
+        self.listeners().history.wake_all();
     }
 
     /// Locks the segments for a command. It uses the keyspace's clock and a new seed.

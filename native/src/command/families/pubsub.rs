@@ -1,9 +1,9 @@
 //! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
 
 use crate::command::Cost::Plain;
+use crate::command::args;
 use crate::command::subcommand::{dispatch, help, misused};
 use crate::command::{Args, CommandResult, Keys, ONE, Spec, read, write};
-use crate::glob;
 use crate::keyspace::Db;
 use crate::keyspace::changes::broker::Topic::{self, Channel, Pattern, ShardChannel};
 use crate::reply::Reply;
@@ -71,8 +71,10 @@ fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
         _ => return Err(misused(argv, "PUBSUB")),
     };
     let names = db.broker().names(topic);
-    let matching = names.iter().filter(|name| glob::matches(pattern, name));
-    Ok(Reply::Array(matching.map(|name| Reply::bulk(name)).collect()))
+    let matching = args::matching(pattern, &names, |name| name.to_vec())?;
+    Ok(Reply::Array(
+        matching.into_iter().map(|name| Reply::bulk(name)).collect(),
+    ))
 }
 
 fn counts(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {

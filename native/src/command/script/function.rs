@@ -7,7 +7,6 @@ use crate::command::Cost::Plain;
 use crate::command::args::{self, is_option};
 use crate::command::subcommand::{help, misused};
 use crate::command::{Args, CommandResult, Keys, Spec, grow, read, write};
-use crate::glob;
 use crate::keyspace::Db;
 use crate::rdb::scripts::{dump_libraries, parse_libraries};
 use crate::reply::Reply;
@@ -183,10 +182,10 @@ fn list(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         }
     }
     let pattern = pattern.as_deref().unwrap_or(b"*");
-    let matching = libraries
-        .iter()
-        .filter(|it| glob::matches(pattern, &it.name.as_bytes().to_ascii_lowercase()));
-    let described = matching.map(|library| {
+    let matching = args::matching(pattern, libraries.iter(), |it| {
+        it.name.as_bytes().to_ascii_lowercase()
+    })?;
+    let described = matching.into_iter().map(|library| {
         let functions = Reply::Array(library.functions.iter().map(describe).collect());
         let code = with_code.then(|| ("library_code", Reply::bulk(&library.script.source)));
         let fields = [

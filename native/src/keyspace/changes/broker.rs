@@ -248,8 +248,11 @@ impl Broker {
         }
         let mut count = send(b"message");
         for (pattern, subscribers) in table.of(Topic::Pattern) {
-            if glob::matches(pattern, channel) {
-                count += subscribers.send(&[b"pmessage", pattern, channel, message]);
+            match glob::try_matches(pattern, channel) {
+                Some(true) => count += subscribers.send(&[b"pmessage", pattern, channel, message]),
+                Some(false) => {}
+                // The message may be meant for them, so they must learn that they have missed one.
+                None => subscribers.local.values().for_each(|inbox| inbox.overflow()),
             }
         }
         count
@@ -277,6 +280,14 @@ impl Broker {
     pub(in crate::keyspace) fn invalidate_all(&self) {
         for subscribers in self.table.lock().of(Topic::Flush).values() {
             subscribers.send(&[]);
+        }
+    }
+
+    /// Wakes all subscribers in this process.
+    pub(in crate::keyspace) fn wake_all(&self) {
+        let table = self.table.lock();
+        for subscribers in table.by_name.iter().flat_map(HashMap::values) {
+            subscribers.local.values().for_each(|inbox| inbox.wake());
         }
     }
 

@@ -220,6 +220,11 @@ impl History {
         self.is_recording.store(true, Ordering::Relaxed);
     }
 
+    /// Wakes all readers that wait.
+    pub(in crate::keyspace) fn wake_all(&self) {
+        self.records.lock().wake();
+    }
+
     /// Removes a reader that waits.
     pub fn leave(&self, reader: &Inbox) {
         self.records

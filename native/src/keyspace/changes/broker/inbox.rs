@@ -95,18 +95,24 @@ impl Inbox {
             return;
         }
         if queue.bytes > self.bytes_max.load(Ordering::Relaxed) {
-            *queue = Queue {
-                has_overflowed: true,
-                ..Queue::default()
-            };
-        } else {
-            queue.bytes += message.len() + OVERHEAD_BYTES;
-            let number = NEXT_NUMBER.fetch_add(1, Ordering::SeqCst);
-            queue.messages.push_back((number, message.clone()));
+            drop(queue);
+            return self.overflow();
         }
-        if queue.messages.len() <= 1 {
+        queue.bytes += message.len() + OVERHEAD_BYTES;
+        let number = NEXT_NUMBER.fetch_add(1, Ordering::SeqCst);
+        queue.messages.push_back((number, message.clone()));
+        if queue.messages.len() == 1 {
             self.wake();
         }
+    }
+
+    /// Drops the unread messages and all later ones. The subscriber gets an error from its next read.
+    pub(super) fn overflow(&self) {
+        *self.queue.lock() = Queue {
+            has_overflowed: true,
+            ..Queue::default()
+        };
+        self.wake();
     }
 
     /// Returns the number of the oldest message. An empty inbox returns the lowest number that its next message can

@@ -21,6 +21,8 @@ pub enum ReadError {
     Foreign,
     /// The history begins after the position.
     TooOld,
+    /// The pattern needs too many steps for a changed key.
+    SlowPattern,
 }
 
 /// A changed key.
@@ -231,16 +233,22 @@ pub fn read(
         let limit = changes.len() + PAGE_CHANGES_MAX.div_ceil(shards.len());
         let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards.len());
         while let Some(chunk) = cursor.next_chunk(shard, reader)? {
+            let mut is_too_slow = false;
             cursor.scan(&chunk, |cursor, key| {
-                if key.is_none_or(|key| glob::matches(pattern, key)) {
+                let is_match = key.map_or(Some(true), |key| glob::try_matches(pattern, key));
+                is_too_slow = is_match.is_none();
+                if is_match == Some(true) {
                     parts[at] = cursor.format();
                     changes.push(Change {
                         key: key.map(Vec::from),
                         position: parts.join("-"),
                     });
                 }
-                changes.len() < limit
+                changes.len() < limit && !is_too_slow
             })?;
+            if is_too_slow {
+                return Err(ReadError::SlowPattern);
+            }
             chunks_left -= 1;
             if chunks_left == 0 || changes.len() == limit {
                 reader.wake();

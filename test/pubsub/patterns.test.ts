@@ -1,0 +1,37 @@
+/** Matching can take the product of the lengths of pattern and name, and both come from clients. */
+import { open } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+
+const NAME = 'a'.repeat(40_000);
+const SLOW = `*${'a'.repeat(8_000)}b`;
+const tooSlow = { code: 'ERR', message: expect.stringContaining('too many steps') };
+
+describe('a pattern that is too slow', () => {
+  test('ends its own subscription, and the others receive the message', async () => {
+    await using store = await open();
+    const slow = await store.psubscribe(SLOW);
+    const longest = await store.psubscribe(`*${'a'.repeat(254)}b`);
+    const ordinary = await store.psubscribe('a*');
+    expect(await store.publish(NAME, 'first')).toBe(1);
+    await expect(slow.next()).rejects.toMatchObject({ code: 'OVERFLOW' });
+    expect((await ordinary.next()).value).toMatchObject({ message: 'first' });
+    await store.publish(`${'a'.repeat(254)}b`, 'second');
+    expect((await longest.next()).value).toMatchObject({ message: 'second' });
+  });
+
+  test('is refused by the commands that list names', async () => {
+    await using store = await open();
+    await store.subscribe(NAME);
+    await store.call('FUNCTION', 'LOAD', `#!lua name=${NAME}\nredis.register_function('f', function() end)`);
+    await expect(store.call('PUBSUB', 'CHANNELS', SLOW)).rejects.toMatchObject(tooSlow);
+    await expect(store.call('FUNCTION', 'LIST', 'LIBRARYNAME', SLOW)).rejects.toMatchObject(tooSlow);
+    expect(await store.call('PUBSUB', 'CHANNELS', `${'a'.repeat(8_000)}*`)).toEqual([NAME]);
+  });
+
+  test('ends a feed of changes', async () => {
+    await using store = await open();
+    const changes = await store.changes(SLOW);
+    await store.set(NAME, 'v');
+    await expect(changes.next()).rejects.toMatchObject(tooSlow);
+  });
+});
