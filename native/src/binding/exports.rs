@@ -1,8 +1,9 @@
 //! The addon's exports.
 
-use super::calls::handle::{Handle, Mode};
+use super::calls::handle::{Handle, Mode, registered};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
-use super::runtime::env::{CLOSED, FAULTED, Failure, Outcome, make, remember, text, throw};
+use super::runtime::env::{make, remember, text, throw};
+use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use super::runtime::guard::caught;
 use super::runtime::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
 use super::{
@@ -58,12 +59,6 @@ fn flag(env: napi_env, value: napi_value, name: &str) -> Result<bool, Failure> {
         return Err(Failure::Type(format!("{name} must be a boolean")));
     }
     Ok(is_true)
-}
-
-/// Finds an open keyspace by its id.
-pub fn registered(env: napi_env, id: napi_value) -> Result<Arc<Registered>, Failure> {
-    let id = argument::integer(env, id, "id")?;
-    u32::try_from(id).ok().and_then(registry::get).ok_or(CLOSED)
 }
 
 /// As [`registered`], for callers that may have attached before the keyspace was closed.

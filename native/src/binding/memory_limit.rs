@@ -1,11 +1,7 @@
-//! Keyspaces with a memory limit. JavaScript has checked the options.
+//! The memory limit of keyspaces. JavaScript has checked the options.
 
-use super::collection_limits::{CollectionLimits, with_limits};
-use super::runtime::env::record_created;
-use super::runtime::guard::{self, Refused, guarded};
-use crate::keyspace::registry;
+use super::runtime::guard::{self, Refused};
 use crate::keyspace::{Budget, Keyspace, MemoryLimit, Policy};
-use napi::Env;
 use napi_derive::napi;
 
 /// The memory limit of a keyspace.
@@ -42,20 +38,4 @@ pub fn limited(keyspace: Keyspace, limit: Option<MemoryLimitOptions>) -> Result<
         Some(limit) => Ok(keyspace.with_budget(limit.budget()?)),
         None => Ok(keyspace),
     }
-}
-
-/// Creates a keyspace and returns its id. `collections` replaces the default limits of collection encodings.
-/// The keyspace of a worker thread is closed when the thread ends.
-#[napi(catch_unwind)]
-pub fn keyspace_create(
-    env: Env,
-    limit: Option<MemoryLimitOptions>,
-    collections: Option<CollectionLimits>,
-) -> Result<u32, Refused> {
-    guarded(|| {
-        let keyspace = with_limits(Keyspace::new(), collections)?;
-        let (id, _) = registry::register(limited(keyspace, limit)?);
-        record_created(env.raw(), id);
-        Ok(id)
-    })
 }

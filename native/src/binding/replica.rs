@@ -3,8 +3,8 @@
 
 use super::collection_limits::{CollectionLimits, with_limits};
 use super::memory_limit::{MemoryLimitOptions, limited};
-use super::runtime::env::record_created;
-use super::runtime::guard::{Refused, caught, panicked};
+use super::runtime::env::{is_main_thread, thread_state};
+use super::runtime::guard::{Refused, caught, guarded, panicked};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace, Pressure};
 use crate::replica::{
@@ -16,6 +16,7 @@ use napi::Env;
 use napi::bindgen_prelude::{Buffer, Either, Null, Uint8Array};
 use napi_derive::napi;
 use parking_lot::{Mutex, RwLock};
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -109,7 +110,7 @@ pub fn replica_create(
         background: Background::new().map_err(|error| Refused::new(IO, error.to_string()))?,
     };
     REPLICAS.write().insert(id, Arc::new(shard));
-    record_created(env.raw(), id);
+    close_with_thread(&env, id);
     Ok(id)
 }
 
@@ -180,6 +181,41 @@ pub fn replica_room(id: u32) -> Result<Option<MemoryRoom>, Refused> {
         eviction: Some(eviction.into()),
         bytes,
     }))
+}
+
+/// Creates a keyspace and returns its id. `collections` replaces the default limits of collection encodings.
+/// The keyspace of a worker thread is closed when the thread ends.
+#[napi(catch_unwind)]
+pub fn keyspace_create(
+    env: Env,
+    limit: Option<MemoryLimitOptions>,
+    collections: Option<CollectionLimits>,
+) -> Result<u32, Refused> {
+    guarded(|| {
+        let keyspace = with_limits(Keyspace::new(), collections)?;
+        let (id, _) = registry::register(limited(keyspace, limit)?);
+        close_with_thread(&env, id);
+        Ok(id)
+    })
+}
+
+/// The keyspaces that a worker has created. A terminated worker runs no more JavaScript that could close them.
+#[derive(Default)]
+struct CreatedKeyspaces(RefCell<Vec<u32>>);
+
+impl Drop for CreatedKeyspaces {
+    fn drop(&mut self) {
+        self.0.get_mut().iter().for_each(|&id| replica_close(id));
+    }
+}
+
+/// Closes a keyspace when the calling thread ends. The main thread ends with the process, which needs no cleaning up.
+fn close_with_thread(env: &Env, id: u32) {
+    if !is_main_thread(env.raw())
+        && let Ok(created) = thread_state::<CreatedKeyspaces>(env.raw())
+    {
+        created.0.borrow_mut().push(id);
+    }
 }
 
 /// Closes a replica, or a keyspace without one. The memory is freed with the last handle.

@@ -110,7 +110,8 @@ export class OwnRequests {
   applied(outcomes: readonly Buffer[]): void {
     const { session, machine } = this.#deps;
     session.seenIndex = machine.applied;
-    if (outcomes[0] !== undefined) this.#settle(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
+    if (outcomes[0] !== undefined)
+      this.#settle(outcomes.length === 1 ? outcomes[0] : Buffer.concat(outcomes));
   }
 
   /** A snapshot has replaced entries, so the outcomes of their requests come from its sessions. */

@@ -1,10 +1,10 @@
 //! The blocked clients of a thread, and its wake-up sockets. They are removed when the thread ends, also if
 //! it is terminated.
 
-use crate::binding::calls::handle::{Call, Handle, add_function};
-use crate::binding::exports;
+use crate::binding::calls::handle::{Call, Handle, add_function, registered};
 use crate::binding::runtime::argument::{self, Accept, ArgBuffer, Requests};
-use crate::binding::runtime::env::{Failure, Outcome, blocked_clients};
+use crate::binding::runtime::env::thread_state;
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::js::{array, boolean, integer, number, undefined};
 use crate::command::parse_database;
 use crate::command::route::shard_of;
@@ -12,6 +12,7 @@ use crate::keyspace::blocking::{Kind, Reason, WAITERS_MAX, WaiterId, WakeupSocke
 use crate::keyspace::registry::Registered;
 use crate::status::Status;
 use napi_sys::{napi_env, napi_value};
+use std::cell::RefCell;
 use std::collections::HashMap;
 use std::os::fd::IntoRawFd;
 use std::rc::Rc;
@@ -21,7 +22,7 @@ const NO_SOCKET: Failure = Failure::Condition("IO", "this thread has no wake-up 
 
 /// The blocked clients of a thread.
 #[derive(Default)]
-pub struct BlockedClients {
+struct BlockedClients {
     /// Wake-up sockets by id: one for each time the package was evaluated in this thread.
     sockets: HashMap<i64, Arc<WakeupSocket>>,
     sockets_opened: i64,
@@ -34,6 +35,10 @@ impl Drop for BlockedClients {
             registered.keyspace.remove_waiter(id);
         }
     }
+}
+
+fn blocked_clients<'a>(env: napi_env) -> Result<&'a RefCell<BlockedClients>, Failure> {
+    thread_state(env)
 }
 
 /// Opens a wake-up socket. Returns its id and the descriptor of the end to read from, which the caller has to
@@ -130,7 +135,7 @@ pub fn remove_waiter(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 
 /// Returns the number of blocked clients of a keyspace, in all threads.
 pub fn waiter_count(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
-    number(env, exports::registered(env, id)?.keyspace.waiter_count() as f64)
+    number(env, registered(env, id)?.keyspace.waiter_count() as f64)
 }
 
 /// Adds a blocked client for keys of a single shard. Returns its waiter id.

@@ -6,7 +6,8 @@
 use crate::binding::calls::fast_path::{Key, read};
 use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::argument::{Accept, integer};
-use crate::binding::runtime::env::{Failure, Maker, Outcome};
+use crate::binding::runtime::env::Maker;
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::js::{self, Items};
 use crate::command::index_range;
 use crate::heap;

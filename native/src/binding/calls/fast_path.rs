@@ -3,7 +3,7 @@
 
 use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::argument::{Accept, ArgBuffer, integer, number};
-use crate::binding::runtime::env::{FAULTED, Failure, Outcome};
+use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::js::{self, check_system};
 use crate::command::{self, Spec, families::string, families::zset};
 use crate::keyspace::{Class, Db, Expiry, Keyspace};

@@ -2,7 +2,8 @@
 
 use crate::binding::calls::handle::{Call, Handle, add_function, keyspaces};
 use crate::binding::runtime::argument::{Requests, each_element};
-use crate::binding::runtime::env::{FAULTED, Failure, Outcome, make};
+use crate::binding::runtime::env::make;
+use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard;
 use crate::binding::runtime::js::{self, check_system};
 use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};

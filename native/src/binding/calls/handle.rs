@@ -1,18 +1,25 @@
 //! Handles: functions bound to the keyspaces of a store.
 
-use crate::binding::runtime::env::{CLOSED, FAULTED, Failure, Outcome, check, make, throw};
+use crate::binding::runtime::env::{check, make, throw};
+use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught, release};
-use crate::binding::runtime::js;
+use crate::binding::runtime::{argument, js};
 use crate::clock;
 use crate::command::route::shard_of;
 use crate::keyspace::Keyspace;
-use crate::keyspace::registry::Registered;
+use crate::keyspace::registry::{self, Registered};
 use napi_sys::{self as sys, napi_callback_info, napi_env, napi_value};
 use std::cell::{Ref, RefCell};
 use std::ffi::{CStr, c_void};
 use std::ptr::{self, NonNull};
 use std::rc::Rc;
 use std::sync::Arc;
+
+/// Finds an open keyspace by its id.
+pub fn registered(env: napi_env, id: napi_value) -> Result<Arc<Registered>, Failure> {
+    let id = argument::integer(env, id, "id")?;
+    u32::try_from(id).ok().and_then(registry::get).ok_or(CLOSED)
+}
 
 /// The operations that a handle allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

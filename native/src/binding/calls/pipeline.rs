@@ -6,7 +6,7 @@
 use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::binding::runtime::argument::{Accept, Requests, append, each_element, number};
-use crate::binding::runtime::env::{Failure, Outcome};
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught};
 use crate::binding::runtime::js::{self, check_system};
 use crate::clock::boottime_ns;

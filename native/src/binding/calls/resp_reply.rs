@@ -4,7 +4,8 @@
 use crate::binding::calls::generic;
 use crate::binding::calls::handle::{Call, Handle, add_function};
 use crate::binding::runtime::argument::{Accept, append, number};
-use crate::binding::runtime::env::{Failure, Outcome, make};
+use crate::binding::runtime::env::make;
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::js;
 use crate::reply::Reply;
 use crate::resp::{Progress, Protocol, decode_reply, encode_reply};

@@ -66,6 +66,12 @@ pub struct RdbSnapshot {
     id: u32,
 }
 
+impl RdbSnapshot {
+    fn snapshot(&self) -> Result<Shared, Refused> {
+        find(self.id).ok_or_else(|| closed("the snapshot was given up"))
+    }
+}
+
 #[napi]
 impl RdbSnapshot {
     /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run
@@ -74,7 +80,7 @@ impl RdbSnapshot {
     #[napi(catch_unwind)]
     pub fn save(&self, path: String, helpers: u32, in_place: bool) -> Result<Job, Refused> {
         let id = self.id;
-        let snapshot = find(id).ok_or_else(|| closed("the snapshot was given up"))?;
+        let snapshot = self.snapshot()?;
         let work = move || {
             let save = if in_place { save_in_place } else { save };
             let saved = save(&snapshot, Path::new(&path));
@@ -100,8 +106,8 @@ impl RdbSnapshot {
 
     /// See [`Snapshot::backlog_offset`].
     #[napi(getter, catch_unwind)]
-    pub fn backlog_offset(&self) -> Option<f64> {
-        find(self.id).map(|snapshot| snapshot.backlog_offset() as f64)
+    pub fn backlog_offset(&self) -> Result<f64, Refused> {
+        Ok(self.snapshot()?.backlog_offset() as f64)
     }
 
     /// Releases the snapshot. If it is not complete, it is given up.

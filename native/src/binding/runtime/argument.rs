@@ -1,6 +1,7 @@
 //! Reads arguments from JavaScript. Short ones are copied to the stack.
 
-use crate::binding::runtime::env::{Failure, check};
+use crate::binding::runtime::env::check;
+use crate::binding::runtime::failure::Failure;
 use crate::heap;
 use crate::keyspace::{NO_MEMORY, STRING_BYTES_MAX, check_memory};
 use crate::status::Status;

@@ -1,42 +1,13 @@
-//! The state of the addon in a thread, and the errors of calls.
+//! The state of the addon in a thread, and the exceptions that calls throw.
 
-use crate::binding::calls::blocked_clients::BlockedClients;
-use crate::binding::replica::replica_close;
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::binding::runtime::guard::release;
 use crate::status::Status;
 use napi_sys::{self as sys, napi_env, napi_ref, napi_value};
+use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::ffi::{CStr, c_void};
 use std::ptr;
-
-/// Why a call fails.
-#[derive(Debug)]
-pub enum Failure {
-    /// An error of a command: a `HoldfastError`. Its code is the first word of the text.
-    Refused(Status),
-    /// A condition that can occur in a correct program: a `HoldfastError` with this code and text.
-    Condition(&'static str, &'static str),
-    /// Wrong use: a `TypeError`.
-    Type(String),
-    /// Wrong use: a `RangeError`.
-    Range(String),
-    /// An exception is pending, or Node-API has returned an error.
-    Pending,
-}
-
-impl From<Status> for Failure {
-    fn from(status: Status) -> Failure {
-        Failure::Refused(status)
-    }
-}
-
-/// The result of a native function.
-pub type Outcome = Result<napi_value, Failure>;
-
-/// A released handle was used, or the id of a closed keyspace.
-pub const CLOSED: Failure = Failure::Condition("CLOSED", "the keyspace is closed");
-/// A keyspace was used after a command had panicked in it.
-pub const FAULTED: Failure = Failure::Condition("FAULTED", "an invariant of the keyspace is broken");
 
 /// JavaScript functions that build replies. Passing elements as arguments of a call is three times as fast as
 /// setting them one by one.
@@ -68,20 +39,10 @@ struct Registration {
 struct Instance {
     /// The latest registration. The context of an earlier one may no longer exist.
     registration: Cell<Registration>,
-    /// The blocked clients of this thread. They are removed when it ends.
-    blocked_clients: RefCell<BlockedClients>,
-    /// The keyspaces that this thread has created. `None` for the main thread, which ends with the process.
-    created: Option<RefCell<CreatedKeyspaces>>,
-}
-
-/// Keyspaces that are closed when their thread ends.
-#[derive(Default)]
-struct CreatedKeyspaces(Vec<u32>);
-
-impl Drop for CreatedKeyspaces {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|&id| replica_close(id));
-    }
+    /// Whether this is the main thread, which ends only with the process.
+    is_main: bool,
+    /// The values of [`thread_state`], at most one of each type. None is removed before the thread ends.
+    states: RefCell<Vec<Box<dyn Any>>>,
 }
 
 unsafe extern "C" fn drop_instance(_: napi_env, data: *mut c_void, _: *mut c_void) {
@@ -150,8 +111,8 @@ pub fn remember(env: napi_env, class: napi_value, makers: napi_value, is_main: b
     }
     let instance = Box::into_raw(Box::new(Instance {
         registration: Cell::new(registration),
-        blocked_clients: RefCell::default(),
-        created: (!is_main).then(RefCell::default),
+        is_main,
+        states: RefCell::default(),
     }));
     // SAFETY: the box lives until `drop_instance`.
     check(unsafe { sys::napi_set_instance_data(env, instance.cast(), Some(drop_instance), ptr::null_mut()) })
@@ -174,16 +135,22 @@ fn referenced(env: napi_env, reference: napi_ref) -> Option<napi_value> {
     (!value.is_null()).then_some(value)
 }
 
-/// The blocked clients of this thread.
-pub fn blocked_clients<'a>(env: napi_env) -> Result<&'a RefCell<BlockedClients>, Failure> {
-    Ok(&instance(env).ok_or(Failure::Pending)?.blocked_clients)
+/// Returns this thread's value of the type `T`, and creates it at the first call. The value is dropped when the thread
+/// ends, also if a worker is terminated, so its `Drop` can release what the thread still holds.
+pub fn thread_state<'a, T: Any + Default>(env: napi_env) -> Result<&'a T, Failure> {
+    let mut states = instance(env).ok_or(Failure::Pending)?.states.borrow_mut();
+    if !states.iter().any(|state| state.is::<T>()) {
+        states.push(Box::new(T::default()));
+    }
+    let state = states.iter().find_map(|state| state.downcast_ref::<T>());
+    let state = ptr::from_ref(state.ok_or(Failure::Pending)?);
+    // SAFETY: the content of a box stays at its address, and the box lives as long as the environment.
+    Ok(unsafe { &*state })
 }
 
-/// Records that this thread has created a keyspace.
-pub fn record_created(env: napi_env, keyspace: u32) {
-    if let Some(created) = instance(env).and_then(|instance| instance.created.as_ref()) {
-        created.borrow_mut().0.push(keyspace);
-    }
+/// Whether the call runs on the main thread.
+pub fn is_main_thread(env: napi_env) -> bool {
+    instance(env).is_some_and(|instance| instance.is_main)
 }
 
 fn error_class(env: napi_env) -> Option<napi_value> {

@@ -2,7 +2,7 @@
 //!
 //! Each function with `#[napi]` has the option `catch_unwind`. [`caught`] runs everything else that Node calls.
 
-use crate::binding::runtime::env::{FAULTED, Failure};
+use crate::binding::runtime::failure::{FAULTED, Failure};
 use crate::heap;
 use crate::keyspace::NO_MEMORY;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -1,7 +1,8 @@
 //! Creates JavaScript values.
 
 use crate::binding::runtime::argument::SAFE_INTEGER_MAX;
-use crate::binding::runtime::env::{Failure, Maker, Outcome, call_maker, check, error, make, refusal};
+use crate::binding::runtime::env::{Maker, call_maker, check, error, make, refusal};
+use crate::binding::runtime::failure::{Failure, Outcome};
 use crate::heap;
 use crate::keyspace::NO_MEMORY;
 use crate::reply::Reply;

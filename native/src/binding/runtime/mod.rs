@@ -2,5 +2,6 @@
 
 pub(super) mod argument;
 pub(super) mod env;
+pub(super) mod failure;
 pub(super) mod guard;
 pub(super) mod js;
