@@ -1,4 +1,4 @@
-import { closeSync, ftruncateSync, openSync, readdirSync, statSync, unlinkSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, readdirSync, rmSync, statSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
@@ -169,6 +169,7 @@ export class LogFile {
     const recovered = recoverLog({ dir, shard, clusterId, versions, watermark: position, lossy });
     const { state, entries, droppedBytes } = recovered;
     try {
+      for (const path of recovered.leftovers) rmSync(path, { force: true });
       // The last run may have ended between the rename of a new segment and the sync of the directory.
       // A power failure would then remove the segment with all later writes.
       if (recovered.segments.at(-1)?.sequence !== position.sequence) syncDirectory(dir);
@@ -316,7 +317,11 @@ export class LogFile {
       }
       this.#segments.shift();
     }
-    syncDirectory(this.#dir, this.#disk);
+    try {
+      syncDirectory(this.#dir, this.#disk);
+    } catch (error) {
+      throw this.#fail('sync', error, this.#dir);
+    }
   }
 
   /**

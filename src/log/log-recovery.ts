@@ -1,4 +1,4 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
@@ -60,23 +60,26 @@ export interface RecoveredLog {
    * write it again.
    */
   readonly unsynced: Buffer;
+  /** The paths of the files that an interrupted compaction or creation of a segment has left. */
+  readonly leftovers: readonly string[];
 }
 
 /**
- * Reads all segments of a log without changing them, and drops only writes after the watermark (section
- * 2.12). It removes the files that an interrupted compaction or creation of a segment has left.
+ * Reads all segments of a log, and drops only writes after the watermark (section 2.12). It changes no file, so
+ * it needs no lock of the directory.
  *
  * @throws HoldfastError `CORRUPT` with file and offset, `VERSION`, `FOREIGN`, `IO`.
  */
 export function recoverLog(options: RecoveryOptions): RecoveredLog {
   const { dir } = options;
-  const { needed, old } = listSegments(dir, options.watermark.sequence);
+  const names = readNames(dir);
+  const { needed, old } = listSegments(dir, names, options.watermark.sequence);
   const recovery = new Recovery(options);
   for (const sequence of needed)
     recovery.read(segmentPath(dir, sequence), sequence, sequence === needed.at(-1));
   const recovered = recovery.finish(segmentPath(dir, (needed[0] ?? 0) - 1));
-  for (const sequence of old) rmSync(segmentPath(dir, sequence), { force: true });
-  return recovered;
+  const drafts = names.filter((name) => segmentLeftover.test(name)).map((name) => join(dir, name));
+  return { ...recovered, leftovers: [...drafts, ...old.map((sequence) => segmentPath(dir, sequence))] };
 }
 
 /**
@@ -87,8 +90,15 @@ export function recoverLog(options: RecoveryOptions): RecoveredLog {
  * them. Those before a gap are returned as `old`. If they were needed after all, `finish` notices the missing
  * entries.
  */
-function listSegments(dir: string, marked: number): { needed: number[]; old: number[] } {
-  const sequences = readSequences(dir);
+function listSegments(
+  dir: string,
+  names: readonly string[],
+  marked: number,
+): { needed: number[]; old: number[] } {
+  const sequences = names
+    .map(sequenceOf)
+    .filter((sequence) => sequence !== undefined)
+    .sort((a, b) => a - b);
   const at = Math.max(0, sequences.indexOf(marked));
   for (let i = 0; i === 0 || at + i < sequences.length; i += 1) {
     if (sequences[at + i] !== marked + i)
@@ -99,14 +109,9 @@ function listSegments(dir: string, marked: number): { needed: number[]; old: num
   return { needed: sequences.slice(first), old: sequences.slice(0, first) };
 }
 
-function readSequences(dir: string): number[] {
+function readNames(dir: string): string[] {
   try {
-    const names = readdirSync(dir);
-    for (const name of names) if (segmentLeftover.test(name)) rmSync(join(dir, name), { force: true });
-    return names
-      .map(sequenceOf)
-      .filter((sequence) => sequence !== undefined)
-      .sort((a, b) => a - b);
+    return readdirSync(dir);
   } catch (error) {
     throw fileError('list', dir, error);
   }
@@ -249,7 +254,7 @@ class Recovery {
    * Returns the content of the log, after a check that it has all entries after the mark. `before` is the
    * path of the segment before the first one that was read, which the error names as missing.
    */
-  finish(before: string): RecoveredLog {
+  finish(before: string): Omit<RecoveredLog, 'leftovers'> {
     const state = this.#state;
     if (state === undefined) throw new Error('no segment was read');
     const afterMark = state.lastIndex - state.mark.index;

@@ -2,7 +2,6 @@
  * Creates files atomically: a file is complete when it appears under its path. The native code for saves does
  * the work.
  */
-import type { FileHandle } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
 import { systemError } from './system-error.js';
@@ -50,8 +49,13 @@ function answered<T>(answer: NativeAnswer<T>, path: string, syscall: string): T 
   return answer;
 }
 
+/** The part of a `FileHandle` that {@link writeAll} needs. */
+export interface Writable {
+  write(bytes: Uint8Array, offset: number, length: number): Promise<{ readonly bytesWritten: number }>;
+}
+
 /** Writes all bytes. A single `write` may write only a part. */
-export async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
+export async function writeAll(file: Writable, bytes: Uint8Array): Promise<void> {
   for (let written = 0; written < bytes.length; ) {
     const { bytesWritten } = await file.write(bytes, written, bytes.length - written);
     written += bytesWritten;

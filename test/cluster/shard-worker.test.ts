@@ -1,16 +1,18 @@
 /** A worker's shards on the way to being there: one peer alone, in memory, on the real clock. */
 import { MessageChannel } from 'node:worker_threads';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Clock, processClock } from '../../src/cluster/clock.js';
 import { foundingOf } from '../../src/cluster/members/founding.js';
 import type { FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
+import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { type Platform, processPlatform } from '../../src/cluster/worker/platform.js';
 import { RelayNetwork } from '../../src/cluster/worker/relay.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { native } from '../../src/native/addon.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
+import { InvariantError } from '../../src/raft/invariant.js';
 
 const WAIT = { timeout: 10_000 };
 
@@ -69,6 +71,19 @@ test('requests that arrive before the shards are open get their own replies', as
   await begin();
   const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
   expect(await Promise.all([early, late])).toEqual(['OK', 3]);
+});
+
+test('a broken invariant during a request of an operator faults the store', async () => {
+  const { worker, begin } = createWorker();
+  await begin();
+  const fault = vi.spyOn(worker, 'fault');
+  expect(() => worker.change({ action: 'recover' })).toThrow('only the survivor');
+  expect(fault).not.toHaveBeenCalled();
+  vi.spyOn(worker.host(0) as ShardHost, 'transfer').mockImplementation(() => {
+    throw new InvariantError('broken on purpose');
+  });
+  expect(() => worker.change({ action: 'transfer', name: 'a' })).toThrow(InvariantError);
+  expect(fault).toHaveBeenCalledOnce();
 });
 
 test('a leader resigns after a suspension, but not after a stall between two clock readings (E10)', async () => {

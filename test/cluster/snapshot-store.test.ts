@@ -1,7 +1,7 @@
 /** Snapshots as files: what is loaded equals what was saved. */
 import { randomFillSync } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -60,6 +60,25 @@ test.each([
     message: expect.stringContaining(path),
   });
   expect(readFileSync(path)).toEqual(before);
+});
+
+test('a snapshot that has to wait for a backup keeps no file in memory', async () => {
+  using keyspace = new Keyspace();
+  const backup = takeSnapshot([keyspace.id], {});
+  const attempts: unknown[] = [];
+  const save: typeof systemIo.save = async (_, take) => {
+    for (let i = 0; i < 50; i++) attempts.push(take());
+    throw new Error('cancelled');
+  };
+  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, { ...systemIo, save });
+  const state = { version: 1, time, configuration: { members: [], outgoing: [] }, sessions: Buffer.alloc(0) };
+  const before = readdirSync('/dev/fd').length;
+  const saving = store.save(keyspace.id, () => ({ mark, state }), new AbortController().signal);
+  const after = readdirSync('/dev/fd').length;
+  backup?.drop();
+  await expect(saving).rejects.toThrow('cancelled');
+  expect(attempts).toEqual(Array(50).fill(undefined));
+  expect(after - before).toBeLessThan(10);
 });
 
 test('files in memory are closed without a warning of Node', async () => {

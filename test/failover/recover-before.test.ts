@@ -1,9 +1,11 @@
 /** `holdfast recover --before`: the way out if a committed entry ends each peer that applies it. */
 import { spawnSync } from 'node:child_process';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open } from 'holdfast';
 import { expect, test } from 'vitest';
+import { shardDirectory } from '../../dist/log/identity.js';
+import { segmentPath } from '../../dist/log/log-segment.js';
 import { run } from '../cli/run-cli.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 
@@ -27,7 +29,11 @@ test('a store opens again without the entry during which its process is killed',
   expect([start(), start()]).toEqual(['SIGKILL', 'SIGKILL']);
 
   const identity = readFileSync(join(dir.path, 'identity.json'));
+  // The list takes no lock, so a running peer could be about to rename this file.
+  const draft = `${segmentPath(shardDirectory(dir.path, 0), 9)}.tmp`;
+  writeFileSync(draft, '');
   const { stdout } = await run(['recover', dir.path, '--name', 'a', '--list', '5']);
+  expect(existsSync(draft)).toBe(true);
   expect(readFileSync(join(dir.path, 'identity.json'))).toEqual(identity);
   const index = entryWith(stdout, 'SETRANGE').slice('0:'.length);
   const recovered = await run(['recover', dir.path, '--name', 'a', '--before', index]);

@@ -10,8 +10,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { FsyncMode } from '../../src/log/disk-protocol.js';
+import { realDisk } from '../../src/log/durable-file.js';
 import {
   type FoundingRecord,
   Identity,
@@ -255,6 +256,17 @@ describe('identity', () => {
       expect(open(dir, { bootId }).incomplete).toBe(false);
     },
   );
+
+  it('starts on a full disk, unless it would forget that its logs are incomplete (P2)', () => {
+    const dir = founded();
+    run(dir, { fsync: 'everysec', clean: false });
+    const full = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    using _ = vi.spyOn(realDisk, 'writev').mockImplementation(() => {
+      throw full;
+    });
+    expect(open(dir).incomplete).toBe(false);
+    expect(() => open(dir, { bootId: nextBoot })).toThrow(expect.objectContaining({ code: 'IO' }));
+  });
 
   it('is refused after data was lost, and replaced by a new one that keeps the old files (C10)', () => {
     const dir = founded();

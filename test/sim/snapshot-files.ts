@@ -73,7 +73,8 @@ export class VirtualSnapshotFiles implements SnapshotIo {
           buffer,
           bytesRead: readSync(descriptor, buffer, offset, length, position),
         })),
-      write: (data) => this.#work(data.length, () => writeSync(descriptor, data)),
+      write: (bytes, offset, length) =>
+        this.#work(length, () => ({ bytesWritten: writeSync(descriptor, bytes, offset, length) })),
       sync: () => this.#work(0, () => fsyncSync(descriptor)),
       close: async () => {
         if (this.#descriptors.delete(descriptor)) closeSync(descriptor);

@@ -97,7 +97,11 @@ export class SnapshotStore {
       const { mark, state } = described;
       const draft = this.draftPath(mark);
       const snapshot = takeSnapshot([keyspace], { aux: this.#aux(mark, state), exact: true });
-      if (snapshot === undefined) return undefined;
+      if (snapshot === undefined) {
+        // A backup has begun meanwhile. Each further attempt would leave another file in memory.
+        this.#memory.remove(draft);
+        return undefined;
+      }
       saved = { mark, draft };
       return { snapshot, path: draft, inPlace: !this.isDurable };
     };
@@ -142,9 +146,17 @@ export class SnapshotStore {
   /**
    * Replaces the content of the keyspace by a snapshot. A damaged file changes nothing. Rejects with `VERSION` if
    * this release does not support the snapshot.
+   *
+   * @param onReplaced - Called when the keys are replaced. The fields of the file are checked only after that.
    */
-  async load(path: string, keyspace: number, mark: SnapshotMark): Promise<SnapshotState> {
+  async load(
+    path: string,
+    keyspace: number,
+    mark: SnapshotMark,
+    onReplaced = (): void => {},
+  ): Promise<SnapshotState> {
     const { aux } = await this.io.load(path, keyspace);
+    onReplaced();
     const fields = new Map<string, string>(aux);
     const unknown = aux.find(([name]) => name.startsWith('holdfast-') && !FIELDS.has(name));
     if (unknown !== undefined) {

@@ -21,6 +21,7 @@ import {
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import { writeAll } from '../../rdb/new-file.js';
 import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -396,7 +397,7 @@ export class Snapshots {
     incoming.heardAtMs = this.#deps.clock.now();
     incoming.work = incoming.work.then(async () => {
       if (incoming.ended) return;
-      await (await incoming.file).write(data);
+      await writeAll(await incoming.file, data);
       incoming.written += data.length;
       if (chunk.last) await this.#finish(incoming);
       else this.#acknowledge(incoming, 'going');
@@ -444,12 +445,17 @@ export class Snapshots {
   async #install({ path }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
     const { host, log, store, machine, clock, fault } = this.#deps;
     let state: SnapshotState;
+    let isReplaced = false;
     try {
       await log.drained();
-      state = await store.load(path, machine.id, mark);
+      state = await store.load(path, machine.id, mark, () => {
+        isReplaced = true;
+      });
     } catch (error) {
       this.#guard(() => host.raft.snapshotAbandoned(clock.now()));
       if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message: messageOf(error) });
+      else if (isReplaced)
+        fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${messageOf(error)}` });
       throw error;
     }
     try {

@@ -5,12 +5,13 @@ import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
 import { loadFile, saveSnapshot } from '../../rdb/index.js';
+import type { Writable } from '../../rdb/new-file.js';
 import { type Clock, processClock } from '../clock.js';
 import { Replica } from '../shard/state-machine.js';
 import { WitnessReplica } from './witness.js';
 
 /** An open snapshot file. */
-export interface OpenFile {
+export interface OpenFile extends Writable {
   stat(): Promise<{ readonly size: number }>;
   read(
     buffer: Buffer,
@@ -18,7 +19,6 @@ export interface OpenFile {
     length: number,
     position: number,
   ): Promise<{ readonly buffer: Buffer; readonly bytesRead: number }>;
-  write(data: Uint8Array): Promise<unknown>;
   sync(): Promise<void>;
   close(): Promise<void>;
 }

@@ -9,7 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { type Configuration, copiesOf, electorateOf, type Member } from '../../raft/configuration.js';
-import { LostCommitError } from '../../raft/invariant.js';
+import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
 import { decodeProposal } from '../entry-payload.js';
@@ -188,6 +188,16 @@ export class ShardWorker {
 
   /** Changes the members, the cluster version or the leader, if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply {
+    try {
+      return this.#change(request);
+    } catch (error) {
+      // A refusal is a reply for the operator. After a broken invariant, the Raft core must not be used again.
+      if (error instanceof InvariantError) this.fault(failureOf(error));
+      throw error;
+    }
+  }
+
+  #change(request: MemberRequest): MemberReply {
     const first = this.#shards.get(0);
     if (first === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
     this.alarm.changed();
