@@ -3,8 +3,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import { Keyspace, open } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { program } from '../dist/cli/program.js';
 import { native } from '../dist/native/addon.js';
-import { program } from '../src/cli/program.js';
 import { type Page, ROOT, readPages } from './support/markdown.js';
 
 const README_WORDS_MAX = 800;

@@ -6,6 +6,7 @@ import {
   crowdedFolders,
   importDirections,
   innerImportDirections,
+  mixedBuilds,
   nodeApiUses,
   rustImportDirections,
   unguardedExports,
@@ -175,6 +176,14 @@ const RULES: readonly Rule[] = [
     kept: [
       file('native/src/lib.rs', '/// The version of the module. See [`crate::keyspace`].'),
       file('src/store.ts', "throw new Error('see the header of the file');"),
+    ],
+  },
+  {
+    name: 'a test uses either the sources or the build',
+    check: mixedBuilds,
+    broken: [file('test/a.test.ts', "import { a } from '../src/a.js';\nimport { b } from '../dist/b.js';")],
+    kept: [
+      file('test/a.test.ts', "import type { A } from '../src/a.js';\nimport { b } from '../dist/b.js';"),
     ],
   },
   {

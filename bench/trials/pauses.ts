@@ -1,7 +1,7 @@
 /** The longest calls: while a table grows, and when much memory has to be freed. */
+import { createHistogram, type Histogram } from 'node:perf_hooks';
 import type { Keyspace } from 'holdfast';
 import { type LocalKeyspaceDriver, localKeyspaceDriver } from '../drivers/local-keyspace.js';
-import { Histogram } from '../histogram.js';
 import { CollectionWatch, LongCalls } from '../long-calls.js';
 import { defineTrial, type Figure, type RunResult } from '../trial.js';
 import { hashOf, keyOf, nameOf, takenNumber, ValueMaker } from '../workload.js';
@@ -47,13 +47,13 @@ interface Timed {
 }
 
 function timeEach(from: number, to: number, call: (i: number) => void): Timed {
-  const [histogram, long] = [new Histogram(), new LongCalls()];
+  const [histogram, long] = [createHistogram(), new LongCalls()];
   let above = 0;
   for (let i = from; i < to; i++) {
     const start = performance.now();
     call(i);
     const end = performance.now();
-    histogram.note((end - start) * NS_PER_MS);
+    histogram.record(Math.max(1, Math.round((end - start) * NS_PER_MS)));
     long.note(start, end);
     if (end - start > ALLOWED_MS) above++;
   }
@@ -64,7 +64,7 @@ function timeEach(from: number, to: number, call: (i: number) => void): Timed {
 async function longest(what: string, { histogram, long }: Timed, watch: CollectionWatch): Promise<Figure[]> {
   const outsideMs = long.longestOutside(await watch.pauses());
   return [
-    { metric: `${what}, longest`, unit: 'us', value: histogram.largest / NS_PER_US },
+    { metric: `${what}, longest`, unit: 'us', value: histogram.max / NS_PER_US },
     {
       metric: `${what}, longest outside of garbage collection`,
       unit: 'us',
@@ -81,9 +81,9 @@ async function quantiles(what: string, timed: Timed, watch: CollectionWatch): Pr
   const { histogram } = timed;
   const us = (ns: number): number => ns / NS_PER_US;
   return [
-    { metric: `${what}, p50`, unit: 'us', value: us(histogram.quantile(0.5)) },
-    { metric: `${what}, p99`, unit: 'us', value: us(histogram.quantile(0.99)) },
-    { metric: `${what}, p99.9`, unit: 'us', value: us(histogram.quantile(0.999)) },
+    { metric: `${what}, p50`, unit: 'us', value: us(histogram.percentile(50)) },
+    { metric: `${what}, p99`, unit: 'us', value: us(histogram.percentile(99)) },
+    { metric: `${what}, p99.9`, unit: 'us', value: us(histogram.percentile(99.9)) },
     ...(await longest(what, timed, watch)),
   ];
 }

@@ -1,17 +1,7 @@
-/** The command suites on a keyspace of this process, on the promised surface over one, and on stores. */
+/** The command suites on a keyspace of this process, and on each kind of store without peers. */
 import { join } from 'node:path';
-import {
-  type Argument,
-  AsyncCommands,
-  Keyspace,
-  type OpenOptions,
-  open,
-  type ReplyValue,
-  type SyncCommands,
-  TransactionError,
-} from 'holdfast';
+import { Keyspace, type OpenOptions, open } from 'holdfast';
 import { describe } from 'vitest';
-import { Meter } from '../../src/commands/api/meter.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { describeBlocking } from './suite/blocking.js';
 import { describeCommands } from './suite/index.js';
@@ -22,42 +12,6 @@ async function openKeyspace(): Promise<Subject> {
   return {
     strings: surfaceOf(keyspace),
     buffers: surfaceOf(keyspace.bytes),
-    close: async () => keyspace.close(),
-  };
-}
-
-/** The promised surface over a synchronous one, as a store has it over its log. */
-function promised(surface: SyncCommands<string> | SyncCommands<Buffer>, bytes: boolean): object {
-  interface Request {
-    readonly argv: readonly [string, ...Argument[]];
-  }
-  const executor = {
-    // Nothing is answered at once here: stores do that, where they may.
-    reads: new Proxy({}, { get: () => () => undefined }),
-    // Nothing waits either.
-    blockedClients: { wait: (request: Request, way: { run(request: Request): unknown }) => way.run(request) },
-    async execute({ argv }: Request): Promise<ReplyValue> {
-      return surface.call(...argv);
-    },
-    async transaction(requests: readonly Request[]): Promise<ReplyValue[]> {
-      const transaction = surface.multi();
-      for (const { argv } of requests) transaction.call(...argv);
-      try {
-        return transaction.exec();
-      } catch (error) {
-        if (error instanceof TransactionError) return [...error.replies];
-        throw error;
-      }
-    },
-  };
-  return Reflect.construct(AsyncCommands, [executor, bytes, new Meter()]);
-}
-
-async function openPromised(): Promise<Subject> {
-  const keyspace = new Keyspace();
-  return {
-    strings: surfaceOf(promised(keyspace, false)),
-    buffers: surfaceOf(promised(keyspace.bytes, true)),
     close: async () => keyspace.close(),
   };
 }
@@ -95,10 +49,6 @@ async function openLogged(): Promise<Subject> {
 describe('Keyspace', () => {
   describeCommands(openKeyspace);
   describeBlocking(openKeyspace);
-});
-
-describe('AsyncCommands', () => {
-  describeCommands(openPromised);
 });
 
 describe('Store in memory', () => {

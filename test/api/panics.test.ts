@@ -6,7 +6,7 @@ import { Keyspace } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { localSources } from '../../dist/feeds/local-sources.js';
 import { native } from '../../dist/native/addon.js';
-import { asFailure } from '../../src/rdb/corrupt.js';
+import { asFailure } from '../../dist/rdb/corrupt.js';
 
 // Read by the addon when it creates a handle.
 vi.hoisted(() => {

@@ -6,6 +6,9 @@ import { TestCluster } from '../support/cluster.js';
 
 const item = (popped: { item: string } | null): string | undefined => popped?.item;
 
+/** Resolves when the earlier calls of `store` have found nothing and wait: the calls of a process run in order. */
+const waiting = (store: Store | undefined): Promise<unknown> | undefined => store?.del('unused');
+
 /** Every element is where it has to be: with one caller, or still in the list. */
 function checkOnce(pushed: readonly string[], taken: readonly string[], left: readonly string[]): void {
   const found = [...taken, ...left].sort();
@@ -19,7 +22,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     for (const waiter of cluster.stores) {
       for (const pusher of cluster.stores) {
         const waits = [waiter.blpop('q'), waiter.bzpopmin('z'), waiter.blmove('from', 'to', 'left', 'right')];
-        await sleep(5);
+        await waiting(waiter);
         await pusher.rpush('q', 'a');
         await pusher.multi().zadd('z', 1, 'm').rpush('from', 'x').exec();
         expect(await Promise.all(waits)).toEqual([
@@ -52,7 +55,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     const members = cluster.stores.map((store, i) =>
       store.xreadgroupBlocking('g', `c${i}`, { s: '>' }, { count: 1 }),
     );
-    await sleep(100);
+    await Promise.all(cluster.stores.map(waiting));
     await other.xadd('s', { f: 'v' }, { id: '2-0' });
     const entries = [{ key: 's', entries: [{ id: '2-0', fields: [['f', 'v']] }] }];
     expect(await Promise.all(reads)).toEqual(reads.map(() => entries));
@@ -62,7 +65,7 @@ describe('a caller that waits', { timeout: 60_000 }, () => {
     const ids = (await Promise.all(members)).flatMap((read) => read?.[0]?.entries.map(({ id }) => id));
     expect(new Set(ids)).toEqual(new Set(['2-0', '3-0', '4-0']));
     const gone = follower.xreadgroupBlocking('g', 'c', { s: '>' }).catch((error) => error.code);
-    await sleep(20);
+    await waiting(follower);
     await other.del('s');
     expect(await gone).toBe('NOGROUP');
     expect(new Set(await cluster.settled()).size).toBe(1);
@@ -166,7 +169,7 @@ describe('while leaders come and go', () => {
     const waits = Array.from({ length: 100 }, () => follower.blpop('q').then(item));
     const controller = new AbortController();
     const aborted = follower.blpop('q', { signal: controller.signal }).catch(() => 'aborted');
-    await sleep(50);
+    await waiting(follower);
     await cluster.stop(leader.name);
     controller.abort();
     const elements = Array.from({ length: 100 }, (_, i) => `${i}`);
@@ -181,7 +184,7 @@ describe('while leaders come and go', () => {
     const [follower] = await cluster.followers();
     const waits = follower?.blpop('q');
     waits?.catch(() => {});
-    await sleep(20);
+    await waiting(follower);
     for (const name of cluster.names) if (name !== follower?.name) await cluster.stop(name);
     const error = await follower?.blpop('other').catch((thrown) => thrown);
     expect(error).toBeInstanceOf(HoldfastError);

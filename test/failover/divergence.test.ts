@@ -5,15 +5,15 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type HoldfastError, Keyspace, type Store } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
-import { native } from '../../dist/native/addon.js';
-import { loadFile } from '../../dist/rdb/index.js';
 import {
   COMPARE_EVERY_ENTRIES,
   Comparisons,
   decodeDigestReport,
   encodeDigestReport,
-} from '../../src/cluster/comparison.js';
-import { shardOfSlot } from '../../src/engine/router.js';
+} from '../../dist/cluster/comparison.js';
+import { shardOfSlot } from '../../dist/engine/router.js';
+import { native } from '../../dist/native/addon.js';
+import { loadFile } from '../../dist/rdb/index.js';
 import { TestCluster, temporaryDirectory } from '../support/cluster.js';
 
 describe('comparisons', () => {

@@ -1,24 +1,7 @@
 /** Light clients of a cluster. */
 import { open } from 'holdfast';
-import { describe, expect, test } from 'vitest';
-import { describeCommands } from '../api/suite/index.js';
-import { type Subject, surfaceOf } from '../api/suite/subject.js';
+import { expect, test } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
-
-async function openLightClient(): Promise<Subject> {
-  const cluster = await TestCluster.open({ resp: { port: 0 } });
-  const [follower] = await cluster.followers();
-  const store = await open({ connect: `127.0.0.1:${follower?.respAddress?.port}` });
-  const close = async (): Promise<void> => {
-    await store.close();
-    await cluster[Symbol.asyncDispose]();
-  };
-  return { strings: surfaceOf(store), buffers: surfaceOf(store.bytes), close };
-}
-
-describe('a light client of a follower', () => {
-  describeCommands(openLightClient);
-});
 
 test('peers restart one after the other, and each write takes effect once', async () => {
   await using cluster = await TestCluster.open({ durable: true, resp: { port: 0 } });

@@ -5,8 +5,8 @@ import { basename } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import { loadFile } from '../../dist/rdb/index.js';
+import { openSource } from '../../dist/rdb/source.js';
 import { closePool, inspectRdb, rdbJson } from '../../dist/rdb-tools.js';
-import { openSource } from '../../src/rdb/source.js';
 import { SeededRandom } from '../support/random.js';
 import { file, sealed, smallFile, stringKey, text } from './build.js';
 import {

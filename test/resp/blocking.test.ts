@@ -75,15 +75,16 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
   const connected = async (): Promise<string[]> => {
     const other = await RawClient.connect(store.respAddress);
     other.command('CLIENT', 'LIST');
-    await sleep(30);
     other.send(request('QUIT'));
     return (await other.rest()).split('\n').filter((line) => line.includes('flags='));
   };
+  const blockedLines = async () => (await connected()).filter((line) => line.includes('flags=b'));
+  const blocked = async () => (await blockedLines()).length;
 
   test('a client waits, and so do its later requests', async () => {
     send('SET k 1', 'BLPOP q 0', 'INCR k', 'GET k');
     await receive('+OK\r\n');
-    await sleep(20);
+    await expect.poll(blocked).toBe(1);
     expect(await store.get('k')).toBe('1');
     await store.rpush('q', 'a');
     await receive('*2\r\n$1\r\nq\r\n$1\r\na\r\n:2\r\n$1\r\n2\r\n');
@@ -205,10 +206,9 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
     for (const behind of [[], ['SET k v']]) {
       const gone = await RawClient.connect(store.respAddress);
       gone.send(['BLPOP q 0', ...behind].map((line) => request(...line.split(' '))).join(''));
-      await sleep(30);
-      expect((await connected()).some((line) => line.includes('flags=b'))).toBe(true);
+      await expect.poll(blocked).toBe(1);
       gone.socket.destroy();
-      await expect.poll(async () => (await connected()).some((line) => line.includes('flags=b'))).toBe(false);
+      await expect.poll(blocked).toBe(0);
       await store.rpush('q', 'a');
       expect(await store.lrange('q', 0, -1)).toEqual(['a']);
       expect(await store.get('k')).toBeNull();
@@ -226,7 +226,6 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
         const behind = i % 2 === 0 ? '' : request('SET', 'k', 'v');
         gone.send(request('BLPOP', 'other', 'q', '0') + behind);
       }
-      const blocked = async () => (await connected()).filter((line) => line.includes('flags=b')).length;
       await expect.poll(blocked).toBe(200);
       for (const { socket } of clients) {
         if (how === 'closes') socket.destroy();
@@ -294,8 +293,8 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
       ['ERROR', '-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n'],
     ] as const) {
       client.command('BLPOP', 'q', '0');
-      await sleep(30);
-      const line = (await connected()).find((found) => found.includes('flags=b')) ?? '';
+      await expect.poll(blocked).toBe(1);
+      const [line = ''] = await blockedLines();
       const id = Number(/id=(\d+)/.exec(line)?.[1]);
       expect(await redis.call('CLIENT', 'UNBLOCK', id, kind)).toBe(1);
       await receive(reply);
@@ -335,7 +334,7 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
       'XREAD BLOCK x STREAMS s 0',
     );
     await receive('+OK\r\n');
-    await sleep(50);
+    await expect.poll(blocked).toBe(1);
     await store.xgroupDestroy('s', 'g');
     const rest = '-ERR timeout is not an integer or out of range\r\n';
     const refusal = "-NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option\r\n";

@@ -146,6 +146,18 @@ export function rustImportDirections(file: SourceFile): string[] {
     .map((used) => `${file.path}: ${name} may not use ${used}`);
 }
 
+/**
+ * Tests that load both the sources and the build. Each module would then exist twice, so that a class or a constant
+ * from one of them is not the one that the other uses.
+ */
+export function mixedBuilds(file: SourceFile): string[] {
+  if (!/^test\/.*\.ts$/.test(file.path)) return [];
+  const roots = specifiers(file.text, VALUE_IMPORT).map(
+    (specifier) => resolved(file, specifier).split('/')[0],
+  );
+  return roots.includes('src') && roots.includes('dist') ? [`${file.path}: import from dist only`] : [];
+}
+
 /** Anything but `native/addon.ts` that loads the addon. */
 export function addonLoaders(file: SourceFile): string[] {
   if (!isSource(file) || file.path === 'src/native/addon.ts') return [];
