@@ -35,14 +35,14 @@ const [filled, moving, moved] = [
   join(dir.path, 'move.rdb'),
   join(dir.path, 'out.rdb'),
 ];
-await using peers = await TestCluster.open({ durable: true });
+await using peers = await TestCluster.open({ durable: true, resp: { port: 0 } });
 await using redis = await startRedisCluster(3, ['--repl-diskless-sync-delay', '0']);
 const url = `redis://127.0.0.1:${redis.ports[0]}`;
 await writeKeys(filled);
 await peers.store('a').load(filled);
 await peers.settled();
 
-const backup = await rdb('backup', moving, '--from', peers.address('a'), '--rdb-version', '12');
+const backup = await rdb('backup', moving, '--from', peers.respAddress('a'), '--rdb-version', '12');
 const restore = await rdb('restore', moving, '--to', url);
 const comparison = (await rdb('backup', moved, '--from', url)) + (await rdb('diff', filled, moved));
 console.log(`${keys} keys: writes pause for ${(backup + restore).toFixed(1)} s`);

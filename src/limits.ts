@@ -50,22 +50,6 @@ export const limits = {
   linkRefusalsMax: 10,
   /** Connected status clients. */
   linkClientsMax: 32,
-  /** Connected clients that restore or back up. */
-  dataClientsMax: 4,
-  /** Keys in a batch of a restore. Limits the time that the receiver blocks its event loop. */
-  dataBatchKeysMax: 256,
-  /** Size at which a batch accepts no more keys. */
-  dataBatchBytes: 64 * KiB,
-  /** Batches of a client without a reply. */
-  dataBatchesMax: 64,
-  /** Bytes of these batches. A single batch may be larger. */
-  dataWindowBytesMax: 4 * MiB,
-  /** Size of a chunk of a backup. */
-  dataChunkBytes: 256 * KiB,
-  /** Chunks of a backup that are sent before the client confirms the first one. */
-  dataChunksMax: 16,
-  /** Time without data in either direction after which a restore or backup client is disconnected. */
-  dataIdleMs: 60_000,
   /**
    * Delay before the first reconnect. It doubles with each failure up to {@link limits.linkRetryMsMax}, with
    * jitter.
@@ -175,9 +159,4 @@ assertRelation(
   limits.respBulkBytesMax < limits.respRequestBytesMax && limits.respRequestBytesMax < limits.frameBytesMax,
   'respBulkBytesMax < respRequestBytesMax < frameBytesMax',
 );
-assertRelation(
-  limits.dataBatchBytes < limits.dataWindowBytesMax && limits.dataWindowBytesMax < limits.frameBytesMax,
-  'dataBatchBytes < dataWindowBytesMax < frameBytesMax',
-);
-assertRelation(limits.linkSilenceMs < limits.dataIdleMs, 'linkSilenceMs < dataIdleMs');
 assertRelation(limits.shardsMax < 0xffff, 'a shard number fits its u16, 0xffff stands for none');

@@ -400,6 +400,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
           error.code === 'ERR' ? this.save(path, { version: 12 }) : Promise.reject(error),
         );
       },
+      staleness: async () => this.local.staleness(),
       compactLogs: async () => {
         this.#engine.compactLogs?.();
         return this.#engine.compactLogs !== undefined;

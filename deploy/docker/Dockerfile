@@ -8,8 +8,7 @@ COPY --from=rust /usr/local/cargo /usr/local/cargo
 WORKDIR /holdfast
 COPY . .
 RUN npm ci --ignore-scripts && npm run package
-# `holdfast rdb restore` needs ioredis to write to Redis.
-RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz ioredis@6
+RUN npm install --prefix /opt/holdfast --ignore-scripts ./build/npm/*.tgz
 
 FROM node:22-bookworm-slim
 COPY --from=build /opt/holdfast /opt/holdfast

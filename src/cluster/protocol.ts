@@ -7,8 +7,6 @@ import type { ShardId } from '../engine/router.js';
 import type { RespPort } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
-import type { FrameKind } from '../net/codec/frame.js';
-import type { DataClientId } from '../net/data-server.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
@@ -36,34 +34,9 @@ export type ToShard =
       readonly to: MemberId | undefined;
     };
 
-/**
- * From the thread with the sockets to the application's thread: events of clients that restore and back up.
- */
-export type FromData =
-  | { readonly type: 'data'; readonly client: DataClientId; readonly event: 'opened' | 'closed' }
-  | {
-      readonly type: 'data';
-      readonly client: DataClientId;
-      readonly event: 'frame';
-      readonly kind: FrameKind;
-      readonly body: Uint8Array<ArrayBuffer>;
-    };
-
-/** From the application's thread to the one with the sockets: a frame for such a client. */
-export interface ToData {
-  readonly type: 'data';
-  readonly client: DataClientId;
-  readonly frame: Uint8Array;
-  /** The number of the batch that the frame replies to. */
-  readonly answers: number | undefined;
-  /** Whether to close the connection after this frame. */
-  readonly last: boolean;
-}
-
 /** From the application's thread to a worker. */
 export type ToWorker =
   | ToShard
-  | ToData
   | { readonly type: 'status'; readonly id: number }
   /** Requests a change of the members. The leader of shard 0 replies. */
   | { readonly type: 'members'; readonly id: number; readonly request: MemberRequest }
@@ -185,7 +158,6 @@ export type HostEvent =
 
 /** From a worker to the application's thread. */
 export type FromWorker =
-  | FromData
   | {
       readonly type: 'outcomes';
       readonly shard: ShardId;

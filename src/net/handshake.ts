@@ -65,7 +65,7 @@ export type PeerRole = (typeof PEER_ROLES)[number];
 
 /**
  * `control`: heartbeats, votes, reads and status. `bulk`: appends, requests and snapshots. `client`: only
- * status requests. `data`: only restores and backups of a client.
+ * status requests.
  */
 export type ConnectionRole = (typeof ROLES)[number];
 
@@ -115,7 +115,7 @@ interface HelloBody {
   readonly hello: Hello;
 }
 
-const ROLES = ['control', 'bulk', 'client', 'data'] as const;
+const ROLES = ['control', 'bulk', 'client'] as const;
 const PEER_ROLES = ['member', 'replica', 'witness'] as const;
 const NONCE_BYTES = 32;
 const NAME_LENGTH_MAX = 255;

@@ -33,7 +33,6 @@ import { Backlog, backlogBytes, freeSlot } from './backlog.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
 import type { Connection } from './connection.js';
-import { type DataHandler, DataServer } from './data-server.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
@@ -83,8 +82,6 @@ export interface LinkOptions {
   readonly onDrain?: (peer: MemberId, connection: PeerConnection) => void;
   /** Handles status requests. The result is sent as JSON. */
   readonly status?: (request: unknown) => unknown;
-  /** Handles clients that restore or back up. Without it, they are refused. */
-  readonly data?: DataHandler;
   /** The shared memory of the backlog, if several threads send. See {@link Link.pass}. */
   readonly backlog?: Int32Array;
   /** Replaces single values of `limits`. */
@@ -105,7 +102,6 @@ export class Link {
   readonly #connected = new Map<MemberId, PeerLink>();
   readonly #host: PeerLinkHost;
   readonly #clients: StatusServer;
-  readonly #data: DataServer | undefined;
   readonly #handshakes = new Set<Connection>();
   readonly #acceptor: Acceptor;
   #tls: TlsMaterial | undefined;
@@ -131,7 +127,6 @@ export class Link {
     this.#tls = options.tls;
     this.#host = this.#newHost(options);
     this.#clients = new StatusServer(this.#limits, options.status ?? (() => null));
-    this.#data = options.data && new DataServer(this.#limits, options.data);
   }
 
   #newHost(options: LinkOptions): PeerLinkHost {
@@ -163,11 +158,6 @@ export class Link {
       },
       onUnused: (peer) => this.#peers.delete(peer),
     };
-  }
-
-  /** The clients that restore or back up, or undefined if `options.data` is not set. */
-  get data(): DataServer | undefined {
-    return this.#data;
   }
 
   /**
@@ -327,7 +317,7 @@ export class Link {
       peer.setAddress(undefined);
       peer.disconnect(bye, undefined);
     }
-    await Promise.all([this.#clients.close(bye), this.#data?.close(bye), ...this.#leaving]);
+    await Promise.all([this.#clients.close(bye), ...this.#leaving]);
     await serverClosed;
   }
 
@@ -362,7 +352,6 @@ export class Link {
       onReady: (connection, role, hello) => {
         this.#handshakes.delete(connection);
         if (role === 'client') this.#clients.add(connection);
-        else if (role === 'data') this.#data?.add(connection);
         else (this.#linkFor(hello) ?? this.#addPeer(hello.name)).addConnection(role, connection, hello);
       },
       onLeaving: this.#host.onLeaving,
@@ -391,7 +380,6 @@ export class Link {
     if (role === 'client') {
       return this.#clients.full ? new HoldfastError('BUSY', 'too many status clients') : undefined;
     }
-    if (role === 'data') return this.#acceptData();
     const refusal = this.#refusalFor(hello);
     if (refusal !== undefined) return refusal;
     const peer = this.#linkFor(hello);
@@ -416,13 +404,6 @@ export class Link {
     return new (refusal.isMutual ? MutualRefusal : HoldfastError)(refusal.code, refusal.message);
   }
 
-  #acceptData(): HoldfastError | undefined {
-    if (this.#data === undefined)
-      return new HoldfastError('NOT_READY', 'this process does not accept restores and backups');
-    const text = `${this.#limits.dataClientsMax} clients restore or back up already`;
-    return this.#data.full ? new HoldfastError('BUSY', text) : undefined;
-  }
-
   #tick(): void {
     const now = performance.now();
     const late = now - this.#tickedAt > 2 * this.#limits.linkPingMs;
@@ -432,7 +413,6 @@ export class Link {
     // A process that was dialed in vain may have connected through another link meanwhile.
     this.#updatePeers();
     this.#clients.tick(late);
-    this.#data?.tick(late);
   }
 }
 

@@ -17,7 +17,7 @@ import { RoundRobinQueue } from './round-robin-queue.js';
 import type { TlsMaterial } from './tls.js';
 
 /** The roles of the two connections to a peer. */
-export type PeerConnection = Exclude<ConnectionRole, 'client' | 'data'>;
+export type PeerConnection = Exclude<ConnectionRole, 'client'>;
 
 /** What a {@link PeerLink} needs from its {@link Link}. */
 export interface PeerLinkHost {

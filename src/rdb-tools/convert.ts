@@ -1,6 +1,7 @@
 import type { NativeRdbConvertOptions } from '../native/addon.js';
 import type { RdbType } from '../rdb/filter.js';
 import { checkOptions, listenerOf } from '../rdb/options.js';
+import { RDB_VERSIONS } from '../rdb/save.js';
 import { openSource, pathOf, type RdbSource } from '../rdb/source.js';
 import { runWatched, type Watched } from '../rdb/watched.js';
 import { checkSelection } from './selection.js';
@@ -8,8 +9,6 @@ import { openTarget, type RdbTarget } from './target.js';
 import { toolWork } from './tasks.js';
 import { convertFrom } from './tools.js';
 
-/** RDB versions that can be written. */
-export const RDB_VERSIONS: readonly number[] = [9, 10, 11, 12];
 const VERSION_DEFAULT = 10;
 
 /** Options of {@link convertRdb}. */

@@ -7,9 +7,10 @@ export { type Checked, type CheckOptions, checkRdb } from '../rdb/check.js';
 export { CorruptRdbError } from '../rdb/corrupt.js';
 export type { RdbType } from '../rdb/filter.js';
 export { closePool } from '../rdb/pool.js';
+export { RDB_VERSIONS } from '../rdb/save.js';
 export type { RdbSource } from '../rdb/source.js';
 export type { Watched } from '../rdb/watched.js';
-export { type Converted, type ConvertOptions, convertRdb, RDB_VERSIONS } from './convert.js';
+export { type Converted, type ConvertOptions, convertRdb } from './convert.js';
 export {
   type Change,
   type Difference,

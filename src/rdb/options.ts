@@ -17,7 +17,7 @@ export function listenerOf({ onProgress, signal }: Watched): Listener {
 /** Types of options that accept a single one. Other options are checked where they are used. */
 const KINDS: Readonly<Record<string, 'boolean' | 'function' | 'string'>> = {
   onProgress: 'function',
-  secret: 'string',
+  password: 'string',
   tmpDir: 'string',
   canonical: 'boolean',
   compress: 'boolean',

@@ -6,7 +6,7 @@ import { threadsMax } from './pool.js';
 import type { Watched } from './watched.js';
 
 /** RDB versions that can be written. */
-const VERSIONS: readonly number[] = [9, 10, 11, 12];
+export const RDB_VERSIONS: readonly number[] = [9, 10, 11, 12];
 
 /** Options for saving an RDB file. */
 export interface SaveOptions extends Watched {
@@ -58,9 +58,9 @@ export function saveFile(
   options: SaveOptions = {},
 ): Promise<SaveResult> {
   const { onProgress: _, signal: __, ...nativeOptions } = options;
-  if (nativeOptions.version !== undefined && !VERSIONS.includes(nativeOptions.version))
+  if (nativeOptions.version !== undefined && !RDB_VERSIONS.includes(nativeOptions.version))
     throw new RangeError(
-      `version ${nativeOptions.version} cannot be written; it is one of ${VERSIONS.join(', ')}`,
+      `version ${nativeOptions.version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`,
     );
   const absolutePath = resolve(path);
   const take = () => {

@@ -1,4 +1,7 @@
-/** Connects to Redis with the package `ioredis`, which is loaded on demand. */
+/**
+ * The time limit and the errors of a connection to Redis, and the connection of a store with the option `redis`. Only
+ * that store needs the package `ioredis`, which is loaded on demand.
+ */
 import type { Redis, RedisOptions } from 'ioredis';
 import { HoldfastError, withoutArguments } from '../errors.js';
 import { isError, messageOf } from '../kinds.js';
@@ -6,23 +9,11 @@ import { serverNameOf } from '../net/tls.js';
 import { sleep } from '../timers.js';
 import { passwordWanted, type RedisAddress, redisLabel } from './redis-address.js';
 
-/** A reply or an error. The message of a server error starts with its code. */
-export type Replied = readonly [error: Error | null, reply?: unknown];
-
-/** A connection to a Redis server. */
-export interface RedisConnection {
-  /** Sends requests together, and resolves to a result for each. Never rejects. */
-  pipeline(requests: readonly (readonly (string | Buffer)[])[]): Promise<readonly Replied[]>;
-  /** Sends a request. Rejects with an error of the server or the connection, or after a timeout. */
-  call(...argv: readonly string[]): Promise<unknown>;
-  readonly closed: boolean;
-  /** Closes the connection at once. Pending requests fail. */
-  close(): void;
-}
-
 /** Limits for connecting and for single requests. They do not apply to pipelines. */
 export interface ConnectLimits {
   readonly timeoutMs: number;
+  /** A longer limit for the replies of a server that has accepted the connection. Default: `timeoutMs`. */
+  readonly replyMs?: number;
   readonly signal: AbortSignal;
 }
 
@@ -69,22 +60,6 @@ export async function openRedis(
   return redis;
 }
 
-/** Like {@link openRedis}, with the methods that a restore needs. */
-export async function connectRedis(address: RedisAddress, limits: ConnectLimits): Promise<RedisConnection> {
-  const redis = await openRedis(address, limits);
-  return {
-    pipeline: async (requests) => {
-      const commands = requests.map(([name = '', ...argv]) => ['call', String(name), ...argv]);
-      return (await redis.pipeline(commands).exec()) ?? [];
-    },
-    call: (name = '', ...argv) => within(limits, redis.call(name, ...argv)),
-    get closed() {
-      return redis.status === 'end';
-    },
-    close: () => redis.disconnect(),
-  };
-}
-
 /** `ioredis` is an optional package. */
 async function loadClient(): Promise<typeof Redis> {
   const { Redis } = await import('ioredis').catch((cause: unknown) => {
@@ -105,8 +80,8 @@ async function greet(redis: Redis, db: number): Promise<void> {
 }
 
 /** Rejects after the timeout. A stopped server still accepts connections, but never replies. */
-async function within<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T> {
-  const { timeoutMs } = limits;
+export async function within<T>(limits: ConnectLimits, answer: Promise<T>): Promise<T> {
+  const timeoutMs = limits.replyMs ?? limits.timeoutMs;
   const answered = new AbortController();
   const signal = AbortSignal.any([limits.signal, answered.signal]);
   const late = sleep(timeoutMs, undefined, { signal }).then(() => {

@@ -1,18 +1,16 @@
 /** The connections of a restore, one for each Redis server. */
 import { HoldfastError } from '../errors.js';
-import { type RedisAddress, serverAt } from './redis-address.js';
-import { type ConnectLimits, connectRedis, type RedisConnection } from './redis-client.js';
+import type { RedisConnection } from './redis-connection.js';
 
 /** Connections that are opened on demand. */
 export class RedisConnections {
-  readonly #seed: RedisAddress;
-  readonly #limits: ConnectLimits;
+  readonly #connectTo: (server: string) => Promise<RedisConnection>;
   readonly #open = new Map<string, Promise<RedisConnection>>();
   #closed = false;
 
-  constructor(seed: RedisAddress, limits: ConnectLimits) {
-    this.#seed = seed;
-    this.#limits = limits;
+  /** @param connectTo - Opens a connection to `host:port`. */
+  constructor(connectTo: (server: string) => Promise<RedisConnection>) {
+    this.#connectTo = connectTo;
   }
 
   /** Returns the connection to a server. Opens a new one if it was closed. */
@@ -21,13 +19,13 @@ export class RedisConnections {
       if (this.#closed) throw new HoldfastError('CLOSED', 'the restore has ended');
       const there = this.#open.get(server) ?? this.#connect(server);
       const connection = await there;
-      if (!connection.closed) return connection;
+      if (!connection.isClosed) return connection;
       if (this.#open.get(server) === there) this.#open.delete(server);
     }
   }
 
   #connect(server: string): Promise<RedisConnection> {
-    const connection = connectRedis(serverAt(this.#seed, server), this.#limits);
+    const connection = this.#connectTo(server);
     this.#open.set(server, connection);
     connection.catch(() => this.#open.delete(server));
     return connection;

@@ -9,8 +9,6 @@ export interface SlotRange {
   readonly last: number;
   /** `host:port`. */
   readonly master: string;
-  /** Set if the master is a holdfast peer. Its backup contains all slots. */
-  readonly hasAllSlots?: true;
 }
 
 /** Requests the slots of all masters. Returns an empty array if the server is not part of a cluster. */
@@ -32,12 +30,17 @@ export async function slotRanges(
     const [first, last, master] = range as [unknown, unknown, unknown];
     if (!Array.isArray(master)) return [];
     const [host, port, , metadata] = master as unknown[];
-    const mode = modeOf(metadata);
     // Such a peer serves all keys like a single server.
-    if (mode === 'forwarding') return [];
-    const slots = { first: Number(first), last: Number(last), master: labelOf(host, port, asked) };
-    return [mode === undefined ? slots : { ...slots, hasAllSlots: true as const }];
+    if (modeOf(metadata) === 'forwarding') return [];
+    return [{ first: Number(first), last: Number(last), master: labelOf(host, port, asked) }];
   });
+}
+
+/** Returns `host:port` of each master and replica in a reply to `CLUSTER SLOTS`. A node can appear several times. */
+export function nodesOf(reply: unknown, asked: RedisAddress): string[] {
+  const ranges = Array.isArray(reply) ? reply.filter(Array.isArray) : [];
+  const nodes = ranges.flatMap((range) => range.filter(Array.isArray));
+  return nodes.map(([host, port]) => labelOf(host, port, asked));
 }
 
 /** Returns the mode of a holdfast peer, or `undefined` for another server. `metadata`: a map in RESP2 or RESP3. */

@@ -17,6 +17,8 @@ import { isTemporaryForReplica } from './temporary-errors.js';
 export interface DumpOptions extends ReachOptions {
   /** How long to retry while a server is loading, or has lost its master. */
   readonly retryMs: number;
+  /** Further options for `REPLCONF`, each with its value. */
+  readonly declarations?: readonly string[][];
   /** Called when the server starts its snapshot. It may first wait for other replicas. */
   readonly onSnapshot: () => void;
   /** Called with the received bytes and, if known, the total. */
@@ -32,14 +34,15 @@ const MARK_BYTES = 40;
 type Length = { readonly bytes: number } | { readonly mark: Buffer };
 
 /**
- * Writes the server's data to a file, and returns its size.
+ * Writes the server's data to a file, and returns the words of its reply to `PSYNC`.
  *
  * @throws HoldfastError `IO`; `PROTOCOL`; the code of a server error.
  */
-export async function takeDump(address: RedisAddress, path: string, options: DumpOptions): Promise<number> {
-  const source = await synchronizing(address, options);
+export async function takeDump(address: RedisAddress, path: string, options: DumpOptions): Promise<string[]> {
+  const { source, reply } = await synchronizing(address, options);
   try {
-    return await receiveFile(source, path, options.onProgress);
+    await receiveFile(source, path, options.onProgress);
+    return reply.split(' ');
   } finally {
     source.close();
   }
@@ -60,17 +63,20 @@ export async function receiveFile(
   }
 }
 
-/** Returns a connection that sends the dump next. */
-function synchronizing(address: RedisAddress, options: DumpOptions): Promise<ByteSource> {
+/** Returns a connection that sends the dump next, and the server's reply to `PSYNC`. */
+function synchronizing(
+  address: RedisAddress,
+  options: DumpOptions,
+): Promise<{ source: ByteSource; reply: string }> {
   return patiently(options, async () => {
     const source = await connectedTo(address, options);
     try {
-      await introduce(source, ['rdb-only', '1']);
+      await introduce(source, ['rdb-only', '1'], ...(options.declarations ?? []));
       source.send(['PSYNC', '?', '-1']);
       // With diskless replication, the server replies when the transfer starts, which can take long.
       options.onSnapshot();
       const reply = await statusLine(source);
-      if (reply.startsWith('FULLRESYNC')) return source;
+      if (reply.startsWith('FULLRESYNC')) return { source, reply };
       throw protocolError(`unexpected reply to PSYNC: ${JSON.stringify(reply)}`, source.label);
     } catch (error) {
       source.close();
@@ -164,10 +170,10 @@ export async function ask(source: ByteSource, argv: readonly string[]): Promise<
 }
 
 /** Converts an error reply. */
-function serverError(label: string, text: string): HoldfastError {
+export function serverError(label: string, text: string): HoldfastError {
   if (/^NOAUTH\b/.test(text)) return passwordWanted(label);
   return new HoldfastError(
-    /^[A-Z][A-Z0-9]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
+    /^[A-Z][A-Z0-9_]*(?= |$)/.exec(text)?.[0] ?? 'ERR',
     `${label}: ${withoutArguments(text)}`,
   );
 }

@@ -168,6 +168,8 @@ export class Client {
 export interface StoreServices extends UpstreamServices {
   /** Saves all acknowledged writes as an RDB file. */
   save(path: string): Promise<void>;
+  /** Returns the greatest possible age of this peer's data in milliseconds, or Infinity if it has not caught up. */
+  staleness(): Promise<number>;
   /** Starts a snapshot of each shard. Returns false if the store has no log. */
   compactLogs(): Promise<boolean>;
   /** Asks the leader of shard 0 to transfer its leadership to the member `name`. */

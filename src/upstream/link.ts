@@ -2,7 +2,6 @@
 
 import { rm } from 'node:fs/promises';
 import { backoffMs, type PauseRange } from '../backoff.js';
-import { temporaryBackupPath } from '../cluster/app/data-service.js';
 import type { StreamPosition, UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError, protocolError } from '../errors.js';
 import { messageOf } from '../kinds.js';
@@ -11,6 +10,7 @@ import { type RedisAddress, redisLabel } from '../redis-client/redis-address.js'
 import { ask, connectedTo, introduce, receiveFile, statusLine } from '../redis-client/replica.js';
 import { isTemporaryForReplica } from '../redis-client/temporary-errors.js';
 import { shortageOf } from '../shortage.js';
+import { temporaryBackupPath } from '../temporary-files.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout, sleep } from '../timers.js';
 import { type CopyOptions, loadCopy } from './full-copy.js';
 import { BATCH_BYTES, type RoutedRequest, type ShardAccess, ShardWriter } from './shards.js';

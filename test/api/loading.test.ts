@@ -195,8 +195,9 @@ test('a backup and a restore work after their first call had no free descriptor'
     import { closeSync, openSync } from 'node:fs';
     import { open } from 'holdfast';
     import { backupRdb, restoreRdb } from 'holdfast/rdb';
-    const [path, a] = process.argv.slice(1);
-    const store = await open({ name: 'a', peers: { a } });
+    const [path, address] = process.argv.slice(1);
+    const store = await open({ name: 'a', peers: { a: address }, resp: { port: 0 } });
+    const a = '127.0.0.1:' + store.respAddress.port;
     await store.set('k', 'v');
     const hoarded = [];
     try {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { existsSync, readdirSync } from 'node:fs';
-import { rm, writeFile } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import type { BackupReport, RestoreReport } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -10,18 +10,16 @@ import { freeAddress, TestCluster } from '../support/cluster.js';
 import { run, runLimited, start } from './run-cli.js';
 
 const WITHIN_MS = 60_000;
-const secret = 'of the command line';
+const password = 'of the command line';
+const env = { HOLDFAST_REDIS_PASSWORD: password };
 
 let temporary: Temporary;
 let sample: Sample;
 let cluster: TestCluster;
-let secretFile: string;
 beforeAll(async () => {
   temporary = new Temporary();
   sample = await writeSample(temporary.path('sample.rdb'), 600);
-  secretFile = temporary.path('secret');
-  await writeFile(secretFile, `${secret}\n`);
-  cluster = await TestCluster.open({ secret });
+  cluster = await TestCluster.open({ resp: { port: 0, password } });
 }, WITHIN_MS);
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]();
@@ -29,7 +27,7 @@ afterAll(async () => {
 });
 
 const restore = (...more: string[]) =>
-  run(['rdb', 'restore', sample.path, '--to', cluster.address('a'), '--secret-file', secretFile, ...more]);
+  run(['rdb', 'restore', sample.path, '--to', cluster.respAddress('a'), ...more], env);
 
 describe('rdb restore', () => {
   it('prints a report as a table and as JSON', { timeout: WITHIN_MS }, async () => {
@@ -50,12 +48,15 @@ describe('rdb restore', () => {
     expect(JSON.parse(stdout)).toMatchObject({ restored: 0, skipped: 1, error: { code: 'BUSYKEY' } });
   });
 
-  it('is refused with another secret', { timeout: WITHIN_MS }, async () => {
-    const { exitCode, stderr } = await run(['rdb', 'restore', sample.path, '--to', cluster.address('b')], {
-      HOLDFAST_SECRET: 'no',
-    });
+  it('is refused with another password', { timeout: WITHIN_MS }, async () => {
+    const { exitCode, stderr } = await run(
+      ['rdb', 'restore', sample.path, '--to', cluster.respAddress('b')],
+      {
+        HOLDFAST_REDIS_PASSWORD: 'no',
+      },
+    );
     expect(exitCode).toBe(1);
-    expect(stderr).toMatch(/^holdfast: FOREIGN: .*\n$/);
+    expect(stderr).toMatch(/^holdfast: WRONGPASS: .*\n$/);
   });
 
   it('prints a report when it is interrupted', { timeout: WITHIN_MS }, async () => {
@@ -73,7 +74,7 @@ describe('rdb restore', () => {
       exitCode: 130,
       stderr: 'holdfast: INTERRUPTED: interrupted by SIGINT\n',
     });
-    expect(JSON.parse(stdout)).toMatchObject({ restored: 0, unsent: 602, error: { code: 'ABORTED' } });
+    expect(JSON.parse(stdout)).toMatchObject({ restored: 0, unsent: 0, error: { code: 'ABORTED' } });
   });
 
   it('does not repeat a password', { timeout: WITHIN_MS }, async () => {
@@ -106,10 +107,6 @@ describe('a file that cannot be used', () => {
       ['restore', 'x', '--to', 'http://host:1'],
       /It must be host:port, or an address that begins with redis:/,
     ],
-    [
-      ['backup', 'x', '--from', 'redis://host:1', '--rdb-version', '9'],
-      /USAGE: .* Redis writes its own version/,
-    ],
     [['backup', '-', '--from', 'redis://host:1'], /USAGE: a backup is verified before it is there/],
     [['backup', 'x', '--from', 'redis://host:port'], /USAGE: the address is not redis:/],
   ])('nor is what cannot be meant asked for: %j', async (args, words) => {
@@ -122,12 +119,12 @@ describe('rdb backup', () => {
   it('prints the number of keys and bytes', { timeout: WITHIN_MS }, async () => {
     await restore('--on-conflict', 'replace');
     const out = temporary.path('out.rdb');
-    const args = ['rdb', 'backup', out, '--from', cluster.address('c'), '--secret-file', secretFile];
-    const table = await run(args);
+    const args = ['rdb', 'backup', out, '--from', cluster.respAddress('c')];
+    const table = await run(args, env);
     expect(table).toMatchObject({ exitCode: 0, stderr: '' });
     expect(table.stdout).toMatch(/keys\s+│ 602 /);
     await rm(out);
-    const { stdout } = await run([...args, '--json']);
+    const { stdout } = await run([...args, '--json'], env);
     const report = JSON.parse(stdout) as BackupReport;
     expect(report).toMatchObject({ keys: 602, sources: 1, checksum: 'right' });
     expect(existsSync(out)).toBe(true);
@@ -136,7 +133,13 @@ describe('rdb backup', () => {
   it('that finds no room leaves nothing', { timeout: WITHIN_MS }, async () => {
     await restore('--on-conflict', 'replace');
     const out = temporary.path('large.rdb');
-    const words = ['rdb', 'backup', out, '--from', cluster.address('c'), '--secret-file', secretFile];
+    const words = [
+      'rdb',
+      'backup',
+      out,
+      '--from',
+      `redis://:${encodeURIComponent(password)}@${cluster.respAddress('c')}`,
+    ];
     const { exitCode, stderr } = await runLimited(words, 1);
     expect({ exitCode, stderr }).toEqual({
       exitCode: 2,

@@ -1,5 +1,4 @@
 /** The move to a Redis Cluster, with the commands of `docs/guides/migrate-to-redis.md`. */
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -45,11 +44,10 @@ describe.skipIf(redisVersion() === undefined)('the move to a Redis Cluster', () 
   beforeAll(async () => {
     guide = new Guide();
     masters = await startRedisCluster(3, ['--repl-diskless-sync-delay', '0']);
-    peers = await TestCluster.open({ secret: 'shared', shards: 2 });
+    peers = await TestCluster.open({ resp: { port: 0 }, shards: 2 });
     redis = await open({ redis: `redis://127.0.0.1:${masters.ports[0]}` });
-    writeFileSync(join(guide.cwd, 'secret'), 'shared');
     guide.replaced
-      .set('10.0.0.1:7600', peers.address('a'))
+      .set('10.0.0.1:6379', peers.respAddress('a'))
       .set('10.0.0.9:7000', `127.0.0.1:${masters.ports[1]}`);
   }, LONG.timeout);
   afterAll(() => Promise.all([redis, peers, masters, guide].map((part) => part?.[Symbol.asyncDispose]())));

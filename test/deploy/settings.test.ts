@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { expect, test } from 'vitest';
+import { SECRET_VARIABLES } from '../../src/cli/arguments.js';
 import { program } from '../../src/cli/program.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -18,7 +19,7 @@ const optionsOf = (name: string): Command['options'] =>
   commands.find((command) => command.name() === name)?.options ?? [];
 
 test.each([...FILES, ...GUIDES, ALERTS])('%s has only variables and flags that exist', (path) => {
-  const known = ['HOLDFAST_SECRET', ...optionsOf('serve').map(({ envVar }) => envVar)];
+  const known = [...Object.values(SECRET_VARIABLES), ...optionsOf('serve').map(({ envVar }) => envVar)];
   const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
   const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
   const unknownFlags = calls.flatMap(([, name = '', rest = '']) =>

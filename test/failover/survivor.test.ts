@@ -9,7 +9,7 @@ import { ProcessCluster } from '../support/processes.js';
 vi.setConfig({ testTimeout: 90_000 });
 
 async function withOnlyA(): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.open({ durable: false, shards: 3, failFast: true });
+  const cluster = await ProcessCluster.open({ durable: false, shards: 3, failFast: true, resp: { port: 0 } });
   await cluster.peer('a').ask('call', 'SET', 'k', 'kept');
   await cluster.peer('a').ask('call', 'SCRIPT', 'LOAD', 'return 1');
   await Promise.all(['b', 'c'].map((name) => cluster.peer(name).kill()));
@@ -20,7 +20,7 @@ test('the survivor is backed up with --stale, and continues as a new cluster wit
   await using cluster = await withOnlyA();
   using dir = temporaryDirectory();
   const [address, path] = [cluster.address('a'), join(dir.path, 'data.rdb')];
-  const backup = ['rdb', 'backup', path, '--from', address];
+  const backup = ['rdb', 'backup', path, '--from', await cluster.respAddress('a')];
   expect((await run(backup)).stderr).toMatch(/NO_QUORUM.*--stale/s);
   expect((await run([...backup, '--stale'])).stdout).toMatch(/greatest age\W+\d+\.\d s/);
   using keyspace = new Keyspace();

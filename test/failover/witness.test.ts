@@ -70,8 +70,6 @@ describe('a cluster that a witness has founded', SLOW, () => {
       () => witness.load(file),
     ];
     for (const call of calls) await expect(call(), String(call)).rejects.toMatchObject({ code: 'NOT_PEER' });
-    const backup = await run(['rdb', 'backup', `${file}.2`, '--from', cluster.address('a')]);
-    expect(backup.stderr).toContain('a is a witness');
   });
 
   test('shows the witness, and transfers no shard to it', async () => {

@@ -30,11 +30,11 @@ describe('an append-only file', { timeout: 60_000 }, () => {
     writeFileSync(path, followedBy(COMMAND));
     const peers = await freePeers(['a']);
     using keyspace = new Keyspace();
-    await using store = await open({ name: 'a', peers });
+    await using store = await open({ name: 'a', peers, resp: { port: 0 } });
     const readers = [
       () => keyspace.load(path),
       () => store.load(path),
-      () => restoreRdb(path, peers.a ?? ''),
+      () => restoreRdb(path, `127.0.0.1:${store.respAddress?.port}`),
       () => convertRdb(path, out),
       () => checkRdb(path),
       () => drain(diffRdb(smallFile(), path)),

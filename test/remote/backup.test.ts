@@ -9,20 +9,21 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HoldfastError, Keyspace, open } from 'holdfast';
+import { Keyspace, open } from 'holdfast';
 import { type BackupProgress, backupRdb, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
-import { connectDataClient } from '../../src/net/data-client.js';
 import { Temporary } from '../rdb/temporary.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 import { cutter } from './cutter.js';
 import { type Sample, writeSample } from './files.js';
 
 const WITHIN_MS = 60_000;
-const secret = 'of three peers';
+const password = 'of three peers';
+const resp = { port: 0, password };
 
 let temporary: Temporary;
 let sample: Sample;
@@ -30,8 +31,8 @@ let cluster: TestCluster;
 beforeAll(async () => {
   temporary = new Temporary();
   sample = await writeSample(temporary.path('sample.rdb'), 3_000);
-  cluster = await TestCluster.open({ secret, durable: true });
-  await restoreRdb(sample.path, cluster.address('a'), { secret });
+  cluster = await TestCluster.open({ resp, durable: true });
+  await restoreRdb(sample.path, cluster.respAddress('a'), { password });
 }, WITHIN_MS);
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]();
@@ -52,14 +53,6 @@ async function nothingLeft(): Promise<void> {
   while (cluster.names.some((name) => backupsIn(cluster.dir(name)).length > 0)) await sleep(5);
 }
 
-/** The peer may not have noticed yet that the client before this one has gone. */
-async function failureOf(from: string, out: string): Promise<unknown> {
-  for (;;) {
-    const error: unknown = await backupRdb(from, out, { secret }).catch((error: unknown) => error);
-    if (!(error instanceof HoldfastError) || error.code !== 'BUSY') return error;
-  }
-}
-
 test('what a killed process has left of a backup goes when its store is opened again', async () => {
   const dir = temporary.path('store');
   mkdirSync(dir);
@@ -75,7 +68,7 @@ describe('a backup of a running store', () => {
   it('keeps the permissions of the previous file', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('private.rdb');
     writeFileSync(out, 'older', { mode: 0o600 });
-    await backupRdb(cluster.address('a'), out, { secret });
+    await backupRdb(cluster.respAddress('a'), out, { password });
     expect(readFileSync(out, 'latin1')).toMatch(/^REDIS/);
     expect(statSync(out).mode & 0o777).toBe(0o600);
   });
@@ -83,8 +76,8 @@ describe('a backup of a running store', () => {
   it.each(['a', 'b', 'c'])('from peer %s has every key', { timeout: WITHIN_MS }, async (name) => {
     const out = temporary.path(`${name}.rdb`);
     const seen: BackupProgress[] = [];
-    const report = await backupRdb(cluster.address(name), out, {
-      secret,
+    const report = await backupRdb(cluster.respAddress(name), out, {
+      password,
       onProgress: (one) => seen.push(one),
     });
     expect(report).toMatchObject({ keys: sample.keys, sources: 1, checksum: 'right' });
@@ -99,7 +92,7 @@ describe('a backup of a running store', () => {
     for (let i = 0; i < 5; i++) {
       await (await cluster.leader()).set('counter', String(i));
       const out = temporary.path(`fresh-${i}.rdb`);
-      await backupRdb(cluster.address(follower?.name ?? ''), out, { secret });
+      await backupRdb(cluster.respAddress(follower?.name ?? ''), out, { password });
       using keyspace = new Keyspace();
       await keyspace.load(out);
       expect(keyspace.get('counter')).toBe(String(i));
@@ -108,61 +101,58 @@ describe('a backup of a running store', () => {
   });
 
   it('of several shards is one file', { timeout: WITHIN_MS }, async () => {
-    await using sharded = await TestCluster.open({ secret, shards: 4 });
-    await restoreRdb(sample.path, sharded.address('a'), { secret });
+    await using sharded = await TestCluster.open({ resp, shards: 4 });
+    await restoreRdb(sample.path, sharded.respAddress('a'), { password });
     const out = temporary.path('sharded.rdb');
-    const report = await backupRdb([await freeAddress(), sharded.address('b')], out, { secret });
+    const report = await backupRdb([await freeAddress(), sharded.respAddress('b')], out, { password });
     expect(report).toMatchObject({ keys: sample.keys, sources: 1 });
     expect(await digestOf(out)).toBe(sample.digest);
   });
 
   it('names a key that the version cannot hold', { timeout: WITHIN_MS }, async () => {
-    const address = await freeAddress();
-    await using store = await open({ name: 'one', peers: { one: address }, secret });
+    await using store = await open({ resp });
+    const address = `127.0.0.1:${store.respAddress?.port}`;
     await store.hset('timed', { field: 'v' });
     await store.hpexpire('timed', 100_000, ['field']);
     const out = temporary.path('timed.rdb');
-    await expect(backupRdb(address, out, { secret })).rejects.toMatchObject({ code: 'ERR' });
+    await expect(backupRdb(address, out, { password, version: 10 })).rejects.toMatchObject({ code: 'ERR' });
     expect(existsSync(out)).toBe(false);
-    expect(await backupRdb(address, out, { secret, version: 12 })).toMatchObject({ keys: 1 });
-    await expect(backupRdb(address, out, { secret, version: 8 })).rejects.toThrow(RangeError);
+    expect(await backupRdb(address, out, { password, version: 12 })).toMatchObject({ keys: 1 });
+    expect(await backupRdb(address, out, { password })).toMatchObject({ keys: 1 });
+    expect(readFileSync(out, 'latin1')).toMatch(/^REDIS0012/);
+    await expect(backupRdb(address, out, { password, version: 8 })).rejects.toThrow(RangeError);
   });
 
-  it('is refused with another secret, and without a server', { timeout: WITHIN_MS }, async () => {
+  it('is refused with another password, and without a server', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('refused.rdb');
-    await expect(backupRdb(cluster.address('a'), out, { secret: 'other' })).rejects.toMatchObject({
-      code: 'FOREIGN',
+    await expect(backupRdb(cluster.respAddress('a'), out, { password: 'other' })).rejects.toMatchObject({
+      code: 'WRONGPASS',
     });
     await expect(backupRdb(await freeAddress(), out)).rejects.toMatchObject({ code: 'IO' });
     expect(existsSync(out)).toBe(false);
     expect(leftovers()).toEqual([]);
   });
 
-  it('is one at a time of each peer', { timeout: WITHIN_MS }, async () => {
-    const clients = await Promise.all([0, 1].map(() => connectDataClient(cluster.address('a'), { secret })));
-    const never = { progress: () => {}, ready: () => {}, write: () => new Promise<void>(() => {}) };
-    const failures = clients.map((client) => client.backup({}, never).catch((error: unknown) => error));
-    // Which of two connections the peer hears first is not said.
-    expect(await Promise.race(failures)).toMatchObject({ code: 'BUSY' });
-    await Promise.all(clients.map((client) => client.close()));
-    const ended = ['BUSY', 'IO'].map((code) => expect.objectContaining({ code }));
-    expect(await Promise.all(failures)).toEqual(expect.arrayContaining(ended));
-    await nothingLeft();
-    expect(await failureOf(cluster.address('a'), temporary.path('next.rdb'))).toMatchObject({ sources: 1 });
+  it('names the RESP port, and what remains without one, at the port of the peers', {
+    timeout: WITHIN_MS,
+  }, async () => {
+    const [from, out] = [cluster.address('a'), temporary.path('wrong-port.rdb')];
+    await expect(backupRdb(from, out)).rejects.toThrow(/use its RESP port .* not its port in peers$/);
+    await expect(backupRdb(from, out, { stale: true })).rejects.toThrow(
+      /store\.save\(\).* holdfast recover --peer$/,
+    );
   });
 
   it.skipIf(process.platform !== 'linux')(
     'is hidden from other users on the peer',
     { timeout: WITHIN_MS },
     async () => {
-      const address = await freeAddress();
-      await using store = await open({ name: 'a', peers: { a: address } });
-      // The peer keeps the file open until the client accepts more chunks.
-      await store.set('large', randomBytes(8 * 2 ** 20));
-      const client = await connectDataClient(address, {});
-      await new Promise((ready) => {
-        client.backup({}, { progress: () => {}, ready, write: () => new Promise(() => {}) }).catch(ready);
-      });
+      await using store = await open({ resp: { port: 0 } });
+      // The file is larger than the buffers of the sockets, so the peer keeps it open while the client does not read.
+      await store.set('large', randomBytes(32 * 2 ** 20));
+      const client = connect(store.respAddress?.port ?? 0, '127.0.0.1');
+      client.write('REPLCONF holdfast-backup fresh\r\nSYNC\r\n');
+      for await (const piece of client.iterator({ destroyOnReturn: false })) if (piece.includes('$')) break;
       const modes = readdirSync('/proc/self/fd').flatMap((fd) => {
         const path = `/proc/self/fd/${fd}`;
         try {
@@ -174,7 +164,7 @@ describe('a backup of a running store', () => {
           return [];
         }
       });
-      await client.close();
+      client.destroy();
       expect(modes).toEqual([0o600]);
     },
   );
@@ -182,8 +172,8 @@ describe('a backup of a running store', () => {
   it('is given up', { timeout: WITHIN_MS }, async () => {
     const out = temporary.path('aborted.rdb');
     const ending = new AbortController();
-    const aborted = backupRdb(cluster.address('b'), out, {
-      secret,
+    const aborted = backupRdb(cluster.respAddress('b'), out, {
+      password,
       signal: ending.signal,
       onProgress: ({ stage }) => {
         if (stage === 'transfer') ending.abort(new Error('enough'));
@@ -197,10 +187,10 @@ describe('a backup of a running store', () => {
 
   it.each([
     ['up', 0],
+    ['up', 100],
     ['up', 200],
-    ['up', 400],
     ['down', 0],
-    ['down', 100],
+    ['down', 30],
     ['down', 700],
     ['down', 100_000],
     ['down', 3_000_000],
@@ -208,9 +198,9 @@ describe('a backup of a running store', () => {
     'that is cut %s after %d bytes leaves nothing behind',
     { timeout: WITHIN_MS },
     async (direction, bytes) => {
-      await using proxy = await cutter(cluster.address('c'), direction, bytes);
+      await using proxy = await cutter(cluster.respAddress('c'), direction, bytes);
       const out = temporary.path('cut.rdb');
-      expect(await failureOf(proxy.address, out)).toMatchObject({ code: 'IO' });
+      await expect(backupRdb(proxy.address, out, { password })).rejects.toMatchObject({ code: 'IO' });
       expect(existsSync(out)).toBe(false);
       expect(leftovers()).toEqual([]);
       await nothingLeft();

@@ -22,8 +22,8 @@ beforeAll(async () => {
 afterAll(() => temporary[Symbol.dispose]());
 
 it('restores libraries on every shard, and replaces them only on request', { timeout: 60_000 }, async () => {
-  await using cluster = await TestCluster.open({ names: ['a'], shards: 2 });
-  const [store, to] = [cluster.store('a'), cluster.address('a')];
+  await using cluster = await TestCluster.open({ names: ['a'], shards: 2, resp: { port: 0 } });
+  const [store, to] = [cluster.store('a'), cluster.respAddress('a')];
   const results = () => Promise.all(['a', 'b'].map((key) => store.call('FCALL', 'number', 1, key)));
   expect(await restoreRdb(path, to)).toMatchObject({
     keys: 1,

@@ -26,14 +26,19 @@ beforeAll(async () => {
 });
 afterAll(() => temporary[Symbol.dispose]());
 
-const rdb = (...args: string[]) =>
-  spawnSync(process.execPath, [`${copy}/dist/cli/main.js`, 'rdb', ...args], { encoding: 'utf8' });
+const node = (...args: string[]) => spawnSync(process.execPath, args, { encoding: 'utf8', cwd: copy });
+const rdb = (...args: string[]) => node('dist/cli/main.js', 'rdb', ...args);
 
-it('is asked for the package by its name, and only where it is needed', () => {
+it('is asked for the package by its name, and only where it is needed', { timeout: 60_000 }, () => {
   expect(peerDependenciesMeta).toEqual({ ioredis: { optional: true } });
-  const { status, stderr } = rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1');
+  const opening = `import('holdfast')
+    .then(({ open }) => open({ redis: 'redis://localhost:1' }))
+    .catch(({ code, message }) => console.log(code, message))`;
   const text = 'connecting to Redis needs the package ioredis, which is not installed: npm install ioredis';
-  expect({ status, stderr }).toEqual({ status: 1, stderr: `holdfast: NEEDS_PACKAGE: ${text}\n` });
+  expect(node('-e', opening).stdout).toBe(`NEEDS_PACKAGE ${text}\n`);
+  expect(rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1').stderr).toMatch(
+    /ECONNREFUSED/,
+  );
   expect(rdb('backup', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
     /ECONNREFUSED/,
   );

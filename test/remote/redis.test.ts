@@ -72,7 +72,7 @@ describe('a server that accepts and never replies', () => {
   it('is given up', async () => {
     await expect(restoreRdb(sample.path, `redis://${address}`, { timeoutMs: 200 })).rejects.toMatchObject({
       code: 'IO',
-      message: expect.stringMatching(/no reply within 200 ms$/),
+      message: expect.stringMatching(/no reply within 200 ms\. /),
     });
   });
 

@@ -54,7 +54,10 @@ async function server(answers: Record<string, string | readonly (string | Buffer
   };
 }
 
-const single = { 'CLUSTER SLOTS': '-ERR This instance has cluster support disabled\r\n' };
+const single = {
+  'HOLDFAST.FORWARD': "-ERR unknown command 'HOLDFAST.FORWARD'\r\n",
+  'CLUSTER SLOTS': '-ERR This instance has cluster support disabled\r\n',
+};
 const resync = '+FULLRESYNC 0123456789012345678901234567890123456789 1\r\n';
 
 async function backup(answers: Record<string, string | readonly (string | Buffer)[]>, name: string) {

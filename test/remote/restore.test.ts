@@ -1,16 +1,17 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { open, type Store } from 'holdfast';
-import { RestoreError, type RestoreProgress, restoreRdb } from 'holdfast/rdb';
+import { open, type Store, type StoreStatus } from 'holdfast';
+import { backupRdb, RestoreError, type RestoreProgress, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { connectDataClient } from '../../src/net/data-client.js';
 import { Temporary } from '../rdb/temporary.js';
+import { repliesOf } from '../resp/raw-client.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
 import { cutter } from './cutter.js';
 import { BIG_CHARS, type Sample, writeSample } from './files.js';
 
 const WITHIN_MS = 60_000;
-const secret = 'of three peers';
+const password = 'of three peers';
+const resp = { port: 0, password };
 const none = {
   skipped: 0,
   unsure: 0,
@@ -31,7 +32,7 @@ beforeAll(async () => {
   temporary = new Temporary();
   sample = await writeSample(temporary.path('sample.rdb'), 3_000);
   large = await writeSample(temporary.path('large.rdb'), 60_000);
-  cluster = await TestCluster.open({ secret });
+  cluster = await TestCluster.open({ resp });
 }, WITHIN_MS);
 afterAll(async () => {
   await cluster[Symbol.asyncDispose]();
@@ -59,15 +60,15 @@ describe('restoring into a running store', () => {
     { timeout: WITHIN_MS },
     async (name) => {
       await empty();
-      const report = await restoreRdb(sample.path, cluster.address(name), { secret });
+      const report = await restoreRdb(sample.path, cluster.respAddress(name), { password });
       expect(report).toMatchObject({ ...none, keys: sample.keys, restored: sample.keys, refusals: [] });
       for (const digest of await cluster.settled()) expect(digest).toBe(sample.digest);
     },
   );
 
   it('goes to the shards of several', { timeout: WITHIN_MS }, async () => {
-    await using sharded = await TestCluster.open({ secret, shards: 3 });
-    const report = await restoreRdb(sample.path, sharded.address('c'), { secret });
+    await using sharded = await TestCluster.open({ resp, shards: 3 });
+    const report = await restoreRdb(sample.path, sharded.respAddress('c'), { password });
     expect(report.restored).toBe(sample.keys);
     const store = sharded.store('b');
     expect(await store.dbsize()).toBe(sample.keys);
@@ -78,17 +79,17 @@ describe('restoring into a running store', () => {
 
   it('takes the keys that are asked for', { timeout: WITHIN_MS }, async () => {
     const store = await empty();
-    const at = cluster.address('a');
-    const prefixed = await restoreRdb(sample.path, at, { secret, match: 'shop:*' });
+    const at = cluster.respAddress('a');
+    const prefixed = await restoreRdb(sample.path, at, { password, match: 'shop:*' });
     expect(prefixed).toMatchObject({ restored: 2, unwanted: sample.keys - 2 });
-    const typed = await restoreRdb(sample.path, at, { secret, match: '*:1?', types: ['hash', 'list'] });
+    const typed = await restoreRdb(sample.path, at, { password, match: '*:1?', types: ['hash', 'list'] });
     const wanted = ['shop:big', 'shop:small', 'user:13', 'user:14', 'user:19'];
     expect(typed.restored).toBe(3);
     expect((await store.keys('*')).sort()).toEqual(wanted);
-    const moved = await restoreRdb(sample.path, at, { secret, match: 'shop:small', prefix: 'new:' });
+    const moved = await restoreRdb(sample.path, at, { password, match: 'shop:small', prefix: 'new:' });
     expect(moved.restored).toBe(1);
     expect(await store.get('new:shop:small')).toBe('S');
-    expect(await restoreRdb(sample.path, at, { secret, db: 5 })).toMatchObject({
+    expect(await restoreRdb(sample.path, at, { password, db: 5 })).toMatchObject({
       restored: 0,
       unwanted: sample.keys,
     });
@@ -97,7 +98,7 @@ describe('restoring into a running store', () => {
   it('leaves keys that are there, and counts them', { timeout: WITHIN_MS }, async () => {
     const store = await empty();
     await store.set('user:0', 'mine');
-    const report = await restoreRdb(sample.path, cluster.address('b'), { secret, onConflict: 'skip' });
+    const report = await restoreRdb(sample.path, cluster.respAddress('b'), { password, onConflict: 'skip' });
     expect(report).toMatchObject({ ...none, restored: sample.keys - 1, skipped: 1 });
     expect(await store.get('user:0')).toBe('mine');
   });
@@ -105,7 +106,10 @@ describe('restoring into a running store', () => {
   it('replaces keys that are there', { timeout: WITHIN_MS }, async () => {
     const store = await empty();
     await store.set('user:0', 'mine');
-    const report = await restoreRdb(sample.path, cluster.address('b'), { secret, onConflict: 'replace' });
+    const report = await restoreRdb(sample.path, cluster.respAddress('b'), {
+      password,
+      onConflict: 'replace',
+    });
     expect(report).toMatchObject({ ...none, restored: sample.keys });
     const [digest] = await cluster.settled();
     expect(digest).toBe(sample.digest);
@@ -114,7 +118,9 @@ describe('restoring into a running store', () => {
   it('ends at a key that is there, and names it', { timeout: WITHIN_MS }, async () => {
     const store = await empty();
     await store.set('shop:small', 'mine');
-    const error = await failureOf(restoreRdb(sample.path, cluster.address('b'), { secret, match: 'shop:*' }));
+    const error = await failureOf(
+      restoreRdb(sample.path, cluster.respAddress('b'), { password, match: 'shop:*' }),
+    );
     expect(error).toMatchObject({ code: 'BUSYKEY', message: expect.stringContaining('"shop:small"') });
     expect(error.report.skipped).toBe(1);
     expect(await store.get('shop:small')).toBe('mine');
@@ -122,9 +128,9 @@ describe('restoring into a running store', () => {
 
   it('can be run again', { timeout: WITHIN_MS }, async () => {
     await empty();
-    const to = cluster.address('c');
-    await restoreRdb(sample.path, to, { secret });
-    const again = await restoreRdb(sample.path, to, { secret, onConflict: 'skip' });
+    const to = cluster.respAddress('c');
+    await restoreRdb(sample.path, to, { password });
+    const again = await restoreRdb(sample.path, to, { password, onConflict: 'skip' });
     expect(again).toMatchObject({ ...none, restored: 0, skipped: sample.keys });
     const [digest] = await cluster.settled();
     expect(digest).toBe(sample.digest);
@@ -133,7 +139,10 @@ describe('restoring into a running store', () => {
   it('reports its progress', { timeout: WITHIN_MS }, async () => {
     await empty();
     const seen: RestoreProgress[] = [];
-    await restoreRdb(sample.path, cluster.address('a'), { secret, onProgress: (one) => seen.push(one) });
+    await restoreRdb(sample.path, cluster.respAddress('a'), {
+      password,
+      onProgress: (one) => seen.push(one),
+    });
     expect(seen.at(-1)?.report).toMatchObject({ ...none, restored: sample.keys });
     expect(seen[0]).toMatchObject({ stage: 'check', report: { restored: 0 } });
     const stages = seen.map(({ stage }) => stage);
@@ -148,9 +157,9 @@ describe('a restore that ends early', () => {
   }, async () => {
     await empty();
     const ending = new AbortController();
-    const to = cluster.address('a');
+    const to = cluster.respAddress('a');
     const aborted = restoreRdb(large.path, to, {
-      secret,
+      password,
       signal: ending.signal,
       onProgress: ({ stage }) => {
         if (stage === 'restore') ending.abort(new Error('enough'));
@@ -161,38 +170,67 @@ describe('a restore that ends early', () => {
     const { keys, restored, unanswered, unsent } = error.report;
     expect(restored + unanswered + unsent).toBe(keys);
     expect(unsent).toBeGreaterThan(0);
-    const again = await restoreRdb(large.path, to, { secret, onConflict: 'skip' });
+    const again = await restoreRdb(large.path, to, { password, onConflict: 'skip' });
     expect(again.restored + again.skipped).toBe(large.keys);
     expect((await cluster.settled())[0]).toBe(large.digest);
   });
 
   it('before it begins, has done nothing', { timeout: WITHIN_MS }, async () => {
     const error = await failureOf(
-      restoreRdb(sample.path, cluster.address('a'), { secret, signal: AbortSignal.abort(new Error('no')) }),
+      restoreRdb(sample.path, cluster.respAddress('a'), {
+        password,
+        signal: AbortSignal.abort(new Error('no')),
+      }),
     );
     expect(error).toMatchObject({ code: 'ABORTED', report: { restored: 0, unsent: 0 } });
   });
 
-  it('is refused with another secret, or none', { timeout: WITHIN_MS }, async () => {
+  it('is refused with another password, or none', { timeout: WITHIN_MS }, async () => {
     await empty();
-    for (const wrong of ['of others', undefined]) {
-      const error = await failureOf(restoreRdb(sample.path, cluster.address('a'), { secret: wrong }));
-      expect(error).toMatchObject({ code: 'FOREIGN', report: { restored: 0, unsent: sample.keys } });
-    }
+    const to = cluster.respAddress('a');
+    await expect(restoreRdb(sample.path, to, { password: 'of others' })).rejects.toMatchObject({
+      code: 'WRONGPASS',
+    });
+    await expect(restoreRdb(sample.path, to)).rejects.toMatchObject({ code: 'NOAUTH' });
     expect(await cluster.store('a').dbsize()).toBe(0);
   });
 
-  it('rejects without a server', { timeout: WITHIN_MS }, async () => {
-    const error = await failureOf(restoreRdb(sample.path, await freeAddress(), { retryMs: 300 }));
-    expect(error).toMatchObject({ code: 'IO', report: { restored: 0, unsent: sample.keys, unanswered: 0 } });
-    expect(error.message).toMatch(/^no progress for 300 ms; .*ECONNREFUSED/);
+  it('names the RESP port if it reaches the port of the peers, or no server', {
+    timeout: WITHIN_MS,
+  }, async () => {
+    for (const to of [cluster.address('a'), await freeAddress()]) {
+      await expect(restoreRdb(sample.path, to)).rejects.toMatchObject({
+        code: 'IO',
+        message: expect.stringMatching(/use its RESP port .*--resp-port/),
+      });
+    }
   });
 
-  it('rejects at once if a retry cannot help', { timeout: WITHIN_MS }, async () => {
-    const error = await failureOf(restoreRdb(sample.path, await freeAddress(), { retryMs: 0 }));
-    expect(error).toMatchObject({ code: 'IO', report: { restored: 0, unsent: sample.keys } });
-    expect(error.message).toMatch(/^retries are disabled; .*ECONNREFUSED/);
-  });
+  it.each([
+    [300, /^no progress for 300 ms; .*ECONNREFUSED/],
+    [0, /^retries are disabled; .*ECONNREFUSED/],
+  ])(
+    'has a report if the server is gone, with retryMs %d',
+    { timeout: WITHIN_MS },
+    async (retryMs, message) => {
+      await using store = await open({ resp: { port: 0 } });
+      const port = store.respAddress?.port ?? 0;
+      // Without this permission, the restore does not learn the real address of the store.
+      await repliesOf(port, 'ACL SETUSER default -cluster');
+      const proxy = await cutter(`127.0.0.1:${port}`, 'up', Number.POSITIVE_INFINITY);
+      let gone: Promise<void> | undefined;
+      const onProgress = (): void => {
+        gone ??= proxy[Symbol.asyncDispose]();
+      };
+      const error = await failureOf(restoreRdb(sample.path, proxy.address, { retryMs, onProgress }));
+      await gone;
+      expect(error).toMatchObject({
+        code: 'IO',
+        report: { restored: 0, unsent: sample.keys, unanswered: 0 },
+      });
+      expect(error.message).toMatch(message);
+    },
+  );
 
   it('changes nothing where the file is damaged', { timeout: WITHIN_MS }, async () => {
     const store = await empty();
@@ -200,7 +238,7 @@ describe('a restore that ends early', () => {
     bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1;
     const path = temporary.path('damaged.rdb');
     await writeFile(path, bytes);
-    await expect(restoreRdb(path, cluster.address('a'), { secret })).rejects.toMatchObject({
+    await expect(restoreRdb(path, cluster.respAddress('a'), { password })).rejects.toMatchObject({
       code: 'CORRUPT',
     });
     expect(await store.dbsize()).toBe(0);
@@ -222,10 +260,10 @@ describe('a restore that ends early', () => {
     [{ timeoutMs: Number.POSITIVE_INFINITY }, RangeError, 'timeoutMs must be a number from 1 to 600000'],
     [{ timeoutMs: -1 }, RangeError, 'timeoutMs must be'],
     [{ retryMs: Number.NaN }, RangeError, 'retryMs must be a number from 0 to 600000'],
-    [{ secret: 5 }, TypeError, 'secret must be'],
+    [{ password: 5 }, TypeError, 'password must be'],
     [{ version: 10 }, TypeError, "unknown option 'version'"],
   ])('refuses %o', async (options, kind, message) => {
-    for (const to of [cluster.address('a'), 'redis://127.0.0.1:1']) {
+    for (const to of [cluster.respAddress('a'), 'redis://127.0.0.1:1']) {
       const refusal = await restoreRdb(sample.path, to, options).catch((error: unknown) => error);
       expect(refusal).toBeInstanceOf(kind);
       expect(refusal).toMatchObject({ message: expect.stringContaining(message) });
@@ -235,8 +273,8 @@ describe('a restore that ends early', () => {
   it('by the progress callback has a report, too', { timeout: WITHIN_MS }, async () => {
     await empty();
     const error = await failureOf(
-      restoreRdb(sample.path, cluster.address('a'), {
-        secret,
+      restoreRdb(sample.path, cluster.respAddress('a'), {
+        password,
         onProgress: ({ report }) => {
           if (report.restored > 0) throw new Error('no more');
         },
@@ -250,8 +288,10 @@ describe('a restore that ends early', () => {
 describe('a store that is small', () => {
   it('names the keys that it refuses, and stops when it is full', { timeout: WITHIN_MS }, async () => {
     const address = await freeAddress();
-    await using store = await open({ name: 'one', peers: { one: address }, secret, maxMemory: 4_000_000 });
-    const error = await failureOf(restoreRdb(large.path, address, { secret }));
+    await using store = await open({ name: 'one', peers: { one: address }, resp, maxMemory: 4_000_000 });
+    const error = await failureOf(
+      restoreRdb(large.path, `127.0.0.1:${store.respAddress?.port}`, { password }),
+    );
     expect(error.code).toBe('OOM');
     expect(await store.dbsize()).toBe(error.report.restored);
   });
@@ -259,12 +299,10 @@ describe('a store that is small', () => {
 
 describe('a connection that is cut', () => {
   it.each([
-    ['up', 0],
-    ['up', 100],
+    ['up', 200],
     ['up', 900],
     ['up', 50_000],
     ['up', 3_050_000],
-    ['down', 0],
     ['down', 300],
     ['down', 700],
     ['down', 1_500],
@@ -273,8 +311,8 @@ describe('a connection that is cut', () => {
     { timeout: WITHIN_MS },
     async (direction, bytes) => {
       await empty();
-      await using proxy = await cutter(cluster.address('b'), direction, bytes);
-      const report = await restoreRdb(sample.path, proxy.address, { secret, onConflict: 'skip' });
+      await using proxy = await cutter(cluster.respAddress('b'), direction, bytes);
+      const report = await restoreRdb(sample.path, proxy.address, { password, onConflict: 'skip' });
       expect(proxy.cuts).toBe(1);
       expect(report).toMatchObject({ skipped: 0, refused: 0, unanswered: 0, unsent: 0 });
       expect(report.restored + report.unsure).toBe(sample.keys);
@@ -283,66 +321,75 @@ describe('a connection that is cut', () => {
   );
 });
 
-describe('clients that a peer serves', () => {
-  it('are limited in number', { timeout: WITHIN_MS }, async () => {
-    const clients = [];
-    for (let i = 0; i < 4; i++) clients.push(await connectDataClient(cluster.address('a'), { secret }));
-    await expect(connectDataClient(cluster.address('a'), { secret })).rejects.toMatchObject({ code: 'BUSY' });
-    await Promise.all(clients.map((client) => client.close()));
-    const another = await connectDataClient(cluster.address('a'), { secret });
-    await another.close();
-  });
+describe('a cluster with users, several shards and a port in cluster mode', () => {
+  const library = "#!lua name=shop\nredis.register_function('one', function() return 1 end)";
 
-  it('cannot send what is no batch', { timeout: WITHIN_MS }, async () => {
-    const client = await connectDataClient(cluster.address('a'), { secret });
-    const key = {
-      key: Buffer.from('k'),
-      ttl: Buffer.from('1\r\n'),
-      usage: undefined,
-      payload: Buffer.from(''),
-    };
-    await expect(client.restore([key], false)).rejects.toMatchObject({ code: 'IO' });
-    await client.close();
-    expect(await cluster.store('a').set('still', 'here')).toBe(true);
-  });
+  it('keeps databases, functions and expiries in a restore and a backup', {
+    timeout: WITHIN_MS,
+  }, async () => {
+    const [path, copy] = [temporary.path('all.rdb'), temporary.path('all-again.rdb')];
+    await using source = await open();
+    await source.functionLoad(library);
+    for (let db = 15; db >= 0; db--) {
+      await source.hset(`cart:${db}`, { teapot: db, cup: 2 });
+      await source.call('HPEXPIREAT', `cart:${db}`, 3_000_000_000_000 + db, 'FIELDS', 1, 'teapot');
+      await source.pexpireat(`cart:${db}`, 4_000_000_000_000 + db);
+      if (db > 0) await source.call('MOVE', `cart:${db}`, db);
+    }
+    await source.save(path, { version: 12 });
 
-  it('learn that a payload is none', { timeout: WITHIN_MS }, async () => {
-    const client = await connectDataClient(cluster.address('a'), { secret });
-    const key = {
-      key: Buffer.from('k'),
-      ttl: Buffer.from('0'),
-      usage: undefined,
-      payload: Buffer.from('junk'),
-    };
-    const { outcomes, refusals } = await client.restore([key], false);
-    expect(outcomes).toEqual(['x']);
-    expect(refusals).toMatchObject([{ at: 0, code: 'ERR' }]);
-    await client.close();
+    await using sharded = await TestCluster.open({ shards: 3, resp: { port: 0, cluster: true } });
+    const [follower] = await sharded.followers();
+    const documentation = await readFile(new URL('../../docs/reference/files.md', import.meta.url), 'utf8');
+    for (const [, command = ''] of documentation.matchAll(/^redis-cli (ACL SETUSER .*)$/gm))
+      await repliesOf(follower?.respAddress?.port ?? 0, command.replaceAll("'", ''));
+    await repliesOf(follower?.respAddress?.port ?? 0, 'ACL SETUSER restorer +select');
+    const as = (user: string) => `redis://${user}:secret@${sharded.respAddress(follower?.name ?? '')}`;
+
+    expect(await restoreRdb(path, as('restorer'))).toMatchObject({
+      ...none,
+      restored: 16,
+      restoredFunctions: 1,
+    });
+    for (const key of ['a', 'b', 'c']) expect(await sharded.store('a').call('FCALL', 'one', 1, key)).toBe(1);
+    await backupRdb(as('archivist'), copy);
+    await using loaded = await open();
+    await loaded.load(copy);
+    expect(await loaded.digest()).toBe(await source.digest());
+    expect(await loaded.call('FCALL', 'one', 0)).toBe(1);
+    expect(await loaded.call('HPEXPIRETIME', 'cart:0', 'FIELDS', 1, 'teapot')).toEqual([3_000_000_000_000]);
   });
 });
 
 describe('a failover in the middle', () => {
-  it.each([1, 2])(
-    'is survived: the leader of %d shards is killed',
+  it.each([
+    [1, 'SIGKILL'],
+    [2, 'SIGKILL'],
+    // Like a machine without power, a stopped process closes no connection.
+    [1, 'SIGSTOP'],
+  ] as const)(
+    'is survived: the leader of %d shards receives %s',
     { timeout: 2 * WITHIN_MS },
-    async (shards) => {
-      await using processes = await ProcessCluster.open({ secret, shards });
-      const peers = await processes.peer('a').ask<{ peers: { name: string; address: string }[] }>('status');
+    async (shards, signal) => {
+      await using processes = await ProcessCluster.open({ resp, shards });
       const leader = await processes.leader('a');
-      const address = peers.peers.find(({ name }) => name === leader)?.address ?? '';
-      let killed: Promise<void> | undefined;
-      const report = await restoreRdb(large.path, address, {
-        secret,
+      const announced = async () =>
+        (await processes.peer(leader).ask<StoreStatus>('status')).peers.filter((peer) => peer.resp);
+      await expect.poll(announced, { timeout: WITHIN_MS }).toHaveLength(3);
+      let hasFailed = false;
+      const report = await restoreRdb(large.path, await processes.respAddress(leader), {
+        password,
         onConflict: 'skip',
-        timeoutMs: 1_000,
         onProgress: ({ report: { restored } }) => {
-          if (restored > 0) killed ??= processes.peer(leader).kill();
+          if (restored === 0 || hasFailed) return;
+          hasFailed = true;
+          processes.peer(leader).signal(signal);
         },
       });
-      await killed;
-      expect(killed).toBeDefined();
+      expect(hasFailed).toBe(true);
       expect(report).toMatchObject({ refused: 0, unanswered: 0, unsent: 0, skipped: 0 });
       expect(report.restored + report.unsure).toBe(large.keys);
+      await processes.peer(leader).kill();
       await processes.start(leader);
       const digests = await processes.settled();
       expect(new Set(digests).size).toBe(1);

@@ -112,7 +112,7 @@ test.skipIf(redisVersion() === undefined)(
     for (const load of [
       () => store.load(file),
       () => light.load(file),
-      () => restoreRdb(file, cluster.address('b')),
+      () => restoreRdb(file, cluster.respAddress('b')),
     ]) {
       await store.flushall();
       await load();

@@ -76,6 +76,11 @@ export class TestCluster implements AsyncDisposable {
     return this.#peers[name] ?? '';
   }
 
+  /** `host:port` of an open peer for Redis clients. The cluster needs the option `resp`. */
+  respAddress(name: string): string {
+    return `127.0.0.1:${this.store(name).respAddress?.port}`;
+  }
+
   /** Directory of a peer. */
   dir(name: string): string {
     return join(this.#dir.path, name);

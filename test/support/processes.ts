@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { HoldfastError, type OpenOptions } from 'holdfast';
+import { HoldfastError, type OpenOptions, type StoreStatus } from 'holdfast';
 import { freePeers, temporaryDirectory } from './cluster.js';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -156,6 +156,12 @@ export class ProcessCluster implements AsyncDisposable {
 
   address(name: string): string {
     return this.#peers[name] ?? '';
+  }
+
+  /** `host:port` of a running peer for Redis clients. The cluster needs the option `resp`. */
+  async respAddress(name: string): Promise<string> {
+    const { peers } = await this.peer(name).ask<StoreStatus>('status');
+    return peers.find((peer) => peer.name === name)?.resp?.address ?? '';
   }
 
   /** Directory of a peer. */

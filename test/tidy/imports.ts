@@ -10,7 +10,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['timers'],
   ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram', 'digest'],
   ['option-checks'],
-  ['native', 'shortage', 'private-files'],
+  ['native', 'shortage', 'private-files', 'temporary-files'],
   ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],
   ['feeds'],

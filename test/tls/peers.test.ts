@@ -140,7 +140,9 @@ describe('peers with TLS', WITHIN, () => {
     const [address, respPort, file] = [await freeAddress(), await freePort(), join(dir, 'backup.rdb')];
     const env = { HOLDFAST_SECRET: secret, HOLDFAST_TLS_CA: tls.caFile };
     const flags = ['--tls-cert', tls.certFile, '--tls-key', tls.keyFile];
-    const resp = ['--resp-port', `${respPort}`, ...flags.map((flag) => flag.replace(/^--/, '--resp-'))];
+    const forClients = authority.issue({ names: 'DNS:holdfast-peer,DNS:localhost' });
+    const respFlags = ['--resp-tls-cert', forClients.certFile, '--resp-tls-key', forClients.keyFile];
+    const resp = ['--resp-port', `${respPort}`, ...respFlags];
     const server = start(['serve', '--name', 'a', '--peers', `a=${address}`, ...flags, ...resp], env);
     onTestFinished(async () => void (server.child.kill() && (await server.ended)));
     const trust = { caFile: tls.caFile, serverName: 'holdfast-peer' };
@@ -154,8 +156,13 @@ describe('peers with TLS', WITHIN, () => {
     for (const command of [['status'], ['members', 'list'], ['upgrade']])
       await succeeds(...command, '--peer', address);
     await client.set('key', 'value');
-    await succeeds('rdb', 'backup', file, '--from', address);
-    await succeeds('rdb', 'restore', file, '--to', address, '--prefix', 'old:');
+    const url = `rediss://localhost:${respPort}`;
+    for (const args of [
+      ['backup', file, '--from', url],
+      ['restore', file, '--to', url, '--prefix', 'old:'],
+    ])
+      expect(await run(['rdb', ...args, '--cacert', tls.caFile])).toMatchObject({ exitCode: 0, stderr: '' });
+    expect((await run(['rdb', 'backup', file, '--from', address])).stderr).toContain('use its RESP port');
     expect(await client.get('old:key')).toBe('value');
     const recover = [
       'recover',

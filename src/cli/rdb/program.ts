@@ -1,7 +1,6 @@
 /** Defines the commands of `holdfast rdb`. */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { serverAddresses, wholeNumber } from '../arguments.js';
-import { withCredentials } from '../credentials.js';
 import { examples, type Finish } from '../help.js';
 import type { ConvertCommandOptions } from './convert.js';
 import type { BackupOptions, RestoreOptions } from './remote.js';
@@ -119,7 +118,8 @@ function convert(finish: Finish): Command {
 }
 
 const ELSEWHERE =
-  'a peer (or several), or redis[s]://[user:password@]host[:port][/db] (password also: HOLDFAST_REDIS_PASSWORD)';
+  'the RESP port of a peer (or several) or of Redis, also as redis[s]://[user:password@]host[:port][/db]; ' +
+  'HOLDFAST_REDIS_PASSWORD can contain the password';
 
 function restore(finish: Finish): Command {
   return remote(new Command('restore'))
@@ -142,7 +142,7 @@ function restore(finish: Finish): Command {
     .addHelpText(
       'after',
       examples(
-        'holdfast rdb restore dump.rdb --to 10.0.0.1:7600 --on-conflict replace',
+        'holdfast rdb restore dump.rdb --to 10.0.0.1:6379 --on-conflict replace',
         "holdfast rdb restore dump.rdb --to redis://10.0.0.9:6379 --match 'user:*' --on-conflict skip",
       ),
     )
@@ -160,14 +160,14 @@ function backup(finish: Finish): Command {
     .addOption(
       new Option(
         '--rdb-version <n>',
-        'version to write, for a store (default: 10, that of Redis 7.0)',
+        'version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
       ).argParser(oneOf(VERSIONS)),
     )
     .option('--stale', 'save what the peer has, also without a majority; it can lack the last writes')
     .addHelpText(
       'after',
       examples(
-        'holdfast rdb backup backup.rdb --from 10.0.0.1:7600',
+        'holdfast rdb backup backup.rdb --from 10.0.0.1:6379',
         'holdfast rdb backup cluster.rdb --from redis://10.0.0.9:7000',
       ),
     )
@@ -179,7 +179,7 @@ function backup(finish: Finish): Command {
 
 /** Adds the common options of restores and backups. */
 function remote(command: Command): Command {
-  return withCredentials(command)
+  return command
     .option('--cacert <file>', 'certificates (PEM) that a rediss:// server is verified with')
     .option('--cert <file>', 'certificate (PEM) to show to a rediss:// server')
     .option('--key <file>', 'private key (PEM) of that certificate')

@@ -4,7 +4,7 @@ import { access } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import { checkClientTls, checkPeerTls } from '../../options/tls.js';
+import { checkClientTls } from '../../options/tls.js';
 import type { RdbType } from '../../rdb/filter.js';
 import { closePool } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
@@ -16,10 +16,9 @@ import {
   type RestoreReport,
   restoreRdb,
 } from '../../rdb-tools/remote/index.js';
-import { isRedisAddress } from '../../redis-client/redis-address.js';
 import { shortageOf } from '../../shortage.js';
-import { readSecret, SECRET_VARIABLES } from '../arguments.js';
-import { type CredentialFlags, peerTlsOf, readTls } from '../credentials.js';
+import { SECRET_VARIABLES } from '../arguments.js';
+import { readTls } from '../credentials.js';
 import { asUsage, FileError, UsageError } from '../failure.js';
 import { type EndSignal, Interrupted, onInterrupt } from '../interrupt.js';
 import { printLine } from '../output.js';
@@ -27,7 +26,7 @@ import { printable } from '../printable.js';
 import { tableOf } from '../table.js';
 import { progressOn } from './progress.js';
 
-interface RemoteOptions extends CredentialFlags, TlsFiles {
+interface RemoteOptions extends TlsFiles {
   timeoutMs: number;
   retryMs: number;
   json?: boolean;
@@ -63,7 +62,6 @@ const REFUSALS_SHOWN = 10;
 export async function rdbRestoreCommand(path: string, options: RestoreOptions): Promise<number> {
   const { to, match, prefix, type, db, onConflict, timeoutMs, retryMs, json = false } = options;
   await usable(path);
-  const secret = await readSecret(options);
   const tls = await tlsFor(to, options);
   const bar = progressOn(`checking ${basename(path)}`, false);
   const tell = (report: RestoreReport, error?: unknown): void => {
@@ -73,8 +71,8 @@ export async function rdbRestoreCommand(path: string, options: RestoreOptions): 
   try {
     const report = await interruptibly((signal) =>
       asUsage(() =>
-        restoreRdb(path, withPassword(to), {
-          secret,
+        restoreRdb(path, to, {
+          password: readPassword(),
           tls,
           onConflict,
           timeoutMs,
@@ -107,14 +105,13 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
   const { from, rdbVersion, timeoutMs, retryMs, json = false } = options;
   if (path === '-')
     throw new UsageError('a backup is verified before it is there, which stdout cannot be: name a file');
-  const secret = await readSecret(options);
   const tls = await tlsFor(from, options);
   const bar = progressOn(`backing up to ${basename(path)}`, false);
   try {
     const report = await interruptibly((signal) =>
       asUsage(() =>
-        backupRdb(withPassword(from), path, {
-          secret,
+        backupRdb(from, path, {
+          password: readPassword(),
           tls,
           timeoutMs,
           retryMs,
@@ -139,17 +136,9 @@ export async function rdbBackupCommand(path: string, options: BackupOptions): Pr
   }
 }
 
-/** Adds the password from the environment, because all users of the machine can see the arguments. */
-function withPassword(addresses: readonly string[]): readonly string[] {
-  const password = process.env[SECRET_VARIABLES.redis] ?? '';
-  if (password === '') return addresses;
-  return addresses.map((address) => {
-    // Invalid addresses are reported later.
-    if (!isRedisAddress(address) || !URL.canParse(address)) return address;
-    const url = new URL(address);
-    if (url.password === '') url.password = encodeURIComponent(password);
-    return url.href;
-  });
+/** Reads the password from the environment, because all users of the machine can see the arguments. */
+function readPassword(): string | undefined {
+  return process.env[SECRET_VARIABLES.redis] || undefined;
 }
 
 /** Checks the file before anything is sent. */
@@ -192,10 +181,9 @@ async function tlsFor(addresses: readonly string[], flags: RemoteOptions) {
   if (isGiven && !addresses.every((address) => /^rediss:/i.test(address)))
     throw new UsageError('--cacert, --cert and --key are for rediss:// addresses');
   if ((cert === undefined) !== (key === undefined)) throw new UsageError('--cert and --key belong together');
-  const isRedis = addresses.some(isRedisAddress);
-  if (isRedis && !isGiven) return undefined;
-  const tls = isRedis ? { caFile: cacert, certFile: cert, keyFile: key } : peerTlsOf(flags);
-  await readTls(() => (isRedis ? checkClientTls(tls) : checkPeerTls(tls, false)));
+  if (!isGiven) return undefined;
+  const tls = { caFile: cacert, certFile: cert, keyFile: key };
+  await readTls(() => checkClientTls(tls));
   return tls;
 }
 

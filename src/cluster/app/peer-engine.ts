@@ -21,7 +21,6 @@ import {
   type ReplyValue,
 } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
-import { saveFile } from '../../rdb/index.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
 import type { HostEvent, PeerInfo } from '../protocol.js';
@@ -76,7 +75,6 @@ export class PeerEngine implements Engine {
     this.#peer = new Peer({
       options,
       lostData: attempt.lost !== undefined,
-      snapshot: (path, form) => saveFile(this.keyspaces, path, form),
       onEvent: (event) => this.#emit(event),
       onUnsafeClose: (reason) => this.#warnOfUnsafeClose(reason),
       onFault: (error) => {

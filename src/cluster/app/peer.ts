@@ -3,7 +3,7 @@
  * requests and outcomes with them, and stops them.
  */
 
-import { availableParallelism, tmpdir } from 'node:os';
+import { availableParallelism } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
@@ -19,6 +19,7 @@ import { type Argument, native } from '../../native/addon.js';
 import { backlogBytes } from '../../net/backlog.js';
 import { type CheckedOptions, workerSettingsOf } from '../../options/open.js';
 import type { MemberId } from '../../raft/types.js';
+import { removeLeftBackups } from '../../temporary-files.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { processClock } from '../clock.js';
 import { newId } from '../members/founding.js';
@@ -36,7 +37,6 @@ import type {
 } from '../protocol.js';
 import { newTimings, type ShardTimings } from '../timings.js';
 import { ShardClient } from './client.js';
-import { DataService, removeLeftBackups, type Snapshot } from './data-service.js';
 import { joined, type LifeCycleDeps, leave } from './life-cycle.js';
 
 /** How long a worker may take to stop. */
@@ -47,8 +47,6 @@ export interface PeerDeps {
   readonly options: CheckedOptions;
   /** Whether the files in `dir` lack data, so that it has to be copied from the others. */
   readonly lostData: boolean;
-  /** Writes all shards of this peer as one file. */
-  readonly snapshot: Snapshot;
   /** Reports an event to the application. Must not throw. */
   readonly onEvent: (event: HostEvent) => void;
   /** `close()` could not pass the vote on, for this reason. Must not throw. */
@@ -87,7 +85,6 @@ export class Peer {
   readonly #names = new Map<MemberId, string>();
   readonly #transfers = new Map<number, PendingQuery<boolean>>();
   readonly #ready: PendingQuery<void> & { readonly promise: Promise<void> };
-  readonly #data: DataService;
   readonly #runId = newId();
   /** Set when this process belongs to a cluster. */
   #cluster: Founded | undefined;
@@ -124,13 +121,6 @@ export class Peer {
     );
     if (options.tls !== undefined)
       options.tls.onChange = (tls) => this.#workers[0]?.postMessage({ type: 'tls', tls } satisfies ToWorker);
-    this.#data = new DataService({
-      clients: this.clients,
-      temporary: options.dir ?? tmpdir(),
-      snapshot: deps.snapshot,
-      staleness: () => this.staleness(),
-      post: (message) => this.#workers[0]?.postMessage(message satisfies ToWorker),
-    });
   }
 
   /** Starts the threads. Resolves when this peer has the data of all shards, and its vote if one is due to it. */
@@ -281,7 +271,6 @@ export class Peer {
   async close(error: HoldfastError): Promise<void> {
     if (this.#ended !== undefined) return;
     for (const client of this.clients) client.close(error);
-    await this.#data.close();
     if (this.#failure === undefined && this.#workers.length > 0) await this.#drain();
     const unsafe = await this.#leave();
     if (unsafe !== undefined) this.#deps.onUnsafeClose(unsafe);
@@ -395,9 +384,6 @@ export class Peer {
       case 'peers':
         this.#peers = message.peers;
         for (const { id, name } of message.peers) if (id !== 0) this.#names.set(id, name);
-        break;
-      case 'data':
-        this.#data.receive(message);
         break;
       case 'founded':
         this.#founded(message);

@@ -24,15 +24,7 @@ import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import { memberOf } from '../members/witness-members.js';
-import type {
-  FromData,
-  HostStatus,
-  PeerInfo,
-  ShardReport,
-  SocketsSetup,
-  ToData,
-  WorkerSetup,
-} from '../protocol.js';
+import type { HostStatus, PeerInfo, ShardReport, SocketsSetup, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
@@ -62,8 +54,6 @@ export interface SocketsOwner {
   reported(shards: readonly ShardReport[]): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
-  /** An event of a client that restores or backs up. */
-  data(message: FromData): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
@@ -310,12 +300,6 @@ export class Sockets implements Network {
     this.#link?.disconnect(id, error);
   }
 
-  /** Sends a frame to a client that restores or backs up, if it is still connected. */
-  sendData({ client, frame, answers, last }: ToData): void {
-    this.#link?.data?.send(client, frame, answers);
-    if (last) this.#link?.data?.disconnect(client);
-  }
-
   #newLink(setup: WorkerSetup, sockets: SocketsSetup): Link {
     return new Link({
       peers: this.known.targets(),
@@ -339,12 +323,6 @@ export class Sockets implements Network {
       onDown: (peer) => this.#disconnect(peer),
       onRefused: (name, error) => this.#owner.refused(name, error),
       status: (request) => this.#reply(request, setup),
-      data: {
-        opened: (client) => this.#owner.data({ type: 'data', client, event: 'opened' }),
-        frame: (client, { kind, body }) =>
-          this.#owner.data({ type: 'data', client, event: 'frame', kind, body: ownBytes(body) }),
-        closed: (client) => this.#owner.data({ type: 'data', client, event: 'closed' }),
-      },
     });
   }
 

@@ -18,7 +18,7 @@ import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
-import type { FromData, FromWorker, SocketsSetup, ToData, ToWorker, WorkerSetup } from '../protocol.js';
+import type { FromWorker, SocketsSetup, ToWorker, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';
 import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
@@ -36,8 +36,6 @@ const FOUND_AFTER_MS = { alone: 1_000, withPeers: 200 } as const;
 /** The parts of one worker thread. */
 interface WorkerThread {
   readonly worker: ShardWorker;
-  /** Sends a frame to a client that restores or backs up. */
-  data(message: ToData): void;
   /** Requests a change of the members. */
   change(request: MemberRequest): Promise<MemberReply>;
   /** This process will close soon, so the other members transfer no shard to it. */
@@ -87,9 +85,6 @@ function receive(message: ToWorker, caller: Caller): void {
       break;
     case 'fault':
       thread.worker.fault(message.failure);
-      break;
-    case 'data':
-      thread.data(message);
       break;
     case 'tls':
       thread.setTls?.(message.tls);
@@ -196,7 +191,6 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
 function threadWithSockets(worker: ShardWorker, network: Sockets): WorkerThread {
   return {
     worker,
-    data: (message: ToData) => network.sendData(message),
     change: (request) => network.service.request(request),
     leave: () => network.leave(),
     setTls: (tls) => network.setTls(tls),
@@ -228,7 +222,6 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     status: () => thread.worker.status(),
     reported: (shards) => thread.worker.reported(shards),
     transfer: (move) => thread.worker.transfer(move),
-    data: postData,
     failed: (error) => thread.worker.fault(failureOf(error)),
   };
 }
@@ -285,11 +278,6 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
 }
 
-/** Passes an event of a client that restores or backs up to the application's thread. */
-function postData(message: FromData): void {
-  port?.postMessage(message, message.event === 'frame' ? [message.body.buffer] : []);
-}
-
 /** A worker without sockets sends through the worker that has them. */
 function withRelay(): WorkerThread {
   const { relay } = setup;
@@ -300,7 +288,6 @@ function withRelay(): WorkerThread {
   const statusTimer = setInterval(() => network.sendStatus(worker.status()), STATUS_EVERY_MS);
   return {
     worker,
-    data: () => {},
     change: () => Promise.reject(new Error('this thread has no sockets')),
     leave: () => {},
     end: async () => {

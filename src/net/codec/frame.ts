@@ -46,18 +46,6 @@ export const FrameKind = {
    * differs.
    */
   digest: 16,
-  /** Keys from a client that restores. */
-  restore: 17,
-  /** The results of a restore. */
-  restored: 18,
-  /** A client requests a backup. */
-  backup: 19,
-  /** The progress of the backup, its size, or the error. */
-  backupNotice: 20,
-  /** A chunk of the backup. */
-  backupChunk: 21,
-  /** The client has written chunks, and the peer may send as many more. */
-  backupCredit: 22,
   /** How many processes the sender reaches, and the voters of the shards that it leads. */
   report: 23,
   /** Requests a change of the members from the leader of shard 0. */

@@ -11,7 +11,7 @@ const RETRY_MS = 60_000;
 /** Maximum of both times. */
 const TIME_MS_MAX = 600_000;
 const CONFLICTS: readonly Conflict[] = ['skip', 'replace', 'fail'];
-const REMOTE = ['secret', 'tls', 'timeoutMs', 'retryMs', 'signal', 'onProgress'];
+const REMOTE = ['password', 'tls', 'timeoutMs', 'retryMs', 'signal', 'onProgress'];
 
 /** Time limits with defaults. */
 export interface TimeLimits {

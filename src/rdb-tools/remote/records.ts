@@ -1,11 +1,11 @@
 /** Parses the records that `requests` returns. */
 import { LIBRARY_SLOT, REFUSED_SLOT, records } from '../../rdb/index.js';
 import { decodeArguments } from '../../resp-codec/request-parser.js';
-import type { SlottedKey } from './target.js';
+import type { RestoreKey } from './restore-key.js';
 
 /** A key to send, or one that cannot be sent. */
 export type FileKey =
-  | { readonly kind: 'key'; readonly key: SlottedKey }
+  | { readonly kind: 'key'; readonly key: RestoreKey }
   | { readonly kind: 'refused'; readonly key: Buffer; readonly reason: string };
 
 /** Returns the keys in a chunk of `requests`. */
@@ -22,7 +22,7 @@ function refusedOf([key, reason]: readonly Buffer[]): FileKey {
   return { kind: 'refused', key, reason: reason.toString() };
 }
 
-function libraryOf([, , , payload]: readonly Buffer[]): SlottedKey {
+function libraryOf([, , , payload]: readonly Buffer[]): RestoreKey {
   if (payload === undefined) throw new RangeError('a record is incomplete');
   const [, name = ''] = /name=(\S+)/.exec(payload.toString('utf8', 0, payload.indexOf('\n'))) ?? [];
   return {
@@ -35,7 +35,7 @@ function libraryOf([, , , payload]: readonly Buffer[]): SlottedKey {
   };
 }
 
-function keyOf(slot: number, argv: readonly Buffer[]): SlottedKey {
+function keyOf(slot: number, argv: readonly Buffer[]): RestoreKey {
   const database = String(argv[0]) === 'HOLDFAST.DB' ? Number(argv[1]) : 0;
   const [, key, ttl, payload, , , usage, amount] = database === 0 ? argv : argv.slice(2);
   if (key === undefined || ttl === undefined || payload === undefined)

@@ -1,4 +1,4 @@
-/** Takes a backup of a Redis server, or of all masters of a Redis Cluster as a single file. */
+/** Takes a backup of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
 import type { Output } from '../../rdb/output.js';
 import type { ReachOptions } from '../../redis-client/byte-source.js';
@@ -7,19 +7,67 @@ import { mastersOf, type SlotRange, slotRanges } from '../../redis-client/redis-
 import { ask, connectedTo, type DumpOptions, patiently, takeDump } from '../../redis-client/replica.js';
 import { inspectRdb, type Report } from '../inspect.js';
 import { joinFiles } from '../join.js';
+import { type Addresses, firstContact } from './first-contact.js';
 
-/** Writes the backup to `output`. */
-export async function dumpRedis(
+/** Options of a backup. */
+export interface BackupOptions extends DumpOptions {
+  /** The RDB version of the file. Only holdfast lets the client choose it. */
+  readonly version: number | undefined;
+  /** Whether a holdfast peer sends its data without asking a majority. */
+  readonly stale: boolean;
+}
+
+/** What a backup has written. */
+export interface Dump {
+  readonly report: Report;
+  /** Number of servers that the data comes from. */
+  readonly sources: number;
+  /** The greatest possible age of the data in milliseconds. 0 unless the backup is stale. */
+  readonly stalenessMs: number;
+}
+
+const SURVIVOR_ADVICE =
+  '. Without that port, call store.save() in the process of the peer, or continue with holdfast recover --peer';
+
+/** Writes the backup of the first server that replies to `output`. */
+export async function dumpRedis(addresses: Addresses, output: Output, options: BackupOptions): Promise<Dump> {
+  const { timeoutMs, signal = new AbortController().signal, version, stale } = options;
+  // A server that runs a slow command must not make the backup fail, unless there is another one to ask.
+  const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, options.silenceMs);
+  const { address, connection, isHoldfast } = await patiently(options, () =>
+    firstContact(addresses, { timeoutMs, replyMs, signal }, stale ? SURVIVOR_ADVICE : ''),
+  );
+  connection.close();
+  if (isHoldfast) {
+    // Each peer has all shards. It is not asked for its slots, which it names only with a majority.
+    const declarations = [['holdfast-backup', stale ? 'stale' : 'fresh']];
+    if (version !== undefined) declarations.push(['holdfast-rdb-version', String(version)]);
+    return dumpMasters(address, [], output, { ...options, declarations });
+  }
+  if (version !== undefined)
+    throw new TypeError("option 'version' is for stores only: Redis writes its own version");
+  if (stale) throw new TypeError("option 'stale' is for stores only");
+  return dumpMasters(address, await clusterOf(address, options), output, options);
+}
+
+/** `before`: the slots of a Redis Cluster, or an empty array if the server at `address` has all keys. */
+async function dumpMasters(
   address: RedisAddress,
+  before: readonly SlotRange[],
   output: Output,
   options: DumpOptions,
-): Promise<{ report: Report; sources: number }> {
+): Promise<Dump> {
   const { signal } = options;
   const watched = signal === undefined ? {} : { signal };
-  const before = await clusterOf(address, options);
+  let stalenessMs = 0;
+  const dump = async (server: RedisAddress, path: string, onProgress: DumpOptions['onProgress']) => {
+    // The reply is `FULLRESYNC id offset`. A peer appends the age of its data for a stale backup.
+    const [, , , age = 0] = await takeDump(server, path, { ...options, onProgress });
+    stalenessMs = Number(age);
+  };
   if (before.length === 0 && address.db === undefined) {
-    await takeDump(address, output.temporary, options);
-    return { report: await inspectRdb(output.temporary, watched), sources: 1 };
+    await dump(address, output.temporary, options.onProgress);
+    return { report: await inspectRdb(output.temporary, watched), sources: 1, stalenessMs };
   }
   const servers = before.length === 0 ? [redisLabel(address)] : mastersOf(before);
   const totals = servers.map(() => 0);
@@ -33,7 +81,7 @@ export async function dumpRedis(
           undefined,
         );
       };
-      await takeDump(serverAt(address, server), path, { ...options, onProgress });
+      await dump(serverAt(address, server), path, onProgress);
       return path;
     }),
   );
@@ -41,7 +89,7 @@ export async function dumpRedis(
   const reports = await Promise.all(parts.map((part) => inspectRdb(part, watched)));
   const filter = address.db === undefined ? {} : { db: address.db };
   await joinFiles(parts, reports, output.temporary, { ...watched, filter, aux: auxOf(reports) });
-  return { report: await inspectRdb(output.temporary, watched), sources: parts.length };
+  return { report: await inspectRdb(output.temporary, watched), sources: parts.length, stalenessMs };
 }
 
 /** Returns the metadata that is equal in all files. */
@@ -77,7 +125,6 @@ function clusterOf(address: RedisAddress, options: DumpOptions): Promise<SlotRan
     const source = await connectedTo(address, options);
     try {
       const ranges = await slotRanges((...argv) => ask(source, argv), address);
-      if (ranges.some(({ hasAllSlots }) => hasAllSlots)) return [];
       for (const master of mastersOf(ranges)) await settled(serverAt(address, master), options);
       return ranges;
     } finally {

@@ -1,27 +1,24 @@
 /**
- * Restores keys to a Redis server, or to the masters of a Redis Cluster. Requests for the same server are
+ * Restores keys to a holdfast cluster, a Redis server, or the masters of a Redis Cluster. Requests for the same server are
  * sent together. Redirections update the known slots.
  */
 import { HoldfastError } from '../../errors.js';
-import { argvOfKey, combined, isConflict, RestoreOutcome } from '../../net/codec/restore-codec.js';
+import { limits } from '../../limits.js';
+import type { ReplyValue } from '../../native/addon.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
-import {
-  type ConnectLimits,
-  codeOf,
-  connectRedis,
-  failureOf,
-  type RedisConnection,
-  type Replied,
-} from '../../redis-client/redis-client.js';
+import type { ConnectLimits } from '../../redis-client/redis-client.js';
+import { RedisConnection } from '../../redis-client/redis-connection.js';
 import { RedisConnections } from '../../redis-client/redis-connections.js';
 import { SlotMap, slotRanges } from '../../redis-client/redis-slots.js';
 import { isTemporaryForRestore } from '../../redis-client/temporary-errors.js';
+import { thrownBy } from '../../resp-codec/encode.js';
+import { type Addresses, type Contact, firstContact } from './first-contact.js';
+import { HoldfastPeers } from './holdfast-peers.js';
 import { commonFormat, formatOf } from './redis-version.js';
-import type { SlottedKey, Target, Verdict } from './target.js';
+import { argvOfKey, isConflict, type RestoreKey, type Verdict, worstOf } from './restore-key.js';
 
-/** Maximum size of a value in Redis (`proto-max-bulk-len`). */
-const KEY_BYTES_MAX = 512 * 1024 * 1024;
-
+/** Errors of a server that has lost its role, is closing, or cannot reach the others. Another one may accept the keys. */
+const CUT_OFF: ReadonlySet<string> = new Set(['CLUSTERDOWN', 'READONLY', 'NO_QUORUM', 'CLOSED', 'FAULTED']);
 /** Errors of a connection that every retry would return, too. */
 const FINAL: ReadonlySet<string> = new Set(['NOAUTH', 'NOPERM', 'WRONGPASS']);
 
@@ -31,61 +28,81 @@ interface RestoreRoute {
   readonly replace: boolean;
 }
 
-/** Redis as the target of a restore. */
-export class RedisTarget implements Target {
-  readonly databases = 1;
-  /** The oldest version among the servers. Set by `open`. */
+/** The servers that receive the keys of a restore. The properties are valid after {@link open}. */
+export class RedisTarget {
+  /** Number of databases that one restore can fill. */
+  databases = 1;
+  /** The newest RDB version that all servers can read, or `undefined` for holdfast, which reads every file. */
   version: number | undefined;
-  readonly hasModules = true;
-  readonly keyBytesMax = KEY_BYTES_MAX;
-  readonly #seed: RedisAddress;
+  /** Whether the target may have Redis modules. */
+  hasModules = true;
+  readonly #addresses: Addresses;
+  /** The address that has replied first. All servers receive its credentials. */
+  #seed: RedisAddress;
   readonly #limits: ConnectLimits;
-  readonly #connections: RedisConnections;
+  readonly #connections = this.#newConnections();
   /** Connections that belong to a single call of `restore`. */
   readonly #own = new Set<RedisConnections>();
   readonly #slots = new SlotMap();
+  /** Whether a master has failed since the slots were requested. */
   #stale = false;
+  /** Set if the target is holdfast. `#slots` is empty then. */
+  #peers: HoldfastPeers | undefined;
 
-  constructor(seed: RedisAddress, limits: ConnectLimits) {
-    this.#seed = seed;
-    this.#limits = limits;
-    this.#connections = new RedisConnections(seed, limits);
+  constructor(addresses: Addresses, connectLimits: ConnectLimits) {
+    this.#addresses = addresses;
+    this.#seed = addresses[0];
+    this.#limits = connectLimits;
   }
 
   /**
-   * @throws HoldfastError `NEEDS_PACKAGE`; `IO`; `ERR` for a server that is too old; the code of a server
-   * error.
+   * Connects, and finds out what the target is.
+   *
+   * @throws HoldfastError `IO`; `ERR` for a server that is too old; the code of a server error.
    */
   async open(): Promise<void> {
-    const seed = this.#seed;
-    const first = await connectRedis(seed, this.#limits);
+    const contact = await firstContact(this.#addresses, this.#limits);
+    this.#seed = contact.address;
     try {
-      const slots = await slotRanges((...argv) => first.call(...argv), seed);
-      if (slots.length > 0 && (seed.db ?? 0) !== 0)
-        throw new HoldfastError('ERR', `${redisLabel(seed)}: a Redis Cluster has database 0 only`);
-      let version = formatOf(String(await first.call('INFO', 'server')));
-      for (const address of new Set(slots.map((range) => range.master))) {
-        const one = await connectRedis(serverAt(seed, address), this.#limits);
-        version = commonFormat(version, formatOf(String(await one.call('INFO', 'server'))));
-        one.close();
-      }
-      this.#slots.replace(slots);
-      this.version = version;
-    } catch (error) {
-      throw error instanceof HoldfastError ? error : failureOf(error, seed);
+      await (contact.isHoldfast ? this.#openHoldfast(contact) : this.#openRedis(contact));
     } finally {
-      first.close();
+      contact.connection.close();
     }
   }
 
+  async #openHoldfast(contact: Contact): Promise<void> {
+    this.#peers = await HoldfastPeers.discover(contact, this.#addresses);
+    this.hasModules = false;
+    // The keys of database 0 go to the database of the address, where they would mix with that database of the file.
+    if (!contact.address.db) this.databases = limits.databases;
+  }
+
+  async #openRedis({ address, connection }: Contact): Promise<void> {
+    this.#slots.replace(await slotRanges((...argv) => connection.call(...argv), address));
+    if (this.#slots.isCluster && address.db)
+      throw new HoldfastError('ERR', `${redisLabel(address)}: a Redis Cluster has database 0 only`);
+    let version = formatOf(String(await connection.call('INFO', 'server')));
+    for (const master of this.#slots.masters) {
+      const other = await this.#connections.to(master);
+      version = commonFormat(version, formatOf(String(await other.call('INFO', 'server'))));
+    }
+    this.version = version;
+  }
+
+  /**
+   * Sends keys, and resolves to a result for each. It rejects only with errors that no retry can correct.
+   * Closing the target completes the requests without a reply. A library is the only item of its call.
+   *
+   * @param isAlone - Use a connection without other requests, to find a key that breaks connections.
+   */
   async restore(
-    keys: readonly SlottedKey[],
+    keys: readonly RestoreKey[],
     replace: boolean,
     isAlone: boolean,
   ): Promise<readonly Verdict[]> {
     if (this.#stale) await this.#relearn();
     if (!isAlone) return this.#restoreBy({ connections: this.#connections, replace }, keys);
-    const own = new RedisConnections(this.#seed, this.#limits);
+    const own = this.#newConnections();
     this.#own.add(own);
     try {
       return await this.#restoreBy({ connections: own, replace }, keys);
@@ -95,10 +112,10 @@ export class RedisTarget implements Target {
     }
   }
 
-  async #restoreBy(route: RestoreRoute, keys: readonly SlottedKey[]): Promise<readonly Verdict[]> {
+  async #restoreBy(route: RestoreRoute, keys: readonly RestoreKey[]): Promise<readonly Verdict[]> {
     if (keys[0]?.isLibrary && this.#slots.isCluster) {
       const each = this.#slots.masters.map((master) => this.#restoreAt(master, keys, route, false));
-      return [combined((await Promise.all(each)).flat())];
+      return [worstOf((await Promise.all(each)).flat())];
     }
     const byServer = new Map<string, number[]>();
     keys.forEach(({ slot }, i) => {
@@ -107,31 +124,32 @@ export class RedisTarget implements Target {
       places.push(i);
       byServer.set(server, places);
     });
-    const verdicts: Verdict[] = keys.map(() => ({ outcome: RestoreOutcome.notRestored }));
+    const verdicts: Verdict[] = keys.map(() => ({ outcome: 'notRestored' }));
     await Promise.all(
       Array.from(byServer, async ([server, places]) => {
         const asked = places.flatMap((i) => keys[i] ?? []);
         const found = await this.#restoreAt(server, asked, route, false);
         places.forEach((place, i) => {
-          verdicts[place] = found[i] ?? { outcome: RestoreOutcome.unknown };
+          verdicts[place] = found[i] ?? { outcome: 'unknown' };
         });
       }),
     );
     return verdicts;
   }
 
+  /** Closes all connections. Can be called several times. */
   async close(): Promise<void> {
     await Promise.all([this.#connections, ...this.#own].map((connections) => connections.close()));
   }
 
   #serverOf(slot: number): string {
-    return this.#slots.masterOf(slot) ?? redisLabel(this.#seed);
+    return this.#peers?.current ?? this.#slots.masterOf(slot) ?? redisLabel(this.#seed);
   }
 
   /** `asking`: the server is importing the slot, and accepts requests for it only after `ASKING`. */
   async #restoreAt(
     server: string,
-    keys: readonly SlottedKey[],
+    keys: readonly RestoreKey[],
     route: RestoreRoute,
     asking: boolean,
   ): Promise<Verdict[]> {
@@ -139,45 +157,54 @@ export class RedisTarget implements Target {
     try {
       connection = await route.connections.to(server);
     } catch (error) {
-      this.#stale = this.#slots.isCluster;
-      const { code, message } =
-        error instanceof HoldfastError ? error : failureOf(error, serverAt(this.#seed, server));
-      if (FINAL.has(code)) throw error;
-      return keys.map(() => ({ outcome: RestoreOutcome.notRestored, code, message }));
+      if (!(error instanceof HoldfastError) || FINAL.has(error.code)) throw error;
+      this.#avoid(server);
+      const { code, message } = error;
+      return keys.map(() => ({ outcome: 'notRestored', code, message }));
     }
     const requests = keys.flatMap((key) => {
       const argv = argvOfKey(key, route.replace);
       return asking ? [['ASKING'], argv] : [argv];
     });
-    const replies = await connection.pipeline(requests);
-    const own = asking ? replies.filter((_, i) => i % 2 === 1) : replies;
+    const { replies, failure } = await connection.pipeline(requests);
+    if (failure !== undefined) this.#avoid(server);
     const verdicts: Verdict[] = [];
     for (const [i, key] of keys.entries()) {
-      verdicts.push(await this.#verdict(key, own[i] ?? [new Error('no reply')], server, route));
+      const reply: ReplyValue | undefined = replies[asking ? 2 * i + 1 : i];
+      if (reply instanceof HoldfastError) verdicts.push(await this.#afterError(key, reply, server, route));
+      else if (reply !== undefined) verdicts.push({ outcome: 'restored' });
+      else verdicts.push({ outcome: 'unknown', isCut: true, code: 'IO', message: failure?.message ?? '' });
     }
     return verdicts;
   }
 
-  async #verdict(key: SlottedKey, [error]: Replied, server: string, route: RestoreRoute): Promise<Verdict> {
-    if (error === null) return { outcome: RestoreOutcome.restored };
-    const { message } = error;
-    const code = codeOf(error);
-    if (code === undefined) {
-      this.#stale = this.#slots.isCluster;
-      return { outcome: RestoreOutcome.unknown, isCut: true, code: 'IO', message: `${server}: ${message}` };
-    }
-    if (isConflict(message)) return { outcome: RestoreOutcome.exists };
-    const to = this.#slots.follow(message, server);
-    if (to?.isImporting) {
-      const [verdict] = await this.#restoreAt(to.server, [key], route, true);
-      return verdict ?? { outcome: RestoreOutcome.notRestored };
-    }
-    if (code === 'CLUSTERDOWN' || code === 'READONLY') this.#stale = this.#slots.isCluster;
-    return {
-      outcome: isTemporaryForRestore(code) ? RestoreOutcome.notRestored : RestoreOutcome.refused,
-      code,
-      message,
-    };
+  async #afterError(
+    key: RestoreKey,
+    reply: HoldfastError,
+    server: string,
+    route: RestoreRoute,
+  ): Promise<Verdict> {
+    if (isConflict(reply.message)) return { outcome: 'exists' };
+    const to = this.#slots.follow(reply.message, server);
+    if (to?.isImporting) return worstOf(await this.#restoreAt(to.server, [key], route, true));
+    if (CUT_OFF.has(reply.code)) this.#avoid(server);
+    // Unlike Redis, a peer can reply with an error although the key may still be written, as when its leader has failed.
+    const { code, message, mayTakeEffect } = this.#peers === undefined ? reply : thrownBy(reply);
+    if (mayTakeEffect) return { outcome: 'unknown', code, message };
+    return { outcome: isTemporaryForRestore(reply.code) ? 'notRestored' : 'refused', code, message };
+  }
+
+  /** Lets the next attempt look for another server: the next holdfast peer, or the new master in a Redis Cluster. */
+  #avoid(server: string): void {
+    this.#peers?.leave(server);
+    this.#stale = this.#slots.isCluster;
+  }
+
+  #newConnections(): RedisConnections {
+    return new RedisConnections((server) => {
+      const address = serverAt(this.#seed, server);
+      return this.#peers?.connect(address, this.#limits) ?? RedisConnection.open(address, this.#limits);
+    });
   }
 
   /** Requests the current slots from any server that replies. */

@@ -5,14 +5,13 @@
 import { backoffMs, type PauseRange } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import { limits } from '../../limits.js';
-import { RestoreOutcome, restoreKeyBytes } from '../../net/codec/restore-codec.js';
 import { checkRdb, type KeyFilter, type RequestStats, requests } from '../../rdb/index.js';
 import { readableTwice } from '../../rdb/twice.js';
 import { clearInterval, nextTurn as immediate, performance, setInterval, sleep } from '../../timers.js';
 import { keysOf } from './records.js';
+import type { RedisTarget } from './redis-target.js';
 import { type RefusedKey, RestoreError, type RestoreReport } from './report.js';
-import type { SlottedKey, Target, Verdict } from './target.js';
+import { type RestoreKey, restoreKeyBytes, type Verdict } from './restore-key.js';
 
 /** What to do with a key that exists. */
 export type Conflict = 'skip' | 'replace' | 'fail';
@@ -41,11 +40,15 @@ export interface RunOptions {
   readonly ending: AbortController;
 }
 
-/**
- * Size of pending keys above which reading the file pauses. Slightly more than the window, so that the window
- * is always full.
- */
-const AHEAD_BYTES_MAX = limits.dataWindowBytesMax + limits.dataBatchBytes;
+/** A batch is a pipeline of requests. It accepts no more keys when it has this number, or this size. */
+const BATCH_KEYS_MAX = 256;
+const BATCH_BYTES = 64 * 1024;
+/** Size of the keys without a reply above which reading the file pauses. */
+const AHEAD_BYTES_MAX = 4 * 1024 * 1024;
+/** The memory of a pending key in addition to its name and value, so that tiny keys also fill the window. */
+const KEY_OVERHEAD_BYTES = 16;
+/** Maximum size of a value in Redis (`proto-max-bulk-len`) and in holdfast. */
+const KEY_BYTES_MAX = 512 * 1024 * 1024;
 /** Number of refused keys in the report. */
 const NAMED_MAX = 100;
 /** How long to wait for pending replies if the restore ends early. */
@@ -73,13 +76,13 @@ type Counts = { -readonly [K in 'restored' | 'skipped' | 'unsure' | 'refused']: 
 
 /** A key that was sent. `lost`: a reply is missing, so it may have been restored. */
 interface Sent {
-  readonly key: SlottedKey;
+  readonly key: RestoreKey;
   lost: boolean;
 }
 
 export class RestoreRun {
   readonly #path: string;
-  readonly #target: Target;
+  readonly #target: RedisTarget;
   readonly #options: RunOptions;
   readonly #startedMs = performance.now();
   readonly #counts: Counts = { restored: 0, skipped: 0, unsure: 0, refused: 0 };
@@ -100,7 +103,7 @@ export class RestoreRun {
   #wake: () => void = () => {};
   readonly #ending: AbortController;
 
-  constructor(path: string, target: Target, options: RunOptions) {
+  constructor(path: string, target: RedisTarget, options: RunOptions) {
     this.#path = path;
     this.#target = target;
     this.#options = options;
@@ -194,8 +197,7 @@ export class RestoreRun {
       for (const each of keysOf(piece)) {
         if (each.kind === 'refused') this.#refuse(each.key, 'ERR', each.reason);
         else if (each.key.isLibrary) await this.#sendLibrary(each.key);
-        else if (restoreKeyBytes(each.key) > this.#target.keyBytesMax)
-          this.#refuse(each.key.key, 'ERR', 'too large');
+        else if (restoreKeyBytes(each.key) > KEY_BYTES_MAX) this.#refuse(each.key.key, 'ERR', 'too large');
         else if (batch.add(each.key)) {
           await this.#until(() => this.#underWayBytes < AHEAD_BYTES_MAX);
           this.#send(batch);
@@ -212,7 +214,7 @@ export class RestoreRun {
   }
 
   /** Waits for the result. Libraries are the first records of a file, so a refusal leaves all keys unchanged. */
-  async #sendLibrary(library: SlottedKey): Promise<void> {
+  async #sendLibrary(library: RestoreKey): Promise<void> {
     const batch = new Batch();
     batch.add(library);
     this.#send(batch);
@@ -262,7 +264,7 @@ export class RestoreRun {
     if (keys.length === 1 && first !== undefined && wereAlone) {
       this.#underWay.delete(first);
       this.#movedAtMs = performance.now();
-      return this.#refusedBy(first.key, { outcome: RestoreOutcome.refused, code: 'IO', message: CUT_OFF });
+      return this.#refusedBy(first.key, { outcome: 'refused', code: 'IO', message: CUT_OFF });
     }
     const middle = Math.ceil(keys.length / 2);
     await this.#deliver(keys.slice(0, middle), true);
@@ -272,18 +274,18 @@ export class RestoreRun {
   /** Records the result of a key. Returns false if it must be sent again. */
   #settled(sent: Sent, verdict: Verdict | undefined): boolean {
     switch (verdict?.outcome) {
-      case RestoreOutcome.restored:
+      case 'restored':
         if (sent.key.isLibrary) this.#restoredFunctions++;
         else this.#counts.restored++;
         break;
-      case RestoreOutcome.exists:
+      case 'exists':
         if (!sent.key.isLibrary) this.#there(sent);
         break;
-      case RestoreOutcome.refused:
+      case 'refused':
         this.#refusedBy(sent.key, verdict);
         break;
       default:
-        sent.lost ||= verdict?.outcome === RestoreOutcome.unknown;
+        sent.lost ||= verdict?.outcome === 'unknown';
         this.#lastTrouble = verdict;
         return false;
     }
@@ -299,7 +301,7 @@ export class RestoreRun {
     this.#fail('BUSYKEY', `the key ${JSON.stringify(key.key.toString())} already exists. ${advice}`);
   }
 
-  #refusedBy({ key, isLibrary }: SlottedKey, { code = 'ERR', message = '' }: Verdict): void {
+  #refusedBy({ key, isLibrary }: RestoreKey, { code = 'ERR', message = '' }: Verdict): void {
     if (isLibrary) {
       this.#fail(
         code,
@@ -393,9 +395,9 @@ class Batch {
   bytes = 0;
 
   /** Adds a key. Returns whether the batch is full. */
-  add(key: SlottedKey): boolean {
+  add(key: RestoreKey): boolean {
     this.keys.push({ key, lost: false });
-    this.bytes += restoreKeyBytes(key);
-    return this.keys.length >= limits.dataBatchKeysMax || this.bytes >= limits.dataBatchBytes;
+    this.bytes += restoreKeyBytes(key) + KEY_OVERHEAD_BYTES;
+    return this.keys.length >= BATCH_KEYS_MAX || this.bytes >= BATCH_BYTES;
   }
 }

@@ -2,10 +2,10 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { rename, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { removeLeftFiles } from '../../cluster/app/data-service.js';
 import { REDACTED } from '../../errors.js';
 import { openPrivate } from '../../private-files.js';
 import { array, bulk, error, integer, nil, OK, record, set } from '../../resp-codec/encode.js';
+import { removeLeftFiles } from '../../temporary-files.js';
 import type { Client, ServerContext } from '../client.js';
 import {
   type CommandTable,

@@ -1,6 +1,8 @@
 /** The commands with which Redis replicas follow a store, and `HOLDFAST.WAITREPLICAS`. */
+
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
+import { RDB_VERSIONS } from '../../rdb/save.js';
 import * as encode from '../../resp-codec/encode.js';
 import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
@@ -38,6 +40,14 @@ function parseOption(name: Buffer | undefined, value: Buffer | undefined): Repli
       return { hasFieldExpiries: Number.parseInt(text, 10) >= FIELD_EXPIRY_VERSION };
     case 'RDB-ONLY':
       return number === 0 || number === 1 ? { isBackup: number === 1 } : NOT_INTEGER;
+    case 'HOLDFAST-BACKUP':
+      return text === 'fresh' || text === 'stale'
+        ? { isBackup: true, freshness: text }
+        : 'ERR holdfast-backup must be fresh or stale';
+    case 'HOLDFAST-RDB-VERSION':
+      return RDB_VERSIONS.includes(number)
+        ? { rdbVersion: number }
+        : `ERR holdfast-rdb-version must be one of ${RDB_VERSIONS.join(', ')}`;
     case 'RDB-FILTER-ONLY':
       if (nameOf(value) === 'FUNCTIONS') return { only: 'functions' };
       return text === '' ? { only: 'nothing' } : `ERR Unsupported rdb-filter-only option: ${excerpt(value)}`;

@@ -29,6 +29,13 @@ export interface ReplicaOptions {
   hasFieldExpiries?: boolean;
   /** The client wants no stream. */
   isBackup?: boolean;
+  /**
+   * Set by `holdfast rdb backup`. A `'fresh'` backup has every acknowledged write, like the snapshot for a replica. A
+   * `'stale'` one has the data of this peer as it is, so it needs no majority.
+   */
+  freshness?: 'fresh' | 'stale';
+  /** The RDB version of a backup. */
+  rdbVersion?: number;
   /** The client wants no keys in the snapshot. */
   only?: 'functions' | 'nothing';
 }
@@ -40,11 +47,35 @@ export interface WantedPosition {
 }
 
 /** Resolves when this process has applied all acknowledged writes of all shards, and has all data. */
-export async function catchUp({ executor, keyspaces }: ServerContext): Promise<void> {
-  const reply = String(await executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
+export async function catchUp(server: ServerContext): Promise<void> {
+  const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
   if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
+  checkCopyIsComplete(server);
+}
+
+function checkCopyIsComplete({ keyspaces }: ServerContext): void {
   if (storedStatus(keyspaces)?.isComplete === false)
     throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
+}
+
+/**
+ * Returns the greatest possible age of this peer's data in milliseconds. Refuses a peer that has never caught up,
+ * because it has only a part of the keys, and its backup would look complete.
+ */
+async function knownStaleness(server: ServerContext): Promise<number> {
+  const stalenessMs = await server.store.staleness();
+  if (!Number.isFinite(stalenessMs))
+    throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
+  checkCopyIsComplete(server);
+  return Math.ceil(stalenessMs);
+}
+
+/** Returns the error for `holdfast rdb backup`. It has the real code, so that the user need not wait for retries. */
+function backupRefusal(error: unknown): string {
+  const code = error instanceof HoldfastError ? error.code : 'IO';
+  const reason = messageOf(error).replace(`${code} `, '');
+  const step = '. To save the data that this peer has, which can lack the last writes, set stale (--stale)';
+  return `${code} ${reason}${code === 'NO_QUORUM' ? step : ''}`;
 }
 
 /** Serves a connection after `PSYNC` or `SYNC`, until it is closed. */
@@ -59,6 +90,8 @@ export class ReplicaLink {
   #phase: 'preparing' | 'snapshot' | 'stream' = 'preparing';
   /** The offset of the next byte to send. */
   #offset = 0;
+  /** Only for a stale backup, which receives it as a further word of `FULLRESYNC`. */
+  #stalenessMs: number | undefined;
   #progressAtMs: number;
   #idleTicks = 0;
   #wake = (): void => {};
@@ -85,11 +118,13 @@ export class ReplicaLink {
   }
 
   async #serve(): Promise<void> {
-    // A peer that lags must not replace the newer data of a replica.
-    await catchUp(this.#server);
+    // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
+    const { isBackup, freshness } = this.#options;
+    if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
+    else await catchUp(this.#server);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
-    if (this.#options.isBackup) {
+    if (isBackup) {
       await this.#sendSnapshot(newId);
       return this.#client.connection.end();
     }
@@ -129,15 +164,16 @@ export class ReplicaLink {
   }
 
   async #sendSnapshot(id: string): Promise<void> {
-    const { only, isBackup = false } = this.#options;
+    const { only } = this.#options;
     const { connection } = this.#client;
     const { signal } = this.#closed;
     const { offset, bytes, content } =
-      only === undefined ? await saveSnapshotFile(this.#server, isBackup, signal) : this.#withoutKeys();
+      only === undefined ? await saveSnapshotFile(this.#server, this.#options, signal) : this.#withoutKeys();
     this.#server.counters.add('fullSyncs', 1);
     this.#phase = 'snapshot';
     this.#offset = offset;
-    if (this.#wanted !== undefined) connection.push(encode.status(`FULLRESYNC ${id} ${offset}`));
+    const age = this.#stalenessMs === undefined ? '' : ` ${this.#stalenessMs}`;
+    if (this.#wanted !== undefined) connection.push(encode.status(`FULLRESYNC ${id} ${offset}${age}`));
     connection.push(`$${bytes}\r\n`);
     for await (const piece of content) {
       signal.throwIfAborted();
@@ -201,7 +237,10 @@ export class ReplicaLink {
   #fail(error: unknown): void {
     const { connection } = this.#client;
     if (this.#phase === 'preparing') {
-      connection.push(encode.error(`NOMASTERLINK this peer cannot send its data: ${messageOf(error)}`));
+      const forReplicas = `NOMASTERLINK this peer cannot send its data: ${messageOf(error)}`;
+      connection.push(
+        encode.error(this.#options.freshness === undefined ? forReplicas : backupRefusal(error)),
+      );
     }
     connection.end();
   }

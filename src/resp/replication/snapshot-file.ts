@@ -1,10 +1,10 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
 import { closeSync, createReadStream, type ReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { temporaryBackupPath } from '../../cluster/app/data-service.js';
 import { type NativeSnapshot, native } from '../../native/addon.js';
 import { openPrivateSync } from '../../private-files.js';
 import { saveSnapshot, takeSnapshot } from '../../rdb/save.js';
+import { temporaryBackupPath } from '../../temporary-files.js';
 import type { ServerContext } from '../client.js';
 
 const PIECE_BYTES = 512 * 1024;
@@ -17,8 +17,9 @@ export interface SnapshotFile {
   readonly content: ReadStream;
 }
 
-/** A backup omits nothing, so expiring hash fields need the version of Redis 7.4. */
-function takeBackup(keyspaces: readonly number[]): NativeSnapshot | undefined {
+/** A backup omits nothing, so unless the client has chosen a version, expiring hash fields need that of Redis 7.4. */
+function takeBackup(keyspaces: readonly number[], version: number | undefined): NativeSnapshot | undefined {
+  if (version !== undefined) return takeSnapshot(keyspaces, { version });
   try {
     return takeSnapshot(keyspaces, {});
   } catch {
@@ -29,13 +30,13 @@ function takeBackup(keyspaces: readonly number[]): NativeSnapshot | undefined {
 /** Saves all shards at a single point in time, for the attached replicas or as a backup. */
 export async function saveSnapshotFile(
   { keyspaces, settings }: ServerContext,
-  isBackup: boolean,
+  { isBackup, rdbVersion }: { readonly isBackup?: boolean; readonly rdbVersion?: number },
   signal: AbortSignal,
 ): Promise<SnapshotFile> {
   const path = temporaryBackupPath(settings.get('dir') || tmpdir());
   let offset = 0;
   const take = () => {
-    const snapshot = isBackup ? takeBackup(keyspaces) : native.backlogSnapshot(keyspaces);
+    const snapshot = isBackup ? takeBackup(keyspaces, rdbVersion) : native.backlogSnapshot(keyspaces);
     if (!snapshot) return undefined;
     offset = snapshot.backlogOffset;
     return { snapshot, path, inPlace: true };
