@@ -39,6 +39,7 @@ mod table;
 mod time;
 mod upstream;
 
+pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
 pub use db::{Db, Expiry};
@@ -56,7 +57,7 @@ pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};
 pub use statistics::Statistics;
 pub use strings::{NO_MEMORY, check_memory};
-pub use table::entry::{STRING_BYTES_MAX, StringBuilder};
+pub use table::entry::StringBuilder;
 pub use table::hasher::KeyHasher;
 pub use table::staging::{StagingPlan, StagingTable};
 pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};

@@ -8,6 +8,7 @@ use super::load::{database_of, refusal};
 use super::payload::{self, seal};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{DATABASE_PREFIX, Database};
+use crate::resp::encode_request;
 
 /// The version in payloads from a `VALKEY` file: its types are those of version 11. The exception is a hash
 /// with expiring fields, which needs the version of the file.
@@ -273,20 +274,7 @@ fn put_record(out: &mut Vec<u8>, slot: u16, args: &[&[u8]]) {
     out.extend_from_slice(&slot.to_le_bytes());
     let length_at = out.len();
     out.extend_from_slice(&[0; 4]);
-    put_request(out, args);
+    encode_request(args, out);
     let length = (out.len() - length_at - 4) as u32;
     out[length_at..length_at + 4].copy_from_slice(&length.to_le_bytes());
-}
-
-fn put_request(out: &mut Vec<u8>, args: &[&[u8]]) {
-    let mut number = itoa::Buffer::new();
-    out.push(b'*');
-    out.extend_from_slice(number.format(args.len()).as_bytes());
-    for arg in args {
-        out.extend_from_slice(b"\r\n$");
-        out.extend_from_slice(number.format(arg.len()).as_bytes());
-        out.extend_from_slice(b"\r\n");
-        out.extend_from_slice(arg);
-    }
-    out.extend_from_slice(b"\r\n");
 }

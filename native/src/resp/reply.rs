@@ -2,11 +2,11 @@
 
 use super::line::{Cursor, Step, push_bulk, push_header};
 use super::{Malformed, Progress, REPLY_DEPTH_MAX};
-use crate::keyspace::STRING_BYTES_MAX;
 use crate::number::float;
 use crate::number::format_double;
 use crate::reply::Reply;
 use crate::status::Status;
+use crate::value::STRING_BYTES_MAX;
 
 /// The encoding of replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

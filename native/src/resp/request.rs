@@ -2,7 +2,7 @@
 
 use super::line::{Cursor, Step, push_bulk, push_header};
 use super::{Malformed, Progress, REQUEST_ARGS_MAX};
-use crate::keyspace::STRING_BYTES_MAX;
+use crate::value::STRING_BYTES_MAX;
 use smallvec::SmallVec;
 
 /// The arguments of a request, borrowed from its bytes.

@@ -21,6 +21,9 @@ pub use zset::ZSetValue;
 
 use crate::structure::listpack::Listpack;
 
+/// Maximum length of keys and strings: 512 MiB, like `proto-max-bulk-len` of Redis.
+pub const STRING_BYTES_MAX: usize = 512 * 1024 * 1024;
+
 /// A collection or a stream.
 #[derive(Debug)]
 pub enum Value {

@@ -3,6 +3,7 @@
 use crate::keyspace::Database;
 use crate::keyspace::changes::broker::Inbox;
 use crate::lazy_free::drop_lazily;
+use crate::resp::encode_request;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -16,22 +17,9 @@ const DEFAULT_BYTES: usize = 64 << 20;
 /// The backlog stays active for this time without a replica, so that a replica can reconnect.
 const UNUSED_MAX: Duration = Duration::from_secs(300);
 
-/// Appends a command in RESP.
-pub(in crate::keyspace) fn encode(argv: &[&[u8]], out: &mut Vec<u8>) {
-    let mut digits = itoa::Buffer::new();
-    out.push(b'*');
-    out.extend_from_slice(digits.format(argv.len()).as_bytes());
-    for arg in argv {
-        for piece in [b"\r\n$", digits.format(arg.len()).as_bytes(), b"\r\n", arg] {
-            out.extend_from_slice(piece);
-        }
-    }
-    out.extend_from_slice(b"\r\n");
-}
-
 /// Appends `SELECT`.
 pub(in crate::keyspace) fn encode_select(database: Database, out: &mut Vec<u8>) {
-    encode(&[b"SELECT", itoa::Buffer::new().format(database).as_bytes()], out);
+    encode_request(&[b"SELECT", itoa::Buffer::new().format(database).as_bytes()], out);
 }
 
 /// An attached replica.
@@ -201,7 +189,7 @@ impl Backlog {
     /// Appends a command that uses no database. Returns the offset before it.
     pub fn send(&self, argv: &[&[u8]]) -> u64 {
         let mut bytes = Vec::new();
-        encode(argv, &mut bytes);
+        encode_request(argv, &mut bytes);
         self.append(None, &[&bytes])
     }
 

@@ -4,8 +4,9 @@
 //! changes of each key, and a snapshot never divides a transaction. The buffer belongs to the thread, because
 //! segments report expired keys without access to the `Db`.
 
-use crate::keyspace::changes::backlog::{Backlog, encode, encode_select};
+use crate::keyspace::changes::backlog::{Backlog, encode_select};
 use crate::keyspace::{Database, Db, Entry, EntryView, Keyspace, SEGMENTS};
+use crate::resp::encode_request;
 use std::cell::RefCell;
 
 /// A shard with more keys causes a full resynchronization when it is flushed.
@@ -34,7 +35,7 @@ impl Effects {
         if std::mem::replace(last, database) != database {
             encode_select(database, &mut self.bytes);
         }
-        encode(argv, &mut self.bytes);
+        encode_request(argv, &mut self.bytes);
         self.commands += 1;
     }
 

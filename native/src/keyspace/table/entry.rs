@@ -23,13 +23,11 @@ use crate::structure::ascii::is_ascii;
 use crate::structure::chunk_table::Element;
 use crate::structure::prefetch::{self, Hint};
 use crate::structure::size_class::size_class;
+use crate::value::STRING_BYTES_MAX;
 use crate::value::{HashValue, Value};
 use std::alloc::{Layout, alloc, dealloc, realloc};
 use std::convert::Infallible;
 use std::ptr::NonNull;
-
-/// Maximum length of keys and strings: 512 MiB, like `proto-max-bulk-len` of Redis.
-pub const STRING_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// The lowest bits of the header contain the length of the string.
 const VALUE_BITS: u32 = 20;

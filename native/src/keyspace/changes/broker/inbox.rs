@@ -1,6 +1,7 @@
 //! The messages that the thread of a subscriber has not read yet.
 
 use crate::keyspace::blocking::{WaiterId, WakeupSocket, next_waiter_id};
+use crate::resp::encode_request;
 use parking_lot::Mutex;
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -22,16 +23,9 @@ static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
 pub(super) type Message = Arc<[u8]>;
 
 pub(super) fn encode(parts: &[&[u8]]) -> Message {
-    let mut digits = itoa::Buffer::new();
-    let mut bytes = Vec::with_capacity(parts.iter().map(|part| part.len() + 16).sum());
-    bytes.extend_from_slice(digits.format(parts.len()).as_bytes());
-    for part in parts {
-        for piece in [b"\r\n$", digits.format(part.len()).as_bytes(), b"\r\n", part] {
-            bytes.extend_from_slice(piece);
-        }
-    }
-    bytes.extend_from_slice(b"\r\n");
-    bytes.into()
+    let mut bytes = Vec::new();
+    encode_request(parts, &mut bytes);
+    bytes[1..].into()
 }
 
 #[derive(Debug, Default)]

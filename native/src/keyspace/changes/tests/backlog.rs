@@ -1,5 +1,6 @@
 use super::{Reader, words};
-use crate::keyspace::changes::backlog::{Backlog, encode};
+use crate::keyspace::changes::backlog::Backlog;
+use crate::resp::encode_request;
 
 /// Attaches a new replica. Also returns the replication id, which is `new_id` if a new stream has begun.
 fn attach(backlog: &Backlog, new_id: &str, field_expiries: bool) -> (Reader, String) {
@@ -36,7 +37,7 @@ fn selects_a_database_after_a_change_and_for_a_new_replica() {
     let backlog = Backlog::default();
     let (replica, _) = attach(&backlog, "a", false);
     let mut write = Vec::new();
-    encode(&[b"W"], &mut write);
+    encode_request(&[b"W"], &mut write);
     for database in [3, 3, 4] {
         backlog.append(Some((database, database)), &[&write]);
     }
