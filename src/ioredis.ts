@@ -29,6 +29,9 @@ export interface StoreConnectionOptions {
  *
  * @param options - Options of ioredis, such as `keyPrefix`. Addresses are ignored.
  * @throws TypeError if `store` is not a store.
+ * @example
+ * const redis = createRedis(store, { keyPrefix: 'shop:' });
+ * await redis.set('greeting', 'hello', 'EX', 60);
  */
 export function createRedis(store: Store, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
   return yieldAfterEnd(new Redis({ ...redisOptions(store), ...options }), store);
@@ -57,6 +60,8 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
  * `new Queue('mail', { connection: redisOptions(store) })`. The clients connect and end as those of {@link createRedis}.
  *
  * @throws TypeError if `store` is not a store.
+ * @example
+ * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
  */
 export function redisOptions(store: Store): StoreConnectionOptions {
   if (typeof store?.connectClient !== 'function') {

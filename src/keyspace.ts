@@ -100,6 +100,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * @throws TypeError if `id` is no integer.
    * @throws HoldfastError `CLOSED` if the keyspace does not exist, or was closed by its creator. The same
    * holds for an id of another installed copy of the package, because each copy has its own keyspaces.
+   * @example
+   * // In a worker thread that was started with `{ workerData: keyspace.id }`:
+   * const { workerData } = await import('node:worker_threads');
+   * Keyspace.attach(workerData).incr('visits');
    */
   static attach(id: number): Keyspace {
     if (!Number.isSafeInteger(id)) throw new TypeError('id must be the id of a keyspace');
@@ -111,6 +115,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    *
    * Redis: `SUBSCRIBE`.
    * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   * @example
+   * for await (const { message } of await keyspace.subscribe('news')) console.log(message);
    */
   subscribe<Binary extends Flag = false>(
     channels: OneOrMore<Bytes>,
@@ -119,7 +125,13 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     return this.#feeds.subscribe('channel', channels, options);
   }
 
-  /** Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`. */
+  /**
+   * Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`.
+   *
+   * @example
+   * const rooms = await keyspace.psubscribe('room:*');
+   * for await (const { channel, message } of rooms) console.log(channel, message);
+   */
   psubscribe<Binary extends Flag = false>(
     patterns: OneOrMore<Bytes>,
     options: FeedOptions<Binary> = {},
@@ -133,6 +145,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    *
    * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
    * without `after` then, and read the keys again.
+   * @example
+   * for await (const { key } of keyspace.changes('user:*')) console.log(key ?? 'all keys', 'changed');
    */
   changes<Binary extends Flag = false>(
     pattern: Bytes = '*',
@@ -146,6 +160,9 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * 256 counters.
    *
    * @throws HoldfastError `CLOSED`, `FAULTED`.
+   * @example
+   * const { keys, memoryBytes } = keyspace.memory();
+   * console.log(`${keys} keys use ${memoryBytes} bytes`);
    */
   memory(): KeyspaceMemory {
     this.#checkOpen();
@@ -158,6 +175,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * to a single point in time.
    *
    * @throws HoldfastError `CLOSED`, `FAULTED`.
+   * @example
+   * const before = keyspace.digest();
+   * await keyspace.load('dump.rdb');
+   * console.log(keyspace.digest() === before ? 'the same data' : 'other data');
    */
   digest(): string {
     this.#checkOpen();
@@ -171,6 +192,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * @throws TypeError at once, if the path is no string or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `IO`; `CLOSED`, also if the
    * keyspace is closed meanwhile. An aborted `signal` rejects with its reason.
+   * @example
+   * await keyspace.load('dump.rdb');
    */
   load(path: string, options: LoadOptions = {}): Promise<LoadResult> {
     checkPath(path);
@@ -187,6 +210,8 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * @throws TypeError or RangeError at once, if the path is no string, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the keyspace is closed meanwhile; `ERR` for a key that the
    * RDB version cannot store. An aborted `signal` rejects with its reason.
+   * @example
+   * await keyspace.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
   save(path: string, options: SaveOptions = {}): Promise<SaveResult> {
     checkPath(path);
@@ -201,6 +226,9 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
    * work, and the memory is freed when the last one is closed. Further calls do nothing.
    *
    * A worker thread closes its keyspaces when it ends. The garbage collector does not.
+   *
+   * @example
+   * keyspace.close(); // or declare it with `using`
    */
   close(): void {
     if (this.#closed) return;

@@ -120,6 +120,9 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /**
    * Calls `listener` for each event. An exception in a listener is an uncaught exception of the program, and
    * does not affect the store. Only the option `on` of {@link open} receives the events during `open`.
+   *
+   * @example
+   * store.on('failover', ({ leader, unavailableMs }) => console.log(`${leader} leads after ${unavailableMs} ms`));
    */
   on<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
     if (!EVENTS.includes(event)) throw unknownName(event, EVENTS, 'event');
@@ -127,7 +130,14 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     return this;
   }
 
-  /** Removes a listener. */
+  /**
+   * Removes a listener.
+   *
+   * @example
+   * const report = () => console.log('the leader has changed');
+   * store.on('leader', report);
+   * store.off('leader', report);
+   */
   off<E extends keyof StoreEvents>(event: E, listener: (...args: StoreEvents[E]) => void): this {
     (this.#events as EventEmitter).off(event, listener);
     return this;
@@ -139,6 +149,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    *
    * Redis: `SUBSCRIBE`.
    * @throws HoldfastError `CLOSED`. The iterator rejects with `OVERFLOW` above 32 MiB of unread messages.
+   * @example
+   * for await (const { message } of await store.subscribe('news')) console.log(message);
    */
   subscribe<Binary extends Flag = false>(
     channels: OneOrMore<Bytes>,
@@ -147,7 +159,13 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     return this.#feeds.subscribe('channel', channels, options);
   }
 
-  /** Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`. */
+  /**
+   * Like {@link subscribe}, for the channels that match glob patterns such as `room:*`. Redis: `PSUBSCRIBE`.
+   *
+   * @example
+   * const rooms = await store.psubscribe('room:*');
+   * for await (const { channel, message } of rooms) console.log(channel, message);
+   */
   psubscribe<Binary extends Flag = false>(
     patterns: OneOrMore<Bytes>,
     options: FeedOptions<Binary> = {},
@@ -161,6 +179,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    *
    * @throws HoldfastError The iterator rejects with `POSITION_LOST` if its position is too old. Call `changes`
    * without `after` then, and read the keys again.
+   * @example
+   * for await (const { key } of store.changes('user:*')) console.log(key ?? 'all keys', 'changed');
    */
   changes<Binary extends Flag = false>(
     pattern: Bytes = '*',
@@ -188,6 +208,9 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * Returns the state of the cluster as this peer sees it. Does not need a majority.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @example
+   * const { shards } = await store.status();
+   * for (const { shard, leader } of shards) console.log(`shard ${shard} is led by ${leader}`);
    */
   status(): Promise<StoreStatus> {
     return this.#unlessClosed(() => this.#engine.status());
@@ -196,6 +219,9 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /**
    * Returns the metrics of this process, for example for `formatPrometheus`. Asks no other process. Never rejects,
    * also without a majority, after a fault and after `close`.
+   *
+   * @example
+   * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
    */
   async metrics(): Promise<StoreMetrics> {
     const cluster = await this.#engine.metrics?.();
@@ -224,6 +250,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * @throws TypeError at once, if the path is no string or an option is unknown.
    * @throws HoldfastError `CORRUPT` with the file, the reason and the offset; `ERR` for such databases;
    * `IO`; the errors of a write.
+   * @example
+   * await store.load('dump.rdb');
    */
   load(path: string, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
     checkPath(path);
@@ -240,6 +268,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * @throws TypeError or RangeError at once, if the path is no string, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB
    * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
+   * @example
+   * await store.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
   save(path: string, options: StoreSaveOptions = {}): Promise<SaveResult> {
     checkPath(path);
@@ -253,6 +283,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * the same entries return the same digest. Another thread reads all keys.
    *
    * @throws HoldfastError `CLOSED`.
+   * @example
+   * console.log(store.name, await store.digest()); // compare the lines of all peers while no write is pending
    */
   digest(): Promise<string> {
     return this.#unlessClosed(async () => {
@@ -268,6 +300,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    *
    * @throws RangeError for an unknown shard, TypeError for an unknown peer, both at once.
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @example
+   * if (await store.transfer(0, 'b')) console.log('shard 0 was handed over to b');
    */
   transfer(shard = 0, to?: string): Promise<boolean> {
     return this.#unlessClosed(() => {
@@ -281,6 +315,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * has not caught up, and true for a store without peers. An application that ends with {@link close} does not need it.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
+   * @example
+   * if (!(await store.safeToStop())) console.log('postpone the maintenance of this machine');
    */
   safeToStop(): Promise<boolean> {
     return this.#unlessClosed(async () => {
@@ -296,6 +332,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * @throws TypeError at once, for an unknown or invalid option.
    * @throws HoldfastError `TIMEOUT` after `timeoutMs`, with the peers that prevent it; `ERR` if a name in `without`
    * is not a member; `NOT_PEER` in a light client; `CLOSED`.
+   * @example
+   * const version = await store.upgrade({ without: ['c'] }); // c is down, and will return with the new release
    */
   upgrade(options: UpgradeOptions = {}): Promise<number> {
     checkNames('upgrade', options, ['without']);
@@ -500,6 +538,13 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * @throws HoldfastError `NO_QUORUM` after `openTimeoutMs`, or `TIMEOUT` if the cluster works but this peer is too slow; `IO` if the address or directory cannot be used;
  * `FOREIGN` if the directory belongs to another cluster; `CORRUPT` if a file in it is damaged and there are no
  * other peers; `TLS` if a certificate or key cannot be used.
+ * @example
+ * const store = await open({
+ *   name: 'a',
+ *   peers: { a: '10.0.0.1:7600', b: '10.0.0.2:7600', c: '10.0.0.3:7600' },
+ *   secret: process.env.HOLDFAST_SECRET,
+ *   dir: 'data',
+ * });
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
   if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);

@@ -1,5 +1,5 @@
 /** The code blocks of the documentation: programs run and pass the type check, and commands exist. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,10 +7,9 @@ import type { Command } from 'commander';
 import { afterAll, describe, expect, test } from 'vitest';
 import { program } from '../src/cli/program.js';
 import { freeAddress } from './support/cluster.js';
-import { blocksOf, makeProject, ROOT, readPages } from './support/markdown.js';
+import { blocksOf, fileName, makeProject, ROOT, readPages, typeErrorsOf } from './support/markdown.js';
 
 const PROGRAM_TIMEOUT_MS = 60_000;
-const LINE = 'a typed line';
 const DONE = 'the program has come to its end';
 
 const blocks = readPages().flatMap(({ path, text }) => {
@@ -48,8 +47,6 @@ interface Run {
   output(): string;
 }
 
-const fileName = (place: string): string => place.replaceAll(/\W/g, '-');
-
 /** Runs a program in a folder of its own, as the peer of that name. */
 function run(text: string, folderName: string, peer: string): Run {
   const folder = join(project, folderName);
@@ -75,17 +72,6 @@ function run(text: string, folderName: string, peer: string): Run {
   return { child, done, ended, output: () => output };
 }
 
-/** Types a line into each program, and waits until all of them have printed it. */
-async function type(line: string, runs: readonly Run[]): Promise<void> {
-  for (const { child } of runs) child.stdin?.write(`${line}\n`);
-  await Promise.all(
-    runs.map(async ({ child, output, ended }) => {
-      while (!output().includes(line) && child.stdout !== null)
-        await Promise.race([once(child.stdout, 'data'), ended]);
-    }),
-  );
-}
-
 /** The addresses of the text, each replaced by a free one of this machine. */
 async function onThisMachine(text: string): Promise<string> {
   let local = text;
@@ -104,7 +90,6 @@ describe('programs', () => {
     const names = /\bpeers: \{/.test(text) ? ['a', 'b', 'c'] : ['alone'];
     const local = await onThisMachine(text);
     const runs = names.map((name) => run(local, `${fileName(place)}-${name}`, name));
-    if (text.includes('process.stdin')) await type(LINE, runs);
     for (const { child } of runs) child.stdin?.end();
     await Promise.all(runs.map(({ done }) => done));
     if (text.includes("'SIGTERM'")) for (const { child } of runs) child.kill('SIGTERM');
@@ -122,25 +107,7 @@ describe('programs', () => {
   });
 
   test('are right to the compiler', { timeout: PROGRAM_TIMEOUT_MS }, () => {
-    const files = programs.map(({ place, text }) => {
-      const file = join(project, `${fileName(place)}.ts`);
-      writeFileSync(file, text);
-      return file;
-    });
-    const flags = [
-      '--noEmit',
-      '--strict',
-      '--module',
-      'nodenext',
-      '--target',
-      'es2023',
-      '--types',
-      'node',
-      '--skipLibCheck',
-    ];
-    const tsc = join(ROOT, 'node_modules', '.bin', 'tsc');
-    const { status, stdout } = spawnSync(tsc, [...flags, ...files], { cwd: project, encoding: 'utf8' });
-    expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
+    expect(typeErrorsOf(project, programs)).toEqual({ status: 0, stdout: '' });
   });
 });
 
@@ -149,7 +116,7 @@ const OTHER_TOOLS = [
   ...['git', 'redis-cli', 'cargo', 'npx vitest', 'npx tsx', 'node', 'curl', 'openssl'],
   ...['cd', 'chmod', 'cp', 'mkdir', 'mv', 'rm', 'sudo', 'docker', 'kubectl', 'pm2'],
 ];
-const NPM_COMMANDS = ['ci', 'install'];
+const NPM_COMMANDS = ['ci', 'init', 'install'];
 
 /** Returns what is wrong with a command line, or `undefined` if it can be run. */
 function wrongWith(line: string): string | undefined {

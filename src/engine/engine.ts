@@ -102,6 +102,10 @@ export class StoreReads extends MeteredReads<string> {
 
   /**
    * The greatest possible age of the data in milliseconds. 0 on a leader with a lease, Infinity if unknown.
+   *
+   * @example
+   * const isFresh = store.local.staleness() < 1_000;
+   * const price = isFresh ? store.local.get('price') : await store.get('price');
    */
   staleness(): number {
     return this.#staleness();

@@ -81,7 +81,12 @@ export class Members {
     };
   }
 
-  /** Returns all members and the connected replicas, as this process knows them. Does not need a majority. */
+  /**
+   * Returns all members and the connected replicas, as this process knows them. Does not need a majority.
+   *
+   * @example
+   * for (const { name } of await store.members.list()) console.log(name);
+   */
   list(): Promise<readonly PeerStatus[]> {
     return this.#list();
   }
@@ -89,6 +94,9 @@ export class Members {
   /**
    * Adds a member. The process with this name gets the vote when it has copied the data. It can be started
    * before or after this call. `address`: where the others reach it, if it is not connected yet.
+   *
+   * @example
+   * await store.members.add('d', '10.0.0.4:7600');
    */
   add(name: string, address?: string): Promise<void> {
     return this.#change({ action: 'add', name, address });
@@ -97,12 +105,20 @@ export class Members {
   /**
    * Makes a member of a running process that has no vote. Unlike {@link add}, it changes nothing until the process
    * has copied the data. Rejects with `ERR` for a process with `role: 'replica'`.
+   *
+   * @example
+   * await store.members.promote('d'); // d runs already, and has no vote yet
    */
   promote(name: string): Promise<void> {
     return this.#change({ action: 'promote', name });
   }
 
-  /** Removes a member. If its process runs, it continues as a replica. Rejects with `ERR` for the last member. */
+  /**
+   * Removes a member. If its process runs, it continues as a replica. Rejects with `ERR` for the last member.
+   *
+   * @example
+   * await store.members.remove('d');
+   */
   remove(name: string): Promise<void> {
     return this.#change({ action: 'remove', name });
   }
@@ -110,6 +126,9 @@ export class Members {
   /**
    * Passes the vote of member `name` to the running process `by` in a single step, so that the number of votes
    * never changes. Rejects with `ERR` if `name` is not a member or `by` already is.
+   *
+   * @example
+   * await store.members.replace('c', 'd'); // d votes instead of c
    */
   replace(name: string, by: string): Promise<void> {
     return this.#change({ action: 'replace', name, by });

@@ -59,7 +59,14 @@ export class Feed<T> implements AsyncIterableIterator<T>, Disposable {
     return { done: true, value: undefined };
   }
 
-  /** Ends the iteration, and discards unread items. Further calls do nothing. */
+  /**
+   * Ends the iteration, and discards unread items. Further calls do nothing.
+   *
+   * @example
+   * const news = await store.subscribe('news');
+   * setTimeout(() => news.close(), 60_000); // ends the loop after a minute
+   * for await (const { message } of news) console.log(message);
+   */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -88,6 +88,8 @@ export class Upstream {
    * @throws TypeError at once, for an invalid address or option.
    * @throws HoldfastError `NOT_EMPTY` if the store has other data; `IO`; `CORRUPT`; `OOM`; errors of the server such
    * as `WRONGPASS`; `ABORTED` after another call; `NOT_PEER`; `CLOSED`. An aborted `signal` rejects with its reason.
+   * @example
+   * await store.upstream.follow('redis://old-redis:6379', { onProgress: ({ state }) => console.log(state) });
    */
   follow(url: string, options: FollowOptions = {}): Promise<void> {
     checkTypes('follow', options, FOLLOW_TYPES);
@@ -104,6 +106,8 @@ export class Upstream {
    * Returns the progress, or `undefined` if the store follows no server. Needs neither the server nor a majority.
    *
    * @throws HoldfastError `NOT_PEER`, `CLOSED`, or the error of a faulted store.
+   * @example
+   * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
    */
   status(): UpstreamStatus | undefined {
     const stored = storedStatus(this.#access().keyspaces);
@@ -129,6 +133,9 @@ export class Upstream {
    * @throws TypeError or RangeError at once, for an invalid option.
    * @throws HoldfastError `TIMEOUT` or `IO`, and following continues; `DETACHED` if this process does not follow;
    * `NOT_PEER`; the errors of a write.
+   * @example
+   * await store.upstream.takeOver(); // after the application has stopped writing to Redis
+   * await store.set('moved', 'yes');
    */
   takeOver(options: TakeOverOptions = {}): Promise<boolean> {
     checkTypes('takeOver', options, { force: 'boolean', timeoutMs: 'number' });

@@ -1,4 +1,5 @@
 /** Runs the programs and commands in documents. */
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -48,4 +49,23 @@ export function makeProject(): string {
     symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   return folder;
+}
+
+/** Converts a place such as `README.md:7` to the name of a file. */
+export const fileName = (place: string): string => place.replaceAll(/\W/g, '-');
+
+/** Writes programs into a folder of {@link makeProject}, and returns the exit code and the errors of the compiler. */
+export function typeErrorsOf(
+  project: string,
+  programs: readonly { readonly place: string; readonly text: string }[],
+): { status: number | null; stdout: string } {
+  const files = programs.map(({ place, text }) => {
+    const file = join(project, `${fileName(place)}.ts`);
+    writeFileSync(file, text);
+    return file;
+  });
+  const flags = '--noEmit --strict --module nodenext --target es2023 --types node --skipLibCheck'.split(' ');
+  const tsc = join(ROOT, 'node_modules', '.bin', 'tsc');
+  const { status, stdout } = spawnSync(tsc, [...flags, ...files], { cwd: project, encoding: 'utf8' });
+  return { status, stdout };
 }

@@ -57,12 +57,19 @@ export class AsyncCommands<B extends Bulk> {
    * command waits, at most for the timeout among its arguments.
    *
    * @throws TypeError at once, if an argument has a wrong type. Errors of the command reject.
+   * @example
+   * const encoding = await store.call('OBJECT', 'ENCODING', 'cart:42');
    */
   call(name: Bytes, ...argv: Argument[]): Promise<ReplyValue> {
     return this.#execute(argvOf(name, argv));
   }
 
-  /** Starts a transaction. Its methods queue commands, and `await exec()` runs them atomically. */
+  /**
+   * Starts a transaction. Its methods queue commands, and `await exec()` runs them atomically.
+   *
+   * @example
+   * const [left, orders] = await store.multi().decr('stock').rpush('orders', 'order 42').exec();
+   */
   multi(): Transaction<B, 'promised', []> {
     return new Transaction((requests) => this.#executor.transaction(requests), this.#bytes);
   }
@@ -86,31 +93,58 @@ export class AsyncCommands<B extends Bulk> {
    * callers have no order.
    *
    * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   * @example
+   * const lock = await store.lock('invoices', { ttlMs: 30_000 });
+   * try {
+   *   console.log(`writing the invoices with the token ${lock.token}`);
+   * } finally {
+   *   await lock.release();
+   * }
    */
   lock(name: string, options: LockOptions): Promise<Lock> {
     return Lock.acquire(this.#executor, name, options);
   }
 
-  /** Iterates over the keys with `SCAN`. */
+  /**
+   * Iterates over the keys with `SCAN`.
+   *
+   * @example
+   * for await (const key of store.scanIterator({ match: 'cart:*' })) console.log(key);
+   */
   scanIterator(options?: KeyScanOptions): AsyncGenerator<B, void, undefined> {
     const pages = scanFrom(reads.scan, FIRST_PAGE, options);
     return this.#each(pages, ({ keys }) => keys as B[]);
   }
 
-  /** Iterates over the fields and values of a hash with `HSCAN`. */
+  /**
+   * Iterates over the fields and values of a hash with `HSCAN`.
+   *
+   * @example
+   * for await (const [field, value] of store.hscanIterator('cart:42')) console.log(field, value);
+   */
   hscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<FieldValue<B>, void, undefined> {
     checkNames('hscanIterator', options ?? {}, Object.keys(SCAN_OPTIONS));
     const pages = scanFrom(reads.hscan, key, FIRST_PAGE, options);
     return this.#each(pages, (page) => ('entries' in page ? page.entries : []) as FieldValue<B>[]);
   }
 
-  /** Iterates over the members of a set with `SSCAN`. */
+  /**
+   * Iterates over the members of a set with `SSCAN`.
+   *
+   * @example
+   * for await (const tag of store.sscanIterator('tags')) console.log(tag);
+   */
   sscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<B, void, undefined> {
     const pages = scanFrom(reads.sscan, key, FIRST_PAGE, options);
     return this.#each(pages, ({ members }) => members as B[]);
   }
 
-  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
+  /**
+   * Iterates over the members and scores of a sorted set with `ZSCAN`.
+   *
+   * @example
+   * for await (const { member, score } of store.zscanIterator('scores')) console.log(member, score);
+   */
   zscanIterator(key: Bytes, options?: ScanOptions): AsyncGenerator<ScoredMember<B>, void, undefined> {
     const pages = scanFrom(reads.zscan, key, FIRST_PAGE, options);
     return this.#each(pages, ({ members }) => members as ScoredMember<B>[]);

@@ -62,13 +62,23 @@ export class Lock implements AsyncDisposable {
     return this.#token;
   }
 
-  /** Lets the lock end `ttlMs` milliseconds from now. Default: the original limit. Returns false if it has ended. */
+  /**
+   * Lets the lock end `ttlMs` milliseconds from now. Default: the original limit. Returns false if it has ended.
+   *
+   * @example
+   * if (!(await lock.extend(30_000))) throw new Error('another process may hold the lock now');
+   */
   extend(ttlMs = this.#ttlMs): Promise<boolean> {
     const expiry = ['PX', positive(ttlMs, 'ttlMs')];
     return this.#call('SET', this.#owner, 'IFEQ', this.#owner, ...expiry).then((reply) => reply !== null);
   }
 
-  /** Releases the lock. Returns false if it had ended before. A later holder is not affected. */
+  /**
+   * Releases the lock. Returns false if it had ended before. A later holder is not affected.
+   *
+   * @example
+   * if (!(await lock.release())) console.warn('the lock ended before the work was done');
+   */
   async release(): Promise<boolean> {
     return (await this.#call('DELIFEQ', this.#owner)) === 1;
   }

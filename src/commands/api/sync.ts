@@ -65,6 +65,8 @@ export class ReadOnlyCommands<B extends Bulk> {
    *
    * @throws TypeError for a command that writes.
    * @throws HoldfastError if the command fails.
+   * @example
+   * const encoding = store.local.call('OBJECT', 'ENCODING', 'cart:42');
    */
   call(name: Bytes, ...argv: Argument[]): ReplyValue {
     const request = requestOf(argvOf(name, argv));
@@ -72,26 +74,46 @@ export class ReadOnlyCommands<B extends Bulk> {
     return this[HANDLE].call(request.argv) ?? this[REFUSE](argv[0]);
   }
 
-  /** Iterates over the keys with `SCAN`. */
+  /**
+   * Iterates over the keys with `SCAN`.
+   *
+   * @example
+   * for (const key of keyspace.scanIterator({ match: 'cart:*' })) console.log(key);
+   */
   scanIterator(options?: KeyScanOptions): Generator<B, void, undefined> {
     const pages = scanFrom(reads.scan, FIRST_PAGE, options);
     return this.#each(pages, ({ keys }) => keys as B[]);
   }
 
-  /** Iterates over the fields and values of a hash with `HSCAN`. */
+  /**
+   * Iterates over the fields and values of a hash with `HSCAN`.
+   *
+   * @example
+   * for (const [field, value] of keyspace.hscanIterator('cart:42')) console.log(field, value);
+   */
   hscanIterator(key: Bytes, options?: ScanOptions): Generator<FieldValue<B>, void, undefined> {
     checkNames('hscanIterator', options ?? {}, Object.keys(SCAN_OPTIONS));
     const pages = scanFrom(reads.hscan, key, FIRST_PAGE, options);
     return this.#each(pages, (page) => ('entries' in page ? page.entries : []) as FieldValue<B>[]);
   }
 
-  /** Iterates over the members of a set with `SSCAN`. */
+  /**
+   * Iterates over the members of a set with `SSCAN`.
+   *
+   * @example
+   * for (const tag of keyspace.sscanIterator('tags')) console.log(tag);
+   */
   sscanIterator(key: Bytes, options?: ScanOptions): Generator<B, void, undefined> {
     const pages = scanFrom(reads.sscan, key, FIRST_PAGE, options);
     return this.#each(pages, ({ members }) => members as B[]);
   }
 
-  /** Iterates over the members and scores of a sorted set with `ZSCAN`. */
+  /**
+   * Iterates over the members and scores of a sorted set with `ZSCAN`.
+   *
+   * @example
+   * for (const { member, score } of keyspace.zscanIterator('scores')) console.log(member, score);
+   */
   zscanIterator(key: Bytes, options?: ScanOptions): Generator<ScoredMember<B>, void, undefined> {
     const pages = scanFrom(reads.zscan, key, FIRST_PAGE, options);
     return this.#each(pages, ({ members }) => members as ScoredMember<B>[]);
@@ -155,12 +177,19 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
    * commands do not wait, as in a transaction: they return `null`. Use their methods to wait.
    *
    * @throws HoldfastError if the command fails.
+   * @example
+   * const encoding = keyspace.call('OBJECT', 'ENCODING', 'cart:42');
    */
   override call(name: Bytes, ...argv: Argument[]): ReplyValue {
     return this[HANDLE].call([bytes(name, 'name'), ...argv]) ?? null;
   }
 
-  /** Starts a transaction. Its methods queue commands, and `exec()` runs them atomically. */
+  /**
+   * Starts a transaction. Its methods queue commands, and `exec()` runs them atomically.
+   *
+   * @example
+   * const [left, orders] = keyspace.multi().decr('stock').rpush('orders', 'order 42').exec();
+   */
   multi(): Transaction<B, 'now', []> {
     return new Transaction((requests) => this.#runTogether(requests), this.#bytes);
   }
@@ -184,6 +213,13 @@ export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
    * callers have no order.
    *
    * @throws HoldfastError `LOCKED` after `waitMs`, and the errors of a write.
+   * @example
+   * const lock = await keyspace.lock('invoices', { ttlMs: 30_000 });
+   * try {
+   *   console.log(`writing the invoices with the token ${lock.token}`);
+   * } finally {
+   *   await lock.release();
+   * }
    */
   lock(name: string, options: LockOptions): Promise<Lock> {
     return Lock.acquire(this.#runner, name, options);

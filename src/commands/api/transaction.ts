@@ -70,7 +70,12 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
     return this.#queued.length;
   }
 
-  /** Queues any command by its name and its arguments. */
+  /**
+   * Queues any command by its name and its arguments.
+   *
+   * @example
+   * const [dump] = await store.multi().call('DUMP', 'cart:42').del('cart:42').exec();
+   */
   call(name: Bytes, ...argv: Argument[]): Transaction<B, D, [...Results, ReplyValue]>;
   call(name: Bytes, ...argv: Argument[]): unknown {
     this.#queue(requestOf(argvOf(name, argv)), (reply) => reply);
@@ -84,6 +89,8 @@ export class Transaction<B extends Bulk, D extends Delivery, Results extends rea
    * @throws HoldfastError if the transaction was refused. No command has taken effect, and the message names
    * the command. The exception is `TOO_LARGE` with `mayTakeEffect`: a value is too long for a string. Use the
    * `bytes` variant for such values.
+   * @example
+   * const [visits] = await store.multi().incr('visits').expire('visits', 60).exec();
    */
   exec(): Delivered<D, Results>;
   exec(): unknown {

@@ -37,7 +37,7 @@ export type ScoredMembers =
 
 /**
  * A bound of a score range: a number (inclusive), or Redis's notation: `'(5'` (exclusive), `'-inf'`,
- * `'+inf'`.
+ * `'+inf'`. In `zrange` without `by`, a rank.
  */
 export type ScoreBound = number | Bytes;
 
