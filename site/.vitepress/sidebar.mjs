@@ -1,0 +1,46 @@
+/** The sidebar. Its groups and their order are those of the home page, so a new page is listed in one place. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join, posix } from 'node:path';
+import { HOME, placeOf } from '../pages.mjs';
+import { API, PAGES, ROOT } from '../paths.mjs';
+
+/** Matches a row of a table that begins with a link. */
+const ROW = /^\| \[([^\]]+)\]\(([^)]+)\)/gm;
+
+/** An item for a generated page, with the title of that page. */
+function itemOf(place) {
+  const [, text] = /^# (.+)$/m.exec(readFileSync(join(PAGES, place), 'utf8'));
+  return { text, link: `/${place}` };
+}
+
+const itemsIn = (folder) => readdirSync(join(PAGES, folder)).map((name) => itemOf(`${folder}/${name}`));
+
+/** The sidebar of the API reference. Inside the other sidebar, its pages would be two screens down. */
+function apiGroups() {
+  const groupOf = (entry, items) => ({ ...itemOf(`${API}/${entry}/index.md`), items });
+  return [
+    { items: [{ text: 'All pages', link: '/' }, itemOf(`${API}.md`)] },
+    { text: 'Redis commands', items: itemsIn(`${API}/commands`) },
+    groupOf('holdfast', itemsIn(`${API}/holdfast/classes`)),
+    groupOf('holdfast/rdb', itemsIn(`${API}/holdfast/rdb/classes`)),
+    groupOf('holdfast/ioredis', []),
+  ];
+}
+
+/** A group for each section of the home page. */
+function homeGroups() {
+  const sections = readFileSync(join(ROOT, HOME), 'utf8').split(/^## /m).slice(1);
+  return sections.map((section) => ({
+    text: section.split('\n')[0],
+    collapsed: false,
+    items: [...section.matchAll(ROW)].map(([, text, link]) => ({
+      text,
+      link: `/${placeOf(posix.join(posix.dirname(HOME), link))}`,
+    })),
+  }));
+}
+
+/** Returns the sidebars by the prefix of the addresses that show them. */
+export function sidebar() {
+  return { [`/${API}`]: apiGroups(), '/': homeGroups() };
+}

@@ -1,0 +1,4 @@
+/** The default theme with the fonts of the system, and with room for wide tables. */
+import './style.css';
+
+export { default } from 'vitepress/theme-without-fonts';

@@ -1,0 +1,42 @@
+/**
+ * `npm run docs` builds the documentation site, checks its links, and serves it on this machine.
+ * `npm run docs:build` passes `--build`, which ends after the check. Neither needs Rust or the built package.
+ */
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { install } from '../tools/install.mjs';
+import { checkLinks } from './links.mjs';
+import { copyPages } from './pages.mjs';
+import { HTML, ROOT, SITE, TARGET } from './paths.mjs';
+
+/** The server takes the next free port if this one is in use. */
+const PORT = 4173;
+
+// The sources refer to the types of Node.js and ioredis, which a new clone does not have yet.
+if (!existsSync(join(ROOT, 'node_modules'))) await install(ROOT);
+await install(SITE);
+
+// These modules need the packages that were just installed.
+const { writeCommands } = await import('./api/commands.mjs');
+const { writeEntries } = await import('./api/entries.mjs');
+const { build } = await import('vitepress');
+const { preview } = await import('vite');
+
+console.log('Generating the API reference');
+rmSync(TARGET, { recursive: true, force: true });
+const commandPages = writeCommands();
+await writeEntries();
+copyPages(commandPages);
+await build(SITE);
+checkLinks(HTML);
+
+if (!process.argv.includes('--build')) {
+  // `vitepress preview` would listen on all interfaces.
+  const server = await preview({
+    root: SITE,
+    appType: 'mpa',
+    build: { outDir: HTML },
+    preview: { host: '127.0.0.1', port: PORT },
+  });
+  console.log(`The documentation is at ${server.resolvedUrls.local[0]} until you press Ctrl-C.`);
+}
