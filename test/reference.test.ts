@@ -7,7 +7,7 @@ import { program } from '../dist/cli/program.js';
 import { native } from '../dist/native/addon.js';
 import { type Page, ROOT, readPages } from './support/markdown.js';
 
-const README_WORDS_MAX = 800;
+const README_WORDS_MAX = 450;
 
 const pages = readPages();
 const textOf = (path: string): string => pages.find((page) => page.path === path)?.text ?? '';
@@ -46,6 +46,18 @@ describe('links', () => {
   test.each(pages)('the source files that $path names exist', ({ text }) => {
     const paths = [...text.matchAll(/`((?:src|native|test|bench|\.ci)\/[\w./-]*)`/g)].map(([, path]) => path);
     expect(paths.filter((path) => !existsSync(`${ROOT}${path}`))).toEqual([]);
+  });
+
+  test.each(pages)('of $path have titles as their text, not names of pages', ({ text }) => {
+    expect(text.match(/\[[^\]]*\.md`?\]\(/g) ?? []).toEqual([]);
+  });
+
+  test('of the home page lead to all pages, because the sidebar of the site is made from them', () => {
+    const listed = [...textOf('docs/README.md').matchAll(/^\| \[[^\]]+\]\(([^)]+)\)/gm)].map(
+      ([, link = '']) => posix.join('docs', link),
+    );
+    const others = pages.map(({ path }) => path).filter((path) => posix.basename(path) !== 'README.md');
+    expect(others.filter((path) => !listed.includes(path))).toEqual([]);
   });
 
   test('that are dead are noticed', () => {
@@ -110,9 +122,10 @@ describe('the documentation lists', () => {
   });
 
   test('all commands, and no existing command as unsupported', () => {
-    const [supported = '', unsupported = ''] = textOf('docs/reference/commands.md').split(
+    const [supported = ''] = textOf('docs/reference/commands.md').split(
       '\n## Commands that are not supported\n',
     );
+    const [, unsupported = ''] = textOf('docs/reference/differences.md').split('\n## Missing commands\n');
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());
     const named = (text = ''): string[] => text.toUpperCase().match(/(?<=`)[A-Z_]+(?=[ `])/g) ?? [];
     const listed = new Set(named(supported));
@@ -125,19 +138,20 @@ describe('the documentation lists', () => {
   });
 });
 
-test('the README is short before its list of pages', () => {
-  const [before = ''] = textOf('README.md').split(/^## Documentation$/m);
-  const prose = before.replaceAll(/^```.*?^```$/gms, '');
+test('the README is short', () => {
+  const prose = textOf('README.md').replaceAll(/^```.*?^```$/gms, '');
   const words = prose.split(/\s+/).filter((word) => /[a-z0-9]/i.test(word));
   expect(words.length).toBeLessThanOrEqual(README_WORDS_MAX);
 });
 
-test('each promise of the README names a test that exists', () => {
-  const readme = textOf('README.md');
-  const rows = /^## Promises$([^#]*)/m.exec(readme)?.[1]?.trim().split('\n').slice(2) ?? [];
+test('each promise names a test that exists', () => {
+  const rows =
+    textOf('docs/start/promises.md')
+      .match(/^\| .*/gm)
+      ?.slice(1) ?? [];
   expect(rows).not.toEqual([]);
   for (const row of rows) {
-    const tests = [...row.matchAll(/\((test\/\S+) "([^"]+)"\)/g)];
+    const tests = [...row.matchAll(/\(\.\.\/\.\.\/(test\/\S+) "([^"]+)"\)/g)];
     expect(tests, row).not.toEqual([]);
     for (const [, path = '', name = ''] of tests)
       expect(readFileSync(`${ROOT}${path}`, 'utf8').includes(name), name).toBe(true);
