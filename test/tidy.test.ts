@@ -76,7 +76,7 @@ const RULES: readonly Rule[] = [
     broken: [
       file('native/src/structure/listpack.rs', 'use crate::value::Element;'),
       file('native/src/heap.rs', 'use crate::{clock, keyspace::{Db, Keyspace}};'),
-      file('native/src/rdb/filter.rs', 'let all = crate::resp::parse(text);'),
+      file('native/src/rdb/filter.rs', 'let all = crate::command::parse(text);'),
       file('native/src/novelty.rs', ''),
     ],
     kept: [

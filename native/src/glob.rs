@@ -9,19 +9,21 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     matches_within(pattern, text, &mut { usize::MAX })
 }
 
-/// The steps that [`try_matches`] allows for each byte of the pattern and of the text.
-const STEPS_PER_BYTE: usize = 256;
+/// The steps that [`try_matches`] allows for each byte of the pattern and of the text. Usual patterns need two.
+const STEPS_PER_BYTE: usize = 16;
+/// The steps that [`try_matches`] allows in addition, so that any pattern works if it and the text are short.
+const STEPS_MIN: usize = 1 << 16;
 
 /// The error for a pattern that [`try_matches`] has given up.
-pub const TOO_SLOW: &str = "ERR the pattern needs too many steps for one name; use one of at most 256 bytes";
+pub const TOO_SLOW: &str = "ERR the pattern needs too many steps for a long name; use a simpler pattern";
 
 /// As [`matches`], for a pattern and a text that both come from clients. Returns `None` if the time would exceed a
-/// constant multiple of their lengths, which needs a pattern of more than 256 bytes.
+/// constant multiple of their lengths.
 ///
 /// `*aaa…ab` with 500,000 letters needs minutes for a channel of a million letters `a`. A `PUBLISH` would hold the
 /// thread that applies the log for that time.
 pub fn try_matches(pattern: &[u8], text: &[u8]) -> Option<bool> {
-    let mut steps = (pattern.len() + text.len() + 1).saturating_mul(STEPS_PER_BYTE);
+    let mut steps = STEPS_MIN + (pattern.len() + text.len()) * STEPS_PER_BYTE;
     let is_match = matches_within(pattern, text, &mut steps);
     (is_match || steps > 0).then_some(is_match)
 }

@@ -50,8 +50,8 @@ export function endOfPage(page: ReplyValue): string {
 /** Returns the error for a subscriber that reads too slowly. */
 export function overflow(): HoldfastError {
   const text =
-    'messages are lost, because more than 32 MiB were not read, or because a pattern of more than 256 bytes was too ' +
-    'slow to match; subscribe again and read faster';
+    'messages are lost, because more than 32 MiB were not read, or because a pattern was too ' +
+    'slow for a long channel; subscribe again and read faster';
   return new HoldfastError('OVERFLOW', text);
 }
 

@@ -2,11 +2,12 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { Keyspace } from 'holdfast';
+import { Keyspace, open } from 'holdfast';
 import { expect, test, vi } from 'vitest';
 import { localSources } from '../../dist/feeds/local-sources.js';
 import { native } from '../../dist/native/addon.js';
 import { asFailure } from '../../dist/rdb/corrupt.js';
+import { RawClient } from '../resp/raw-client.js';
 
 // Read by the addon when it creates a handle.
 vi.hoisted(() => {
@@ -69,6 +70,16 @@ test('a panic ends the feeds of its store', async () => {
   panic(keyspace);
   expect(await settled).toEqual(Array(2).fill({ status: 'rejected', reason: faulted }));
   for (const source of [messages, changes, keyspace]) source.close();
+});
+
+test('a panic disconnects the subscribers of the port', async () => {
+  const created = vi.spyOn(native, 'keyspaceCreate');
+  await using store = await open({ resp: { port: 0 } });
+  const client = await RawClient.connect(store.respAddress);
+  client.command('SUBSCRIBE', 'news');
+  await client.bytes(4);
+  expect(() => addon.attach([created.mock.results[0]?.value], 'plain', false).panic()).toThrow(faulted);
+  expect(await client.rest()).toContain('news');
 });
 
 test('a panic while a keyspace is created has a stable code', () => {

@@ -10,13 +10,13 @@ describe('a pattern that is too slow', () => {
   test('ends its own subscription, and the others receive the message', async () => {
     await using store = await open();
     const slow = await store.psubscribe(SLOW);
-    const longest = await store.psubscribe(`*${'a'.repeat(254)}b`);
+    const usual = await store.psubscribe('*[a-z0-9]:*b');
     const ordinary = await store.psubscribe('a*');
     expect(await store.publish(NAME, 'first')).toBe(1);
     await expect(slow.next()).rejects.toMatchObject({ code: 'OVERFLOW' });
     expect((await ordinary.next()).value).toMatchObject({ message: 'first' });
-    await store.publish(`${'a'.repeat(254)}b`, 'second');
-    expect((await longest.next()).value).toMatchObject({ message: 'second' });
+    await store.publish(`${NAME}:b`, 'second');
+    expect((await usual.next()).value).toMatchObject({ message: 'second' });
   });
 
   test('is refused by the commands that list names', async () => {

@@ -23,6 +23,10 @@ const SHORT_BYTES: usize = 1024;
 /// reply. For replies above this limit, the session only records that the request took effect.
 const LONG_BYTES_MAX: usize = 8 * 1024 * 1024;
 
+/// Expired sessions leave an index in the bucket of their id. A process that was away for long must assume that its
+/// new session has expired if another one of its bucket has. More buckets make this rarer, and snapshots larger.
+const BUCKETS: u64 = 1024;
+
 /// What a decoder expects if a number is missing.
 const FIELD: &str = "a session's field";
 
@@ -72,8 +76,8 @@ impl Session {
 pub struct Sessions {
     table: BTreeMap<SessionId, Session>,
     swept_ms: i64,
-    /// The last log entry with a run of a session that has expired since.
-    forgotten_index: u64,
+    /// For each bucket of ids, the last log entry with a run of a session that has expired since.
+    forgotten: BTreeMap<u64, u64>,
 }
 
 impl Sessions {
@@ -85,13 +89,20 @@ impl Sessions {
     /// it knows that none of its requests was executed. A session that is missing now can only have run later
     /// requests if it expired with a higher `used_index`.
     pub fn open(&mut self, id: SessionId, unused_index: u64, now_ms: i64) {
-        if self.forgotten_index > unused_index {
+        if self.may_have_expired(id, unused_index) {
             return;
         }
         self.table.entry(id).or_insert_with(|| Session {
             touched_ms: now_ms,
             ..Session::default()
         });
+    }
+
+    /// Whether the session can have executed a request in an entry after `index`, and have expired since.
+    fn may_have_expired(&self, id: SessionId, index: u64) -> bool {
+        self.forgotten
+            .get(&(id % BUCKETS))
+            .is_some_and(|&used| used > index)
     }
 
     /// Keeps a session alive.
@@ -107,11 +118,12 @@ impl Sessions {
             return;
         }
         self.swept_ms = now_ms;
-        for (_, session) in self
+        for (id, session) in self
             .table
             .extract_if(.., |_, session| now_ms - session.touched_ms >= IDLE_MS)
         {
-            self.forgotten_index = self.forgotten_index.max(session.used_index);
+            let used = self.forgotten.entry(id % BUCKETS).or_default();
+            *used = session.used_index.max(*used);
         }
     }
 
@@ -168,7 +180,7 @@ impl Sessions {
     /// up to `seen_index`, and a snapshot has replaced the later ones.
     pub fn remembered(&self, id: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
         let Some(session) = self.table.get(&id) else {
-            if self.forgotten_index > seen_index {
+            if self.may_have_expired(id, seen_index) {
                 outcomes.forgotten(seq);
             } else {
                 outcomes.expired(seq);
@@ -188,7 +200,11 @@ impl Sessions {
     pub fn save(&self) -> Vec<u8> {
         let mut out = Vec::new();
         out.extend(self.swept_ms.to_le_bytes());
-        out.extend(self.forgotten_index.to_le_bytes());
+        out.extend((self.forgotten.len() as u32).to_le_bytes());
+        for (bucket, index) in &self.forgotten {
+            out.extend(bucket.to_le_bytes());
+            out.extend(index.to_le_bytes());
+        }
         out.extend((self.table.len() as u32).to_le_bytes());
         for (id, session) in &self.table {
             out.extend(id.to_le_bytes());
@@ -215,9 +231,11 @@ impl Sessions {
         let mut cursor = Cursor { bytes, at: 0 };
         let mut sessions = Sessions {
             swept_ms: cursor.i64(FIELD)?,
-            forgotten_index: cursor.u64(FIELD)?,
             ..Sessions::default()
         };
+        for _ in 0..cursor.u32(FIELD)? {
+            sessions.forgotten.insert(cursor.u64(FIELD)?, cursor.u64(FIELD)?);
+        }
         for _ in 0..cursor.u32(FIELD)? {
             let id = cursor.u64(FIELD)?;
             let mut session = Session {

@@ -351,7 +351,7 @@ function abandonText(code: Abandoned['code'], mayTakeEffect: boolean): string {
   const reason = {
     NO_QUORUM: 'no majority of the peers can be reached',
     TIMEOUT: 'the call took longer than timeoutMs',
-    SESSION_EXPIRED: 'the session expired while this process was disconnected',
+    SESSION_EXPIRED: 'the session may have expired while this process was disconnected',
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
   return `${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;

@@ -340,9 +340,9 @@ export class Session {
   }
 
   /**
-   * The session does not exist, so the requests from `id` on had no effect. Either the request that opens the
-   * session was lost or too old, or the session has expired. In the last case, the outcome of requests with several
-   * copies is unknown.
+   * The session does not exist, so this copy of the requests from `id` on had no effect. If the session was never
+   * seen open, the request that opens it was lost or too old, and no copy had an effect. Otherwise the session has
+   * expired, and the outcome of requests with several copies is unknown.
    */
   #onExpired(id: number): readonly Abandoned[] {
     if (this.#open) return this.#restart((chunk) => chunk.copies <= 1 && chunk.firstId >= id);

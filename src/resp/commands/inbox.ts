@@ -5,6 +5,7 @@
  * messages leave in the order in which they arrived. Otherwise a message that announces a write could overtake the
  * invalidation of that write. The client would then react to it with the old value in its cache.
  */
+import { native } from '../../native/addon.js';
 import type { NativeSubscriber } from '../../native/addon-subscriber.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { clearImmediate, setImmediate } from '../../timers.js';
@@ -33,6 +34,16 @@ export function updateInboxLimits(server: ServerContext): void {
   setLimits(server).catch(() => {});
 }
 
+/** A panic wakes all inboxes. Their clients would otherwise wait for messages and invalidations that cannot come. */
+function isFaulted({ keyspaces }: ServerContext): boolean {
+  try {
+    for (const id of keyspaces) native.checkNotFaulted(id);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /** The messages of one native subscriber. If any is lost, the client that has opened the inbox is disconnected. */
 export class Inbox {
   readonly subscriber: NativeSubscriber;
@@ -46,7 +57,7 @@ export class Inbox {
     this.#owner = owner;
     this.#onOverflow = () => server.clientLimits.dropSlowReader(client);
     this.subscriber = wakeUpSocket.subscriber(server.keyspaces, {
-      ready: () => this.#ready(),
+      ready: () => (isFaulted(server) ? client.connection.destroy() : this.#ready()),
       failed: () => client.connection.destroy(),
     });
     this.subscriber.setLimit(limitOf(server));
