@@ -16,6 +16,7 @@ import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
 import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { memoryEngine } from './engine/memory-engine.js';
+import { EngineParts } from './engine/parts.js';
 import { HoldfastError } from './errors.js';
 import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
@@ -72,6 +73,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Follows a running Redis or Valkey server, and takes over from it. */
   readonly upstream: Upstream;
   readonly #engine: Engine;
+  readonly #parts: EngineParts;
   readonly #events: StoreEmitter;
   readonly #timeoutMs: number;
   readonly #jobs = new Jobs();
@@ -91,22 +93,26 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     super(engine.executor(false), false, new Meter(name));
     this.name = name;
     this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
-    this.local = engine.local;
-    this.leased = engine.leased;
+    this.#parts = new EngineParts(engine, name);
+    this.local = this.#parts.local;
+    this.leased = this.#parts.leased;
     this.members = new Members(
       async () => (await this.status()).peers,
       (request) =>
-        this.#unlessClosed(() => untilDone(request, (asked) => engine.changeMembers(asked), timeoutMs)),
+        this.#unlessClosed(() => untilDone(request, (asked) => this.#parts.changeMembers(asked), timeoutMs)),
       name,
     );
-    this.upstream = new Upstream(name, engine, events, () => this.#checkNotFaulted());
+    this.upstream = new Upstream(name, engine.cluster?.dir, events, () => {
+      this.#checkNotFaulted();
+      return this.#parts.data('upstream');
+    });
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
     events.on('quorum', ({ lost }) => lost && this.#resp?.endPortClients());
     this.#feeds = new Feeds(() => {
       this.#checkNotFaulted();
-      return engine.sources();
+      return this.#parts.sources();
     });
     this.#timeoutMs = timeoutMs;
     // The data may be wrong, so it must not replace older backups.
@@ -213,7 +219,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * for (const { shard, leader } of shards) console.log(`shard ${shard} is led by ${leader}`);
    */
   status(): Promise<StoreStatus> {
-    return this.#unlessClosed(() => this.#engine.status());
+    return this.#unlessClosed(() => this.#parts.status());
   }
 
   /**
@@ -224,14 +230,14 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    * const text = formatPrometheus(await store.metrics()); // the body of a reply to GET /metrics
    */
   async metrics(): Promise<StoreMetrics> {
-    const cluster = await this.#engine.metrics?.();
+    const cluster = await this.#engine.cluster?.metrics();
     return {
       name: this.name,
       kind: this.#engine.kind,
       uptimeMs: native.boottimeMs() - this.#startedAtMs,
       fault: this.#fault && { code: this.#fault.code, message: this.#fault.message },
       events: { ...this.#events.counts },
-      ...dataMetrics(this.#engine, this[METER], this.#resp?.counters),
+      ...dataMetrics(this.#engine, this, this[METER], this.#resp?.counters),
       cluster,
       backup: this.#backups?.metrics,
       certificates: this.certificates,
@@ -240,7 +246,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   /** @internal The state for probes, which must not wait for other threads. */
   get health(): { fault: HoldfastError | undefined; hasQuorum: boolean } {
-    return { fault: this.#fault, hasQuorum: this.#engine.hasQuorum ?? true };
+    return { fault: this.#fault, hasQuorum: this.#engine.cluster?.hasQuorum ?? true };
   }
 
   /**
@@ -256,7 +262,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   load(path: string, options: StoreLoadOptions = {}): Promise<StoreLoadResult> {
     checkPath(path);
     checkNames('load', options, ['onProgress', 'signal']);
-    return this.#unlessClosed(() => this.#engine.load(resolve(path), options));
+    return this.#unlessClosed(() => this.#parts.load(resolve(path), options));
   }
 
   /**
@@ -274,7 +280,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   save(path: string, options: StoreSaveOptions = {}): Promise<SaveResult> {
     checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'version', 'compress']);
-    const save = (watched: StoreSaveOptions) => saveFile(this.#engine.keyspaces, path, watched);
+    const save = (watched: StoreSaveOptions) => saveFile(this.#parts.data().keyspaces, path, watched);
     return this.#unlessClosed(() => this.#jobs.run(options, save));
   }
 
@@ -288,7 +294,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    */
   digest(): Promise<string> {
     return this.#unlessClosed(async () => {
-      const digests = await Promise.all(this.#engine.keyspaces.map((id) => digest(id)));
+      const digests = await Promise.all(this.#parts.data().keyspaces.map((id) => digest(id)));
       const [only = ''] = digests;
       return digests.length === 1 ? only : digestOf(digests);
     });
@@ -305,8 +311,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    */
   transfer(shard = 0, to?: string): Promise<boolean> {
     return this.#unlessClosed(() => {
-      if (!this.#engine.keyspaces[shard]) throw new RangeError(`there is no shard ${shard}`);
-      return this.#engine.transfer(shard, to);
+      if (!this.#parts.data().keyspaces[shard]) throw new RangeError(`there is no shard ${shard}`);
+      return this.#engine.cluster?.transfer(shard, to) ?? Promise.resolve(false);
     });
   }
 
@@ -320,7 +326,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
    */
   safeToStop(): Promise<boolean> {
     return this.#unlessClosed(async () => {
-      return (await this.#engine.changeMembers({ action: 'stop', name: this.name })).done;
+      return (await this.#parts.changeMembers({ action: 'stop', name: this.name })).done;
     });
   }
 
@@ -342,7 +348,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       throw new TypeError('without must be an array of names');
     return this.#unlessClosed(async () => {
       const request = { action: 'upgrade', without } as const;
-      const reply = await untilDone(request, () => this.#engine.changeMembers(request), this.#timeoutMs);
+      const reply = await untilDone(request, () => this.#parts.changeMembers(request), this.#timeoutMs);
       return Number(reply.version);
     });
   }
@@ -373,7 +379,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Throws the error of a faulted store. Without a log, only the keyspace knows that a command has panicked. */
   #checkNotFaulted(): void {
     if (this.#fault !== undefined) throw this.#fault;
-    if (this.#engine.kind === 'memory') for (const id of this.#engine.keyspaces) native.checkNotFaulted(id);
+    if (this.#engine.kind === 'memory')
+      for (const id of this.#parts.data().keyspaces) native.checkNotFaulted(id);
   }
 
   /** Runs `ask`, or rejects with `CLOSED` or the error of a faulted store. Only misuse is thrown at once. */
@@ -404,7 +411,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** @internal Opens a connection for a Redis client of this thread. */
   connectClient(): Promise<Duplex> {
     return this.#unlessClosed(
-      async () => this.#engine.dial?.() ?? this.#withEndpoint((endpoint) => endpoint.connect()),
+      async () => this.#engine.remote?.dial() ?? this.#withEndpoint((endpoint) => endpoint.connect()),
     );
   }
 
@@ -417,9 +424,9 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   async #withEndpoint<T>(use: (endpoint: Endpoint) => T): Promise<T> {
     const { Endpoint } = await import('./resp/server/endpoint.js');
     if (this.isClosed) throw closed();
-    this.#resp ??= new Endpoint(this.#engine, this.#services(), {
+    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.#services(), {
       startedAtMs: this.#startedAtMs,
-      keyspaces: this.#engine.keyspaces,
+      keyspaces: this.#parts.data().keyspaces,
       settings: this.#settings,
       acl: this.#acl,
       discovery: this.#discovery,
@@ -440,17 +447,17 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       },
       staleness: async () => this.local.staleness(),
       compactLogs: async () => {
-        this.#engine.compactLogs?.();
-        return this.#engine.compactLogs !== undefined;
+        this.#engine.cluster?.compactLogs();
+        return this.#engine.cluster !== undefined;
       },
       ...this.upstream.services(),
-      transferTo: (name) => this.#engine.changeMembers({ action: 'transfer', name }),
+      transferTo: (name) => this.#parts.changeMembers({ action: 'transfer', name }),
       requestShutdown: async (client) => {
         queueMicrotask(() => this.#events.emit('shutdown', { client }));
         return this.#events.listenerCount('shutdown') > 0;
       },
       reportDropped: async (detail) => queueMicrotask(() => this.#events.emit('clientDropped', detail)),
-      status: () => this.#engine.status(),
+      status: () => this.#parts.status(),
     };
   }
 

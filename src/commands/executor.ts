@@ -83,8 +83,9 @@ export interface RequestRunner {
 export interface Executor extends RequestRunner {
   /**
    * Native functions for reads from memory. They return `undefined` if the read has to go through `execute`.
+   * Missing if the data is in another process.
    */
-  readonly reads: NativeHandle<Bulk>;
+  readonly reads?: NativeHandle<Bulk> | undefined;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockingExecutor;
 }

@@ -1,4 +1,4 @@
-/** The interface of the two kinds of stores: with a log, or only in the memory of this process. */
+/** What `Store` needs from the four kinds of stores: in memory, with a log, a light client, and on Redis. */
 
 import type { Duplex } from 'node:stream';
 import type { MessagePort } from 'node:worker_threads';
@@ -10,7 +10,8 @@ import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus, RespPort } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
-import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
+import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { Role } from '../raft/types.js';
 import type { ClusterMetrics, SnapshotCounts, VersionStatus } from './cluster-status.js';
@@ -89,12 +90,7 @@ export class StoreReads extends MeteredReads<string> {
   readonly #staleness: () => number;
 
   /** @internal */
-  constructor(
-    strings: NativeHandle<string>,
-    buffers: NativeHandle<Buffer>,
-    why: Why,
-    staleness: () => number,
-  ) {
+  constructor(strings: ReadHandle<string>, buffers: ReadHandle<Buffer>, why: Why, staleness: () => number) {
     super({ handle: strings, bytes: false, refusal: why });
     this.bytes = new MeteredReads({ handle: buffers, bytes: true, refusal: why }, this[METER]);
     this.#staleness = staleness;
@@ -124,45 +120,73 @@ export interface Attachment {
   readonly status: StoreStatus;
 }
 
-/** A store with a log, or one that only exists in the memory of this process. */
+/**
+ * One kind of store. A part that it does not have is missing, and `EngineParts` refuses the calls that need this part.
+ *
+ * - `memory` has `data`.
+ * - `member` and `replica` have `data` and `cluster`.
+ * - `witness` has `cluster`, and cannot `load`.
+ * - `light-client` has `remote`. Its peer serves `status` and `load`.
+ * - `redis` has `remote`, and neither `status` nor `load`.
+ */
 export interface Engine {
   readonly kind: PeerRole | 'memory' | 'light-client' | 'redis';
-  /** With a log: whether this peer is connected to a working majority. */
-  readonly hasQuorum?: boolean;
-  /** With a log: returns its metrics. Never rejects. */
-  metrics?(): Promise<ClusterMetrics>;
-  /** If the data is in another process: the number of open connections for calls. */
-  readonly connections?: number;
+  /** Returns what runs the commands of the methods with promises. `bytes` selects Buffers instead of strings. */
   executor(bytes: boolean): Executor;
-  encodedExecutor(): EncodedExecutor;
-  /** If the data is in another process: opens a socket to it for a Redis client. */
-  dial?(): Duplex | Promise<Duplex>;
-  /** With a log and the option `resp`: a port to each shard worker, for the worker of the Redis clients. */
-  readonly shardPorts?: readonly MessagePort[];
-  /** With a log: reports the port for Redis clients to the other peers. `undefined` withdraws it. */
-  announceResp?(resp: RespPort | undefined): void;
-  /** Returns the sources of messages and changed keys. */
-  sources(): Sources;
-  readonly local: StoreReads;
-  readonly leased: StoreReads;
-  /** Ids of the keyspaces, in the order of the shards. */
-  readonly keyspaces: readonly number[];
   /** Resolves when the store is ready. */
   start(): Promise<void>;
-  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult>;
-  /** The data directory, if there is one. */
-  readonly dir?: string | undefined;
-  /** With a copy of the data: runs a write on one shard, whatever its keys. */
-  writeShard?(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
-  status(): Promise<StoreStatus>;
-  /** With a log: starts a snapshot of each shard, which shortens the log. */
-  compactLogs?(): void;
-  transfer(shard: number, to: string | undefined): Promise<boolean>;
-  /** Requests a change of the members. Returns whether it is complete. */
-  changeMembers(request: MemberRequest): Promise<MemberReply>;
   /**
    * Rejects the calls of this process. Then waits for `others`, such as Redis clients and saves, and releases
    * all resources. Never rejects.
    */
   close(others: Promise<unknown>): Promise<void>;
+
+  readonly data?: LocalData | undefined;
+  readonly cluster?: Cluster | undefined;
+  readonly remote?: RemoteData | undefined;
+  status?(): Promise<StoreStatus>;
+  /** Writes the keys of an RDB file to the store. */
+  readonly load?: ((path: string, options: StoreLoadOptions) => Promise<StoreLoadResult>) | undefined;
+}
+
+/** A copy of the data in the memory of this process. */
+export interface LocalData {
+  /** Ids of the keyspaces, in the order of the shards. */
+  readonly keyspaces: readonly number[];
+  readonly local: StoreReads;
+  readonly leased: StoreReads;
+  /** Returns what runs the commands of the Redis clients on the application's thread. */
+  encodedExecutor(): EncodedExecutor;
+  /** Runs a write on one shard, whatever its keys. */
+  writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
+}
+
+/** The part that this process has in a log. A store with only `dir` is a cluster of one peer. */
+export interface Cluster {
+  /** The data directory, or `undefined` if the log is only in memory. */
+  readonly dir: string | undefined;
+  /** Whether this peer is connected to a working majority. */
+  readonly hasQuorum: boolean;
+  /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */
+  readonly shardPorts: readonly MessagePort[];
+  /** Never rejects. */
+  metrics(): Promise<ClusterMetrics>;
+  /** Reports the port for Redis clients to the other peers. `undefined` withdraws it. */
+  announceResp(resp: RespPort | undefined): void;
+  /** Starts a snapshot of each shard, which shortens the log. */
+  compactLogs(): void;
+  /** Resolves to whether the transfer of the leadership has begun. See `Store.transfer`. */
+  transfer(shard: number, to: string | undefined): Promise<boolean>;
+  /** Requests a change of the members. Returns whether it is complete. */
+  changeMembers(request: MemberRequest): Promise<MemberReply>;
+}
+
+/** The connections to the process that has the data: a peer or a Redis server. */
+export interface RemoteData {
+  /** The number of open connections for calls. */
+  readonly connections: number;
+  /** Opens a further socket to that process, for a Redis client of the application. */
+  dial(): Promise<Duplex>;
+  /** Returns the source of messages and, if that process keeps a history of changed keys, the source of those. */
+  sources(): Pick<Sources, 'messages'> & Partial<Sources>;
 }

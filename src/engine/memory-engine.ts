@@ -4,13 +4,11 @@ import { BlockedClients } from '../commands/blocking/blocked-clients.js';
 import { addressedArgv, type EncodedExecutor, type Executor, type Request } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
-import { localSources } from '../feeds/local-sources.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
 import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
 import { loadKeys } from './load.js';
-import type { MemberReply, MemberRequest } from './member-requests.js';
 
 /** No other release reads this data. */
 const VERSION = native.clusterVersions.newest;
@@ -28,15 +26,16 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
   return {
     kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
-    encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
-    local: reads(),
-    leased: reads(),
-    keyspaces: [id],
-    sources: () => localSources([id]),
+    data: {
+      keyspaces: [id],
+      local: reads(),
+      leased: reads(),
+      encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
+      writeShard: async (_, argv) => answered(strings.call(argv)),
+    },
     start: async () => {},
     load: (path, options) =>
       loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options),
-    writeShard: async (_, argv) => answered(strings.call(argv)),
     status: async () => {
       native.statistics(id);
       return {
@@ -46,8 +45,6 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
         version: { current: VERSION, available: VERSION, blockedBy: [] },
       };
     },
-    transfer: async () => false,
-    changeMembers,
     close: async (others) => {
       blockedClients.refuse(closed());
       strings.release();
@@ -109,12 +106,6 @@ class MemoryExecutor implements Executor {
     this.blockedClients.follow(requests);
     return replies;
   }
-}
-
-async function changeMembers({ action }: MemberRequest): Promise<MemberReply> {
-  if (action === 'upgrade') return { done: true, version: VERSION };
-  if (action === 'stop') return { done: true };
-  throw new HoldfastError('ERR', 'a store without peers and dir has no members');
 }
 
 /** Returns the status of the only shard, which has no log. */

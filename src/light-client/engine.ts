@@ -3,16 +3,14 @@
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { checkArgumentBytes } from '../cluster/app/executor.js';
-import type { EncodedExecutor, Executor, Request } from '../commands/executor.js';
-import type { Bulk } from '../commands/variants.js';
-import { type Engine, StoreReads, type StoreStatus } from '../engine/engine.js';
+import type { Executor, Request } from '../commands/executor.js';
+import type { Engine, RemoteData, StoreStatus } from '../engine/engine.js';
 import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../engine/load.js';
-import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
 import type { Sources } from '../feeds/sources.js';
 import { limits } from '../limits.js';
-import type { Argument, NativeHandle, ReplyValue } from '../native/addon.js';
+import type { Argument, ReplyValue } from '../native/addon.js';
 import { isSocketPath } from '../net/address.js';
 import { encodeCommand, encodeTransaction } from '../resp-codec/request-encoder.js';
 import { clearTimeout, queueMicrotask, setTimeout } from '../timers.js';
@@ -23,11 +21,6 @@ import { lightSources } from './sources.js';
 import { Waits } from './waits.js';
 
 export { checkConnectOptions } from './options.js';
-
-/** A handle without a keyspace: its functions return `undefined`, because this process cannot read any key. */
-export function noHandle<B extends Bulk>(): NativeHandle<B> {
-  return new Proxy({} as NativeHandle<B>, { get: () => () => undefined });
-}
 
 /** Waits for `opening`, until `openTimeoutMs` has passed or the signal is aborted. */
 export async function openWithin(
@@ -51,21 +44,10 @@ export async function openWithin(
   }
 }
 
-function notPeer(): HoldfastError {
-  const text =
-    'a store opened with `connect` has no copy of the data; use its methods with promises, or call this on a peer';
-  return new HoldfastError('NOT_PEER', text);
-}
-
-export class LightEngine implements Engine {
+/** A light client. Its peer runs all commands, and reports the status. */
+export class LightEngine implements Engine, RemoteData {
   readonly kind = 'light-client';
-  readonly local = new StoreReads(
-    noHandle<string>(),
-    noHandle<Buffer>(),
-    notPeer,
-    () => Number.POSITIVE_INFINITY,
-  );
-  readonly leased = this.local;
+  readonly remote: RemoteData = this;
   readonly #options: ConnectOptions;
   readonly #client: LightClient;
   readonly #waits: Waits;
@@ -86,14 +68,6 @@ export class LightEngine implements Engine {
 
   get connections(): number {
     return this.#client.connections;
-  }
-
-  get keyspaces(): readonly number[] {
-    throw notPeer();
-  }
-
-  encodedExecutor(): EncodedExecutor {
-    throw notPeer();
   }
 
   async dial(): Promise<Socket> {
@@ -131,16 +105,6 @@ export class LightEngine implements Engine {
     return JSON.parse(String(status));
   }
 
-  async transfer(): Promise<boolean> {
-    throw notPeer();
-  }
-
-  /** No shard depends on this process, so it can always stop. */
-  async changeMembers({ action }: MemberRequest): Promise<MemberReply> {
-    if (action === 'stop') return { done: true };
-    throw notPeer();
-  }
-
   async close(others: Promise<unknown>): Promise<void> {
     const closed = new HoldfastError('CLOSED', 'the store is closed');
     this.#waits.refuse(closed);
@@ -150,7 +114,6 @@ export class LightEngine implements Engine {
 }
 
 class LightExecutor implements Executor {
-  readonly reads = noHandle();
   readonly blockedClients: Waits;
   readonly #client: LightClient;
   readonly #bytes: boolean;

@@ -2,7 +2,7 @@
 
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
 import type { ClusterMetrics } from '../engine/cluster-status.js';
-import type { Engine } from '../engine/engine.js';
+import type { Engine, LocalData } from '../engine/engine.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
@@ -102,16 +102,17 @@ type DataMetrics = CallMetrics & Pick<StoreMetrics, 'keyspace' | 'clients'>;
 /** Returns the metrics of calls, keys and clients. `meter` belongs to the methods with promises. */
 export function dataMetrics(
   engine: Engine,
+  { local, leased }: Pick<LocalData, 'local' | 'leased'>,
   meter: Meter,
   counters: SharedCounters | undefined,
 ): DataMetrics & Pick<StoreMetrics, 'pendingCalls' | 'serverConnections' | 'residentBytes'> {
-  const data = nativeMetrics(engine, counters);
-  const parts = [methodMetrics('store', meter), methodMetrics('local', engine.local[METER]), data];
-  if (engine.leased !== engine.local) parts.push(methodMetrics('leased', engine.leased[METER]));
+  const data = nativeMetrics(engine.data, counters);
+  const parts = [methodMetrics('store', meter), methodMetrics('local', local[METER]), data];
+  if (leased !== local) parts.push(methodMetrics('leased', leased[METER]));
   return {
     ...data,
     pendingCalls: meter.pending,
-    serverConnections: engine.connections,
+    serverConnections: engine.remote?.connections,
     residentBytes: residentBytes(),
     commands: parts.flatMap(({ commands }) => commands),
     errors: parts.flatMap(({ errors }) => errors),
@@ -127,12 +128,13 @@ function methodMetrics(source: CallSource, { commands, errors }: Meter): CallMet
   };
 }
 
-function nativeMetrics(engine: Engine, counters: SharedCounters | undefined): DataMetrics {
+function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | undefined): DataMetrics {
+  if (data === undefined) return { commands: [], errors: [] };
   try {
-    const { keyspaces } = engine;
+    const { keyspaces } = data;
     return { keyspace: keyspaceMetrics(keyspaces), ...respMetrics(keyspaces[0] ?? 0, counters) };
   } catch {
-    // The store has no keyspaces, or they are closed or faulted.
+    // The keyspaces are closed or faulted.
     return { commands: [], errors: [] };
   }
 }

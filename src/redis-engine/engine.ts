@@ -2,11 +2,10 @@
 import type { Duplex } from 'node:stream';
 import { backOff } from '../backoff.js';
 import type { Executor } from '../commands/executor.js';
-import { type Engine, StoreReads } from '../engine/engine.js';
-import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import type { Engine, RemoteData } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 import type { Sources } from '../feeds/sources.js';
-import { noHandle, openWithin } from '../light-client/engine.js';
+import { openWithin } from '../light-client/engine.js';
 import type { ConnectOptions } from '../light-client/options.js';
 import { parseRedisAddress, redisLabel } from '../redis-client/redis-address.js';
 import { RedisExecutor } from './executor.js';
@@ -14,33 +13,10 @@ import { isRepeatable, isTimeout, RedisServers } from './servers.js';
 import { RedisSubscription } from './subscription.js';
 import { RedisWaits } from './waits.js';
 
-function notSupported(lack: string): HoldfastError {
-  return new HoldfastError('NOT_SUPPORTED', `a store opened with \`redis\` ${lack}`);
-}
-
-/** Returns a function that throws `NOT_SUPPORTED`. */
-const refusing = (lack: string) => (): never => {
-  throw notSupported(lack);
-};
-
-const noPeers = refusing('has no peers or members; manage the servers with the tools of Redis');
-const noCopy = refusing(
-  'has no copy of the data and no shards; `holdfast rdb backup` saves the data of Redis',
-);
-
-export class RedisEngine implements Engine {
+/** A store on Redis. The servers run all commands. */
+export class RedisEngine implements Engine, RemoteData {
   readonly kind = 'redis';
-  readonly local = new StoreReads(
-    noHandle<string>(),
-    noHandle<Buffer>(),
-    () => notSupported('has no synchronous reads; use its methods with promises'),
-    () => Number.POSITIVE_INFINITY,
-  );
-  readonly leased = this.local;
-  readonly encodedExecutor = noCopy;
-  readonly status = noPeers;
-  readonly transfer = noPeers;
-  readonly load = refusing('cannot load files; use restoreRdb()');
+  readonly remote: RemoteData = this;
   readonly #options: ConnectOptions;
   readonly #servers: RedisServers;
   readonly #waits: RedisWaits;
@@ -64,25 +40,20 @@ export class RedisEngine implements Engine {
     return this.#servers.connections;
   }
 
-  get keyspaces(): readonly number[] {
-    return noCopy();
-  }
-
   executor(bytes: boolean): Executor {
     return new RedisExecutor(this.#servers, this.#waits, bytes);
   }
 
-  sources(): Sources {
-    return {
-      messages: (subscribing) => new RedisSubscription(this.#servers, subscribing),
-      changes: refusing('has no history of changes; subscribe to keyspace notifications'),
-    };
+  sources(): Pick<Sources, 'messages'> {
+    return { messages: (subscribing) => new RedisSubscription(this.#servers, subscribing) };
   }
 
   /** Returns a socket that is authenticated and has selected the database. */
   dial(): Promise<Duplex> {
-    if (this.#servers.isCluster)
-      throw notSupported('has no single connection to a cluster; use Cluster of ioredis');
+    if (this.#servers.isCluster) {
+      const lack = 'has no single connection to a cluster; use Cluster of ioredis';
+      throw new HoldfastError('NOT_SUPPORTED', `a store opened with \`redis\` ${lack}`);
+    }
     return this.#servers.run(0, async ({ server }) => {
       const link = await server.borrow();
       link.client.once('end', () => server.giveBack(link));
@@ -94,11 +65,6 @@ export class RedisEngine implements Engine {
     const late = (ms: number) =>
       new HoldfastError('IO', `Redis was not reached within ${ms} ms: ${this.#reason}`);
     return openWithin(this.#options, this.#discover(), late);
-  }
-
-  /** No data depends on this process, so it can always stop. */
-  async changeMembers({ action }: MemberRequest): Promise<MemberReply> {
-    return action === 'stop' ? { done: true } : noPeers();
   }
 
   async close(others: Promise<unknown>): Promise<void> {

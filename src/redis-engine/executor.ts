@@ -3,7 +3,6 @@ import { randomInt } from 'node:crypto';
 import type { Executor, Request, Watch } from '../commands/executor.js';
 import * as shape from '../commands/shapes.js';
 import { HoldfastError } from '../errors.js';
-import { noHandle } from '../light-client/engine.js';
 import type { ReplyValue } from '../native/addon.js';
 import { atomic, keysOf, single } from './exchange.js';
 import type { RedisServers } from './servers.js';
@@ -36,7 +35,6 @@ const MERGES: Readonly<Record<string, Merge>> = {
 };
 
 export class RedisExecutor implements Executor {
-  readonly reads = noHandle();
   readonly blockedClients: RedisWaits;
   readonly #servers: RedisServers;
   readonly #bytes: boolean;

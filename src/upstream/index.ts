@@ -3,7 +3,6 @@
 import type { EventEmitter } from 'node:events';
 import { tmpdir } from 'node:os';
 import { checkNames, checkSignal } from '../commands/options.js';
-import type { Engine } from '../engine/engine.js';
 import { storedStatus, type UpstreamStatus } from '../engine/upstream-status.js';
 import { HoldfastError } from '../errors.js';
 import type { StoreEvents } from '../events.js';
@@ -63,18 +62,24 @@ interface Following {
 /** Moves the data of a running Redis or Valkey server to a store. See `Store.upstream`. */
 export class Upstream {
   readonly #peer: string;
-  readonly #engine: Engine;
+  readonly #dir: string | undefined;
   readonly #events: EventEmitter<StoreEvents>;
-  readonly #checkNotFaulted: () => void;
+  /** Throws if the store is faulted, or has no copy of the data. */
+  readonly #data: () => ShardAccess;
   #following: Following | undefined;
   #closed: HoldfastError | undefined;
 
   /** @internal */
-  constructor(peer: string, engine: Engine, events: EventEmitter<StoreEvents>, checkNotFaulted: () => void) {
+  constructor(
+    peer: string,
+    dir: string | undefined,
+    events: EventEmitter<StoreEvents>,
+    data: () => ShardAccess,
+  ) {
     this.#peer = peer;
-    this.#engine = engine;
+    this.#dir = dir;
     this.#events = events;
-    this.#checkNotFaulted = checkNotFaulted;
+    this.#data = data;
   }
 
   /**
@@ -165,7 +170,7 @@ export class Upstream {
 
   #start(url: string, options: FollowOptions, resolve: () => void, reject: (error: unknown) => void): void {
     const access = this.#access();
-    const { replace = false, tmpDir = this.#engine.dir ?? tmpdir() } = options;
+    const { replace = false, tmpDir = this.#dir ?? tmpdir() } = options;
     const ending = new AbortController();
     const signal = AbortSignal.any([ending.signal, options.signal ?? ending.signal]);
     const onProgress = (): void => {
@@ -238,11 +243,7 @@ export class Upstream {
 
   #access(): ShardAccess {
     if (this.#closed !== undefined) throw this.#closed;
-    this.#checkNotFaulted();
-    const writeShard = this.#engine.writeShard?.bind(this.#engine);
-    if (writeShard === undefined)
-      throw new HoldfastError('NOT_PEER', 'only a store with a copy of the data can follow a server');
-    return { keyspaces: this.#engine.keyspaces, writeShard };
+    return this.#data();
   }
 }
 

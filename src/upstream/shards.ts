@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { addAbortListener } from 'node:events';
-import type { Engine } from '../engine/engine.js';
+import type { LocalData } from '../engine/engine.js';
 import {
   decodePosition,
   earliestOf,
@@ -24,7 +24,7 @@ const RETRY_MS = 100;
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY', 'SESSION_EXPIRED']);
 
 /** The parts of a store that following needs. */
-export type ShardAccess = Required<Pick<Engine, 'keyspaces' | 'writeShard'>>;
+export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard'>;
 
 /** An encoded request, and the shard that runs it. */
 export interface RoutedRequest {

@@ -3,23 +3,23 @@
 import type { EventEmitter } from 'node:events';
 import type { MessagePort } from 'node:worker_threads';
 import { BlockedClients } from '../../commands/blocking/blocked-clients.js';
-import type { EncodedExecutor, Executor } from '../../commands/executor.js';
+import type { Executor } from '../../commands/executor.js';
 import type { Bulk } from '../../commands/variants.js';
 import type { ClusterMetrics } from '../../engine/cluster-status.js';
-import { type Engine, StoreReads, type StoreStatus, type Why } from '../../engine/engine.js';
-import { loadKeys, type StoreLoadOptions, type StoreLoadResult } from '../../engine/load.js';
+import {
+  type Cluster,
+  type Engine,
+  type LocalData,
+  StoreReads,
+  type StoreStatus,
+  type Why,
+} from '../../engine/engine.js';
+import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import { refusalOf } from '../../engine/refusals.js';
 import { HoldfastError } from '../../errors.js';
 import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
-import { localSources } from '../../feeds/local-sources.js';
-import type { Sources } from '../../feeds/sources.js';
-import {
-  type Argument,
-  type HandleMode,
-  type NativeHandle,
-  native,
-  type ReplyValue,
-} from '../../native/addon.js';
+import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
@@ -38,11 +38,12 @@ const WAITING_EVERY_MS = 5_000;
 const ORPHANED_MS = 2_000;
 
 /** A store with a log. This process is a peer of the cluster. */
-export class PeerEngine implements Engine {
+export class PeerEngine implements Engine, Cluster {
   readonly kind: Engine['kind'];
   readonly dir: string | undefined;
-  readonly local: StoreReads;
-  readonly leased: StoreReads;
+  readonly cluster: Cluster = this;
+  readonly data: LocalData | undefined;
+  readonly load: Engine['load'];
   readonly #options: CheckedOptions;
   readonly #events: EventEmitter<StoreEvents>;
   readonly #peer: Peer;
@@ -84,45 +85,44 @@ export class PeerEngine implements Engine {
       },
     });
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
-    const refusal = options.role === 'witness' ? () => noData(options.self.name) : undefined;
-    if (refusal !== undefined) for (const client of this.#peer.clients) client.close(refusal());
     for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
-    this.local = this.#reads('local', refusal ?? (() => this.#peer.notReady()), () =>
-      refusal === undefined ? this.#peer.staleness() : Number.POSITIVE_INFINITY,
-    );
-    this.leased = this.#reads('leased', refusal ?? ((key) => this.#peer.notLeased(key)), () => 0);
+    if (options.role === 'witness') {
+      // `Store` creates the methods of commands for every kind of store, and their requests arrive at these clients.
+      for (const client of this.#peer.clients) client.close(refusalOf('witness', options.self.name, 'data'));
+    } else {
+      const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
+      this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
+      this.data = this.#localData();
+    }
   }
 
-  get keyspaces(): readonly number[] {
-    if (this.#options.role === 'witness') throw noData(this.#options.self.name);
-    return this.#peer.replicas;
+  #localData(): LocalData {
+    const peer = this.#peer;
+    return {
+      keyspaces: peer.replicas,
+      local: this.#reads(
+        'local',
+        () => peer.notReady(),
+        () => peer.staleness(),
+      ),
+      leased: this.#reads(
+        'leased',
+        (key) => peer.notLeased(key),
+        () => 0,
+      ),
+      encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
+      writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
+    };
   }
 
   get shardPorts(): readonly MessagePort[] {
     return this.#peer.shardPorts;
   }
 
-  sources(): Sources {
-    return localSources(this.keyspaces);
-  }
-
-  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
-    const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
-    return loadKeys(path, this.#peer.clients.length, send, options);
-  }
-
-  writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue> {
-    return this.#peer.client(shard).request(argv, decodeText);
-  }
-
   executor(bytes: boolean): Executor {
     const executor = new ReplicatedExecutor(this.#executorDeps('application', bytes), bytes);
     this.#executors.push(executor);
     return executor;
-  }
-
-  encodedExecutor(): EncodedExecutor {
-    return new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false));
   }
 
   /** `leased`: how long its handle is needed. */
@@ -183,7 +183,7 @@ export class PeerEngine implements Engine {
 
   async metrics(): Promise<ClusterMetrics> {
     const metrics = await this.#metrics.read();
-    const ageMs = this.local.staleness();
+    const ageMs = this.data?.local.staleness();
     return { hasQuorum: this.hasQuorum, stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined, ...metrics };
   }
 
@@ -342,9 +342,6 @@ export class PeerEngine implements Engine {
     }
   }
 }
-
-const noData = (name: string): HoldfastError =>
-  new HoldfastError('NOT_PEER', `${name} is a witness and has no copy of the data; use another peer`);
 
 function withoutTag<T extends { event: string }>({ event: _, ...rest }: T): Omit<T, 'event'> {
   return rest;

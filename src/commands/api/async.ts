@@ -35,7 +35,7 @@ export interface AsyncCommands<B extends Bulk>
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class AsyncCommands<B extends Bulk> {
   /** @internal */
-  readonly [HANDLE]: NativeHandle<Bulk>;
+  readonly [HANDLE]: NativeHandle<Bulk> | undefined;
   /** @internal */
   readonly [METER]: Meter;
   readonly #executor: Executor;

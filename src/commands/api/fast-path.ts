@@ -10,6 +10,7 @@ import { isUint8Array } from 'node:util/types';
 import { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes, NativeHandle } from '../../native/addon.js';
 import { listed, recorded, scored } from '../../native/elements.js';
+import type { ReadHandle } from '../../native/read-handle.js';
 import * as check from '../arguments.js';
 import { failureOf } from '../call-error.js';
 import { encodeRequest, RUN } from '../client-api.js';
@@ -37,16 +38,16 @@ export const HANDLE = Symbol('handle');
 export const REFUSE = Symbol('refuse');
 
 /** What fast paths need from the synchronous client API. */
-export interface FastPathApi {
-  readonly [HANDLE]: NativeHandle<Bulk>;
+export interface FastPathApi<Handle = NativeHandle<Bulk>> {
+  readonly [HANDLE]: Handle;
   [REFUSE](key: Argument | undefined): never;
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): R;
 }
 
 /** Fast paths for some methods of `S`. */
-type FastPaths<S> = {
+type FastPaths<S, Handle = NativeHandle<Bulk>> = {
   readonly [Name in keyof S]?: S[Name] extends (...args: infer A) => infer R
-    ? (this: FastPathApi, ...args: A) => R
+    ? (this: FastPathApi<Handle>, ...args: A) => R
     : never;
 };
 
@@ -81,7 +82,7 @@ function isPlain(options: ZrangeOptions): boolean {
  * Returns members by rank. Returns `undefined` for other ranges, or if this process may not read the key now.
  */
 function ranked(
-  handle: NativeHandle<Bulk>,
+  handle: ReadHandle<Bulk>,
   key: Bytes,
   start: ScoreBound,
   stop: ScoreBound,
@@ -100,7 +101,7 @@ function ranked(
 }
 
 /** Returns all fields of a hash, or `undefined` if this process may not read the key now. */
-function fieldsOf(handle: NativeHandle<Bulk>, key: Bytes): Fields<Bulk> | undefined {
+function fieldsOf(handle: ReadHandle<Bulk>, key: Bytes): Fields<Bulk> | undefined {
   const fields = handle.hgetall(key);
   return typeof fields === 'string' || Array.isArray(fields) ? recorded(fields) : fields;
 }
@@ -166,7 +167,7 @@ export const fastReads = {
     const answer = ranked(this[HANDLE], key, start, stop, options);
     return answer ?? this[RUN](sortedSetReads.zrange, [key, start, stop, options]);
   },
-} satisfies FastPaths<ReadCommands<Sync<Bulk>>>;
+} satisfies FastPaths<ReadCommands<Sync<Bulk>>, ReadHandle<Bulk>>;
 
 /** Fast paths for writes. */
 export const fastWrites = {
@@ -256,8 +257,8 @@ function addScored(api: FastPathApi, key: Bytes, score: number, member: Bytes): 
 /** What fast paths need from the client API with promises. */
 export interface AsyncFastPathApi {
   readonly [METER]: Meter;
-  /** Its functions return `undefined` if a read cannot run on the memory of this process now. */
-  readonly [HANDLE]: NativeHandle<Bulk>;
+  /** Its functions return `undefined` if a read cannot run on the memory of this process now. Missing without such a memory. */
+  readonly [HANDLE]: ReadHandle<Bulk> | undefined;
   [RUN]<A extends readonly unknown[], R>(definition: Definition<A, R>, args: A): Promise<R>;
 }
 
@@ -265,14 +266,15 @@ export interface AsyncFastPathApi {
 function readAtOnce<A extends readonly unknown[], R>(
   command: string,
   definition: Definition<A, R>,
-  read: (handle: NativeHandle<Bulk>, ...args: A) => R | undefined,
+  read: (handle: ReadHandle<Bulk>, ...args: A) => R | undefined,
 ): (this: AsyncFastPathApi, ...args: A) => Promise<R> {
   return function (...args) {
-    if (isTraced()) return this[RUN](definition, args);
+    const handle = this[HANDLE];
+    if (handle === undefined || isTraced()) return this[RUN](definition, args);
     const counts = this[METER].of(command);
     const startedAtMs = counts.start();
     try {
-      const answer = read(this[HANDLE], ...args);
+      const answer = read(handle, ...args);
       if (answer === undefined) return this[RUN](definition, args);
       counts.end(startedAtMs);
       return Promise.resolve(answer);

@@ -1,6 +1,8 @@
 /** The synchronous client API: methods call a native keyspace handle. */
+
 import type { HoldfastError } from '../../errors.js';
 import type { Argument, Bytes, NativeHandle, ReplyValue } from '../../native/addon.js';
+import type { ReadHandle } from '../../native/read-handle.js';
 import { bytes } from '../arguments.js';
 import { type BlockedClients, valueRunner } from '../blocking/blocked-clients.js';
 import { argvOf, encodeRequest, install, RUN, requestOf } from '../client-api.js';
@@ -33,7 +35,7 @@ const ARGUMENTS_MAX = 16;
 /** The keyspace of a synchronous client API. */
 export interface Backend<B extends Bulk> {
   /** The native functions. */
-  readonly handle: NativeHandle<B>;
+  readonly handle: ReadHandle<B>;
   /** Whether the handle returns Buffers. */
   readonly bytes: boolean;
   /**
@@ -50,7 +52,7 @@ export interface ReadOnlyCommands<B extends Bulk> extends ReadCommands<Sync<B>>,
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class ReadOnlyCommands<B extends Bulk> {
   /** @internal */
-  readonly [HANDLE]: NativeHandle<B>;
+  readonly [HANDLE]: ReadHandle<B>;
   readonly #backend: Backend<B>;
 
   /** @internal */
@@ -144,10 +146,11 @@ export class ReadOnlyCommands<B extends Bulk> {
   }
 }
 
-install(ReadOnlyCommands.prototype satisfies FastPathApi, reads, fastReads);
+install(ReadOnlyCommands.prototype satisfies FastPathApi<ReadHandle<Bulk>>, reads, fastReads);
 
 /** A keyspace that also accepts writes and blocking commands. */
 export interface WritableBackend<B extends Bulk> extends Backend<B> {
+  readonly handle: NativeHandle<B>;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
 }
@@ -158,6 +161,8 @@ export interface SyncCommands<B extends Bulk> extends WriteCommands<Sync<B>>, Bl
 /** All commands, run synchronously on the memory of this process. Blocking commands return promises. */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: every method of the interface is installed
 export class SyncCommands<B extends Bulk> extends ReadOnlyCommands<B> {
+  /** @internal The handle of a {@link WritableBackend} also has the functions that write. */
+  declare readonly [HANDLE]: NativeHandle<B>;
   readonly #bytes: boolean;
   readonly #blockedClients: BlockedClients;
   readonly #runner: RequestRunner = {

@@ -29,8 +29,8 @@ import { type Push, pushOf } from './pushes.js';
 
 /** Runs the attempts of blocked clients, and interprets their replies. `T` is the type of a reply. */
 export interface AttemptRunner<T> {
-  /** Any handle of the keyspaces. */
-  readonly handle: NativeHandle;
+  /** Any handle of the keyspaces. `undefined` if the data is in another process, which then does the waiting. */
+  readonly handle: NativeHandle | undefined;
   /** Identifies the format of the replies. Clients can exchange attempts only if their formats are equal. */
   readonly format: string;
   /** The database in which {@link run} runs requests. Default: 0. */
@@ -48,7 +48,7 @@ export interface AttemptRunner<T> {
 
 /** Returns a runner for replies that are JavaScript values. */
 export function valueRunner(
-  handle: NativeHandle,
+  handle: NativeHandle | undefined,
   bytes: boolean,
   run: (request: Request) => ReplyValue | Promise<ReplyValue>,
 ): AttemptRunner<ReplyValue> {
@@ -142,6 +142,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   start(timeoutMs: number | undefined): void {
     const { kind, keys, signature } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
+    if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     if (timeoutMs !== undefined) {

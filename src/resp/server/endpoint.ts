@@ -4,7 +4,7 @@
  */
 import type { Duplex } from 'node:stream';
 import { Worker } from 'node:worker_threads';
-import type { Attachment, Engine } from '../../engine/engine.js';
+import type { Attachment, Cluster, LocalData } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
@@ -52,7 +52,7 @@ export interface WorkerFunctions {
 export class Endpoint {
   /** The address of the port, if there is one. */
   address: RespAddress | undefined;
-  readonly #engine: Engine;
+  readonly #cluster: Cluster | undefined;
   readonly #store: StoreServices;
   readonly #shared: SharedSetup;
   readonly #counters = new SharedCounters();
@@ -62,8 +62,8 @@ export class Endpoint {
   #link: ThreadLink<ApplicationFunctions, WorkerFunctions> | undefined;
   #connections = 0;
 
-  constructor(engine: Engine, store: StoreServices, shared: SharedSetup) {
-    this.#engine = engine;
+  constructor(data: LocalData, cluster: Cluster | undefined, store: StoreServices, shared: SharedSetup) {
+    this.#cluster = cluster;
     this.#store = store;
     this.#shared = shared;
     this.#server = new RespServer({
@@ -71,8 +71,8 @@ export class Endpoint {
       store,
       counters: this.#counters,
       clientSettings: this.#clientSettings,
-      executor: engine.encodedExecutor(),
-      status: () => engine.status(),
+      executor: data.encodedExecutor(),
+      status: () => store.status(),
       otherThread: async (name, args) => this.#link?.call('task', name, args),
     });
   }
@@ -85,8 +85,9 @@ export class Endpoint {
   async listen(addresses: CheckedRespOptions, onFault: (error: HoldfastError) => void): Promise<void> {
     const { maxClients, maxInputBytes } = addresses;
     this.#clientSettings.update((settings) => ({ ...settings, maxClients, maxInputBytes }));
-    const { keyspaces, shardPorts = [] } = this.#engine;
-    const attachment = { keyspaces, shardPorts, status: await this.#engine.status() };
+    const { keyspaces } = this.#shared;
+    const shardPorts = this.#cluster?.shardPorts ?? [];
+    const attachment = { keyspaces, shardPorts, status: await this.#store.status() };
     const setup: RespWorkerSetup = {
       attachment,
       shared: this.#shared,
@@ -119,7 +120,7 @@ export class Endpoint {
     this.address = await link.call('listen', { ...addresses, tls: tls?.current });
     const { host, port = this.address?.port, isTls, isShared } = addresses.discovery;
     if (port !== undefined && host !== '' && isShared)
-      this.#engine.announceResp?.({ address: formatAddress({ host, port }), isTls });
+      this.#cluster?.announceResp({ address: formatAddress({ host, port }), isTls });
   }
 
   /** The numbers of connections of both threads. */
@@ -147,7 +148,7 @@ export class Endpoint {
   /** Closes all connections after their last reply, and stops the worker. Never rejects. */
   async close(): Promise<void> {
     // This peer can lead for a while longer, and no client may be sent to its closed port.
-    if (this.address !== undefined) this.#engine.announceResp?.(undefined);
+    if (this.address !== undefined) this.#cluster?.announceResp(undefined);
     await Promise.allSettled([this.#server.close(), this.#link?.call('close')]);
     await this.#worker?.terminate();
   }

@@ -1,0 +1,65 @@
+/** How `Store` uses the parts of an `Engine` that only some kinds of store have. */
+import { HoldfastError } from '../errors.js';
+import { localSources } from '../feeds/local-sources.js';
+import type { Sources } from '../feeds/sources.js';
+import { native } from '../native/addon.js';
+import { NO_READS } from '../native/read-handle.js';
+import { type Engine, type LocalData, StoreReads, type StoreStatus } from './engine.js';
+import type { StoreLoadOptions, StoreLoadResult } from './load.js';
+import type { MemberReply, MemberRequest } from './member-requests.js';
+import { type Feature, refusalOf } from './refusals.js';
+
+/** Passes a call of `Store` to the part of the engine that serves it. Throws `NOT_PEER` or `NOT_SUPPORTED` if there is none. */
+export class EngineParts {
+  /** Without a copy of the data, all methods of `local` and `leased` throw. */
+  readonly local: StoreReads;
+  readonly leased: StoreReads;
+  readonly #engine: Engine;
+  readonly #name: string;
+
+  /** `name` is the name of the store, for errors. */
+  constructor(engine: Engine, name: string) {
+    this.#engine = engine;
+    this.#name = name;
+    const why = () => refusalOf(engine.kind, name, 'reads');
+    this.local =
+      engine.data?.local ?? new StoreReads(NO_READS, NO_READS, why, () => Number.POSITIVE_INFINITY);
+    this.leased = engine.data?.leased ?? this.local;
+  }
+
+  /** Returns the copy of the data in this process. `feature` selects the advice in the error. */
+  data(feature: Feature = 'data'): LocalData {
+    return this.#engine.data ?? this.#refuse(feature);
+  }
+
+  status(): Promise<StoreStatus> {
+    return this.#engine.status?.() ?? this.#refuse('peers');
+  }
+
+  load(path: string, options: StoreLoadOptions): Promise<StoreLoadResult> {
+    return this.#engine.load?.(path, options) ?? this.#refuse('load');
+  }
+
+  /** Returns the sources of messages and changed keys. */
+  sources(): Sources {
+    const { remote } = this.#engine;
+    if (remote === undefined) return localSources(this.data().keyspaces);
+    return { changes: () => this.#refuse('changes'), ...remote.sources() };
+  }
+
+  /** Requests a change of the members. Returns whether it is complete. */
+  async changeMembers(request: MemberRequest): Promise<MemberReply> {
+    const { cluster, remote } = this.#engine;
+    if (cluster !== undefined) return cluster.changeMembers(request);
+    // Without a log, no other process depends on this one, so it can always stop.
+    if (request.action === 'stop') return { done: true };
+    if (remote !== undefined) this.#refuse('peers');
+    // No other release reads the memory of this process, so it uses the newest version from its start.
+    if (request.action === 'upgrade') return { done: true, version: native.clusterVersions.newest };
+    throw new HoldfastError('ERR', 'a store without peers and dir has no members');
+  }
+
+  #refuse(feature: Feature): never {
+    throw refusalOf(this.#engine.kind, this.#name, feature);
+  }
+}

@@ -1,0 +1,33 @@
+/** The errors for calls that need a part of `Engine` which this kind of store does not have. */
+import { HoldfastError } from '../errors.js';
+import type { Engine } from './engine.js';
+
+/** What a call needs, with the reason why a store on Redis lacks it and what to use instead. */
+const LACKS_OF_REDIS = {
+  reads: 'has no synchronous reads; use its methods with promises',
+  data: 'has no copy of the data and no shards; `holdfast rdb backup` saves the data of Redis',
+  peers: 'has no peers or members; manage the servers with the tools of Redis',
+  load: 'cannot load files; use restoreRdb()',
+  changes: 'has no history of changes; subscribe to keyspace notifications',
+} as const;
+
+/** What a call needs from the store. `upstream` is a copy of the data into which a server can be followed. */
+export type Feature = keyof typeof LACKS_OF_REDIS | 'upstream';
+
+/**
+ * Returns the error for a store that lacks `feature`. `NOT_PEER` means that the call would work on another process of the
+ * same cluster, and `NOT_SUPPORTED` that it works on no store with `redis`. `name` is the name of the store.
+ */
+export function refusalOf(kind: Engine['kind'], name: string, feature: Feature): HoldfastError {
+  if (kind === 'witness')
+    return new HoldfastError(
+      'NOT_PEER',
+      `${name} is a witness and has no copy of the data; use another peer`,
+    );
+  if (feature === 'upstream')
+    return new HoldfastError('NOT_PEER', 'only a store with a copy of the data can follow a server');
+  if (kind === 'redis')
+    return new HoldfastError('NOT_SUPPORTED', `a store opened with \`redis\` ${LACKS_OF_REDIS[feature]}`);
+  const advice = 'use its methods with promises, or call this on a peer';
+  return new HoldfastError('NOT_PEER', `a store opened with \`connect\` has no copy of the data; ${advice}`);
+}
