@@ -30,15 +30,15 @@ function outputLimitOf({ replica, subscriptions }: Client, { output }: ClientSet
  * Whether `timeout` can close the connection. As in Redis, a client is not idle while it waits for messages or a reply.
  * In-process clients and light clients keep their connections, because they would only open them again.
  */
-function canBeIdle({
-  connection,
-  subscriptions,
-  stopMonitor,
-  replica,
-  protocol,
-  isInProcess,
-}: Client): boolean {
-  return !(isInProcess || protocol === 0 || subscriptions || stopMonitor || replica || connection.isBusy);
+function canBeIdle({ connection, subscriptions, monitor, replica, protocol, origin }: Client): boolean {
+  return !(
+    origin.isInProcess ||
+    protocol === 0 ||
+    subscriptions ||
+    monitor.stop ||
+    replica ||
+    connection.isBusy
+  );
 }
 
 /** The limits of the clients of one server. */
@@ -69,7 +69,7 @@ export class ClientLimits {
     const { inputBytes } = client.connection;
     if (inputBytes <= limits.respSmallInputBytes) return;
     const { maxInputBytes } = this.#server.clientSettings.get();
-    if (client.user === undefined && !client.isInProcess) {
+    if (client.user === undefined && !client.origin.isInProcess) {
       const message = `the client has sent more than ${limits.respSmallInputBytes} bytes in advance without logging in`;
       this.#drop(client, 'inputDisconnections', message);
     } else if (inputBytes > maxInputBytes) {

@@ -54,71 +54,114 @@ export interface ClientConnection {
   hasGone(): boolean;
 }
 
-/** A connected Redis client. */
+/** Where a client connects from. The server sets this before the first request. */
+interface ClientOrigin {
+  /** Whether its address is beyond loopback. */
+  isRemote: boolean;
+  /** Whether it has no socket, because it runs on the application's thread. */
+  isInProcess: boolean;
+  /** False for an in-process client, and on the Unix domain socket. */
+  usesPort: boolean;
+}
+
+/** What `CLIENT REPLY`, `CLIENT NO-EVICT` and `CLIENT NO-TOUCH` set. */
+interface ClientModes {
+  replies: 'ON' | 'OFF' | 'SKIP';
+  noEvict: boolean;
+  noTouch: boolean;
+}
+
+const DEFAULT_MODES: Readonly<ClientModes> = { replies: 'ON', noEvict: false, noTouch: false };
+
+/** What other commands, such as `CLIENT LIST`, see of the commands between `MULTI` and `EXEC`. */
+interface TransactionState {
+  /** The number of these commands, or -1 outside of a transaction. */
+  queued: number;
+  /** Bytes of their arguments. */
+  bytes: number;
+}
+
+/** The blocking commands of a client, such as `BLPOP`. */
+interface BlockingState {
+  /** Ends the wait. `undefined` if the client is not blocked. */
+  unblock: ((kind: UnblockKind) => void) | undefined;
+  /** Whether the client waits for a key, with a timeout. */
+  hasTimeout: boolean;
+  /** The commands that are waiting. A light client can have several. */
+  readonly requests: Set<readonly Buffer[]>;
+}
+
+/** How the option `resp.cluster` applies to a client. */
+interface ClusterMode {
+  /** Whether the port is a node of a Redis Cluster for this client. */
+  isEnabled: boolean;
+  /** Whether the client has sent `READONLY`, so that its reads are not redirected. */
+  readsAnyShard: boolean;
+}
+
+/** The part of a client in `MONITOR`: as a monitor, and as the sender of the commands that monitors see. */
+interface MonitorState {
+  /** Ends `MONITOR`. `undefined` if the client is no monitor. */
+  stop: (() => void) | undefined;
+  /** While a request is dispatched: the trace that collects the commands of its scripts for monitors, or 0. */
+  trace: number;
+}
+
+/** The delivery of messages that are not replies, for both subscriptions and tracking. */
+interface MessageState {
+  /** The inboxes of this thread with messages for this client, including those of clients that redirect to it. */
+  readonly inboxes: Set<Inbox>;
+  /** While it is set, it collects the messages that must follow a reply which the connection does not have yet. */
+  held: Encoded[] | undefined;
+}
+
+/** A connected Redis client. Its state is grouped by the feature that changes it. */
 export class Client {
+  // The server sets these when it accepts the connection.
   /** Increases with each connection. */
   readonly id: number;
   readonly address: string;
   readonly localAddress: string;
   readonly connectedAtMs: number;
+  readonly origin: ClientOrigin = { isRemote: false, isInProcess: false, usesPort: false };
+  connection!: ClientConnection;
+
+  // A client sets these with `HELLO`, `AUTH`, `SELECT` and `CLIENT`.
   /** 0 for a light client. */
   protocol: ReplyEncoding = 2;
   /** `undefined` until the client has authenticated. */
   user: Pick<User, 'id' | 'name'> | undefined;
-  /** Whether its address is beyond loopback. */
-  isRemote = false;
-  /** Whether it has no socket, because it runs on the application's thread. */
-  isInProcess = false;
-  /** False for an in-process client, and on the Unix domain socket. */
-  usesPort = false;
   /** The selected database. */
   database = 0;
   name = '';
-  library = '';
-  libraryVersion = '';
+  readonly library = { name: '', version: '' };
+  readonly modes: ClientModes = { ...DEFAULT_MODES };
+
+  // Each request sets these.
   /** In lower case, such as `client|list`. */
   lastCommand = 'NULL';
   lastCommandAtMs: number;
-  /** Commands between MULTI and EXEC, or -1 outside. */
-  queued = -1;
-  /** Bytes of the arguments of these commands. */
-  queuedBytes = 0;
-  /** The mode of `CLIENT REPLY`. */
-  replies: 'ON' | 'OFF' | 'SKIP' = 'ON';
-  noEvict = false;
-  noTouch = false;
-  /** Whether the port is a node of a Redis Cluster for this client. */
-  isClusterClient = false;
-  /** Whether the client has sent `READONLY`, so that its reads are not redirected. */
-  readsAnyShard = false;
+
+  // Commands of other clients can set these.
   /** Whether its next request waits because of `CLIENT PAUSE`. */
   isPaused = false;
   /** Whether `CLIENT KILL` or a limit has begun to close its connection. */
   isKilled = false;
-  /** Whether it has asked for the debugger with `SCRIPT DEBUG`, and has not sent its script yet. */
-  expectsDebugger = false;
-  /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
-  replica: { acknowledge(offset: number): void } | undefined;
-  /** Ends `MONITOR`. `undefined` if the client is no monitor. */
-  stopMonitor: (() => void) | undefined;
-  /** Ends the wait of a blocking command. `undefined` if the client is not blocked. */
-  unblock: ((kind: UnblockKind) => void) | undefined;
-  /** Whether the client waits for a key, with a timeout. */
-  hasTimeout = false;
-  /** The blocking commands that are waiting. A light client can have several. */
-  readonly blockingRequests = new Set<readonly Buffer[]>();
+
+  // Each of these belongs to one feature.
+  readonly transaction: TransactionState = { queued: -1, bytes: 0 };
+  readonly blocking: BlockingState = { unblock: undefined, hasTimeout: false, requests: new Set() };
+  readonly cluster: ClusterMode = { isEnabled: false, readsAnyShard: false };
+  readonly monitor: MonitorState = { stop: undefined, trace: 0 };
+  readonly messages: MessageState = { inboxes: new Set(), held: undefined };
   /** `undefined` if the client has none. */
   subscriptions: Subscriptions | undefined;
   /** `undefined` without `CLIENT TRACKING ON`. */
   tracking: Tracking | undefined;
-  /** While a request is dispatched: the trace that collects the commands of its scripts for `MONITOR`, or 0. */
-  trace = 0;
-  /** The inboxes of this thread with messages for this client, including those of clients that redirect to it. */
-  readonly inboxes = new Set<Inbox>();
-  /** While it is set, it collects the messages that must follow a reply which the connection does not have yet. */
-  heldMessages: Encoded[] | undefined;
-  /** The server sets it before the first request. */
-  connection!: ClientConnection;
+  /** The link after `PSYNC` or `SYNC`. `undefined` if the client is no replica. */
+  replica: { acknowledge(offset: number): void } | undefined;
+  /** Whether it has asked for the debugger with `SCRIPT DEBUG`, and has not sent its script yet. */
+  expectsDebugger = false;
 
   constructor(id: number, address: string, localAddress: string, nowMs: number) {
     this.id = id;
@@ -135,9 +178,9 @@ export class Client {
     else this.connection.destroy();
   }
 
-  /** Sends a message from one of its {@link inboxes}. */
+  /** Sends a message from one of its inboxes. */
   deliver(message: Encoded): void {
-    (this.heldMessages ?? this.connection).push(message);
+    (this.messages.held ?? this.connection).push(message);
   }
 
   /** Ends all messages that are not replies. */
@@ -152,12 +195,10 @@ export class Client {
     this.protocol = 2;
     this.database = 0;
     this.name = '';
-    this.replies = 'ON';
-    this.noEvict = false;
-    this.noTouch = false;
-    this.readsAnyShard = false;
+    Object.assign(this.modes, DEFAULT_MODES);
+    this.cluster.readsAnyShard = false;
     this.expectsDebugger = false;
-    this.stopMonitor?.();
+    this.monitor.stop?.();
   }
 }
 

@@ -46,7 +46,7 @@ export const ACL_GATE: Gate = {
   refusalOf({ name, argv, queued }, client, server) {
     const command = descriptionOf(argv, name);
     const permissions = server.users.permissionsOf(client);
-    if (permissions === undefined && client.isRemote && server.users.isProtected) return PROTECTED;
+    if (permissions === undefined && client.origin.isRemote && server.users.isProtected) return PROTECTED;
     if (permissions === undefined) return command?.flags.includes('no_auth') ? undefined : NO_AUTH;
     client.lastCommand = command?.name ?? 'NULL';
     // The permissions may have changed since the requests were queued.
@@ -97,17 +97,17 @@ export function auth([, ...credentials]: readonly Buffer[], client: Client, serv
 }
 
 /** Whether the server sends a client anything without a further request. */
-function isReceiving({ subscriptions, stopMonitor, blockingRequests, tracking, replica }: Client): boolean {
-  return (subscriptions ?? stopMonitor ?? tracking ?? replica) !== undefined || blockingRequests.size > 0;
+function isReceiving({ subscriptions, monitor, blocking, tracking, replica }: Client): boolean {
+  return (subscriptions ?? monitor.stop ?? tracking ?? replica) !== undefined || blocking.requests.size > 0;
 }
 
 /** Whether a client may still receive what it waits for. */
 function mayContinue(
-  { subscriptions, stopMonitor, blockingRequests, tracking, replica }: Client,
+  { subscriptions, monitor, blocking, tracking, replica }: Client,
   permissions: Permissions,
 ): boolean {
   if (replica && ['PSYNC', 'SYNC'].every((name) => permissions.denialOf([Buffer.from(name)]))) return false;
-  const requests = [...blockingRequests, ...(stopMonitor ? [[Buffer.from('MONITOR')]] : [])];
+  const requests = [...blocking.requests, ...(monitor.stop ? [[Buffer.from('MONITOR')]] : [])];
   for (const [kind, command] of SUBSCRIBING) {
     for (const name of subscriptions?.names[kind] ?? [])
       requests.push([Buffer.from(command), Buffer.from(name, 'latin1')]);

@@ -39,7 +39,7 @@ export function logDenial(
   [kind, name]: Denial | ['auth', string],
   client: Client,
   { users, counters, nowMs }: ServerContext,
-  { user = client.user?.name ?? '', context = client.queued < 0 ? 'toplevel' : 'multi' } = {},
+  { user = client.user?.name ?? '', context = client.transaction.queued < 0 ? 'toplevel' : 'multi' } = {},
 ): void {
   const reason = kind === 'lookup' ? 'key' : kind;
   const object = kind === 'lookup' ? '*' : name.slice(0, NAME_CHARACTERS_MAX);

@@ -82,7 +82,7 @@ export class Users {
    * a client without a user becomes `default`, unless protected mode refuses it.
    */
   permissionsOf(client: Client): Permissions | undefined {
-    if (client.user === undefined && this.isOpen && !(client.isRemote && this.isProtected))
+    if (client.user === undefined && this.isOpen && !(client.origin.isRemote && this.isProtected))
       client.user = this.named('default');
     if (client.user === undefined) return undefined;
     const user = client.user === TRUSTED ? TRUSTED : this.named(client.user.name);

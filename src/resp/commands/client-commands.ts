@@ -31,13 +31,13 @@ function setInfo([, , attribute, value]: readonly Buffer[], client: Client): str
   if (text === undefined) {
     return encode.error(`ERR ${name} cannot contain spaces, newlines or special characters.`);
   }
-  if (name === 'lib-name') client.library = text;
-  else client.libraryVersion = text;
+  if (name === 'lib-name') client.library.name = text;
+  else client.library.version = text;
   return encode.OK;
 }
 
 const unblockClient = onEveryThread('unblockClient', ({ clients }, id: number, kind: UnblockKind) => {
-  const waiting = clients.get(id)?.unblock;
+  const waiting = clients.get(id)?.blocking.unblock;
   waiting?.(kind);
   return waiting !== undefined;
 });
@@ -59,14 +59,14 @@ async function unblock(argv: readonly Buffer[], _: Client, server: ServerContext
 function setReplies([, , argument]: readonly Buffer[], client: Client): string {
   const mode = nameOf(argument);
   if (mode !== 'ON' && mode !== 'OFF' && mode !== 'SKIP') return SYNTAX_ERROR;
-  if (mode !== 'SKIP' || client.replies !== 'OFF') client.replies = mode;
+  if (mode !== 'SKIP' || client.modes.replies !== 'OFF') client.modes.replies = mode;
   return encode.OK;
 }
 
 function setFlag([, , argument]: readonly Buffer[], client: Client, flag: 'noEvict' | 'noTouch'): string {
   const mode = nameOf(argument);
   if (mode !== 'ON' && mode !== 'OFF') return SYNTAX_ERROR;
-  client[flag] = mode === 'ON';
+  client.modes[flag] = mode === 'ON';
   return encode.OK;
 }
 

@@ -42,15 +42,15 @@ function matching({ clients, nowMs }: ServerContext, filter: ClientFilter): Clie
 function flagsOf(client: Client): string {
   const flags = {
     S: client.replica,
-    O: client.stopMonitor,
+    O: client.monitor.stop,
     P: client.subscriptions,
-    x: client.queued >= 0,
-    b: client.unblock ?? client.isPaused,
+    x: client.transaction.queued >= 0,
+    b: client.blocking.unblock ?? client.isPaused,
     t: client.tracking,
     R: client.tracking?.isRedirectBroken,
     B: client.tracking?.options.flags.has('bcast'),
-    e: client.noEvict,
-    T: client.noTouch,
+    e: client.modes.noEvict,
+    T: client.modes.noTouch,
   };
   return (
     Object.entries(flags)
@@ -69,11 +69,11 @@ export function describeClient(client: Client, nowMs: number): string {
     `id=${client.id} addr=${client.address} laddr=${client.localAddress} fd=${descriptor} name=${client.name}`,
     `age=${seconds(client.connectedAtMs)} idle=${seconds(client.lastCommandAtMs)} flags=${flagsOf(client)}`,
     `db=${client.database} sub=${sub} psub=${psub} ssub=${ssub}`,
-    `multi=${client.queued} qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${client.queuedBytes}`,
+    `multi=${client.transaction.queued} qbuf=${inputBytes} qbuf-free=0 argv-mem=0 multi-mem=${client.transaction.bytes}`,
     `rbs=0 rbp=0 obl=0 oll=${Math.sign(outputBytes)} omem=${outputBytes}`,
-    `tot-mem=${inputBytes + client.queuedBytes + outputBytes} events=${outputBytes > 0 ? 'rw' : 'r'}`,
+    `tot-mem=${inputBytes + client.transaction.bytes + outputBytes} events=${outputBytes > 0 ? 'rw' : 'r'}`,
     `cmd=${client.lastCommand} user=${Buffer.from(client.user?.name ?? 'default', 'latin1')} redir=${client.tracking?.options.redirect ?? -1} resp=${client.protocol}`,
-    `lib-name=${client.library} lib-ver=${client.libraryVersion}\n`,
+    `lib-name=${client.library.name} lib-ver=${client.library.version}\n`,
   ].join(' ');
 }
 

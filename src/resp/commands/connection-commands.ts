@@ -58,7 +58,7 @@ function select([, index]: readonly Buffer[], client: Client): string {
 
 /** Turns off `MOVED` for a connection. A light client opens such connections for `holdfast/ioredis`. */
 function forward(_: readonly Buffer[], client: Client): string {
-  client.isClusterClient = false;
+  client.cluster.isEnabled = false;
   return encode.OK;
 }
 

@@ -32,12 +32,12 @@ export function hello(
     );
   }
   client.protocol = options.protocol;
-  if (options.protocol === 0) client.isClusterClient = false;
+  if (options.protocol === 0) client.cluster.isEnabled = false;
   client.name = options.name ?? client.name;
   return describe(client, server);
 }
 
-async function describe({ id, protocol, isClusterClient }: Client, server: ServerContext): Promise<string> {
+async function describe({ id, protocol, cluster }: Client, server: ServerContext): Promise<string> {
   const { master } = roleOf(server, await server.status());
   return encode.map(
     [
@@ -45,7 +45,7 @@ async function describe({ id, protocol, isClusterClient }: Client, server: Serve
       [encode.bulk('version'), encode.bulk(REDIS_VERSION)],
       [encode.bulk('proto'), encode.integer(protocol)],
       [encode.bulk('id'), encode.integer(id)],
-      [encode.bulk('mode'), encode.bulk(isClusterClient ? 'cluster' : 'standalone')],
+      [encode.bulk('mode'), encode.bulk(cluster.isEnabled ? 'cluster' : 'standalone')],
       [encode.bulk('role'), encode.bulk(master ? 'master' : 'replica')],
       [encode.bulk('modules'), encode.array([])],
     ],

@@ -61,13 +61,13 @@ export class Inbox {
       failed: () => client.connection.destroy(),
     });
     this.subscriber.setLimit(limitOf(server));
-    this.#group = client.inboxes.add(this);
+    this.#group = client.messages.inboxes.add(this);
   }
 
   /** Orders the further messages with the other inboxes of `receiver`. */
   joinInboxesOf(receiver: Client): void {
     this.#group.delete(this);
-    this.#group = receiver.inboxes.add(this);
+    this.#group = receiver.messages.inboxes.add(this);
   }
 
   /** Passes all messages that have arrived, and the older ones of the receiver's other inboxes. */

@@ -94,7 +94,7 @@ function serverFields(server: ServerContext, { name }: StoreStatus, client: Clie
   const uptimeSeconds = Math.floor((server.nowMs() - server.startedAtMs) / 1000);
   return Object.entries({
     redis_version: REDIS_VERSION,
-    redis_mode: client.isClusterClient ? 'cluster' : 'standalone',
+    redis_mode: client.cluster.isEnabled ? 'cluster' : 'standalone',
     server_name: 'holdfast',
     holdfast_peer: name,
     node_version: process.versions.node,
@@ -188,8 +188,8 @@ function keyspace({ keyspaces }: ServerContext): Field[] {
 /** Counts the keys that clients wait for. Readers of a consumer group also stop waiting when their key is deleted. */
 function blockingKeyFields(clients: readonly Client[]): Field[] {
   const [all, ofGroups] = [new Set<string>(), new Set<string>()];
-  for (const { blockingRequests, database } of clients) {
-    for (const argv of blockingRequests) {
+  for (const { blocking, database } of clients) {
+    for (const argv of blocking.requests) {
       const command = storeCommandOf(nameOf(argv[0]));
       for (const key of (command && parseBlocking({ argv, command })?.keys) ?? []) {
         all.add(`${database} ${keyId(key)}`);
@@ -214,7 +214,7 @@ function clientCounts(
     ['cluster_connections', peers.filter((peer) => peer.up && peer.name !== name).length],
     ['client_recent_max_input_buffer', largest('inputBytes')],
     ['client_recent_max_output_buffer', largest('outputBytes')],
-    ['clients_in_timeout_table', own.filter(({ hasTimeout }) => hasTimeout).length],
+    ['clients_in_timeout_table', own.filter(({ blocking }) => blocking.hasTimeout).length],
     ['blocked_clients', counters.get('blockedClients')],
     ['tracking_clients', counters.get('trackingClients')],
     ...blockingKeyFields(own),
@@ -236,7 +236,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Commandstats', commandFields],
   ['Errorstats', errorFields],
   ['Latencystats', latencyFields],
-  ['Cluster', (_, __, client) => [['cluster_enabled', Number(client.isClusterClient)]]],
+  ['Cluster', (_, __, client) => [['cluster_enabled', Number(client.cluster.isEnabled)]]],
   ['Keyspace', keyspace],
 ]);
 

@@ -45,7 +45,7 @@ export function memoryFields(server: ServerContext): Field[] {
   const total = (name: keyof KeyspaceCounters) => sum(counters.map((shard) => shard[name]));
   const buffers = Array.from(
     server.clients.values(),
-    ({ connection, queuedBytes }) => connection.inputBytes + connection.outputBytes + queuedBytes,
+    ({ connection, transaction }) => connection.inputBytes + connection.outputBytes + transaction.bytes,
   );
   const size = (name: string, bytes: number) => ({ [name]: bytes, [`${name}_human`]: human(bytes) });
   return Object.entries({

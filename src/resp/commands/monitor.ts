@@ -41,17 +41,18 @@ function monitorsOf({ clients }: ServerContext): Monitors {
 
 /** Runs `MONITOR`. */
 export function monitor(_: readonly Buffer[], client: Client, server: ServerContext): string {
-  if (client.queued >= 0) return encode.error("ERR MONITOR isn't allowed for DENY BLOCKING client");
-  if (client.stopMonitor !== undefined) return '';
+  if (client.transaction.queued >= 0)
+    return encode.error("ERR MONITOR isn't allowed for DENY BLOCKING client");
+  if (client.monitor.stop !== undefined) return '';
   const { clients } = monitorsOf(server);
   clients.add(client);
   server.counters.add('monitors', 1);
-  client.stopMonitor = () => {
-    client.stopMonitor = undefined;
+  client.monitor.stop = () => {
+    client.monitor.stop = undefined;
     clients.delete(client);
     server.counters.add('monitors', -1);
   };
-  if (!REGISTERED.has(client)) client.connection.onClose(() => client.stopMonitor?.());
+  if (!REGISTERED.has(client)) client.connection.onClose(() => client.monitor.stop?.());
   REGISTERED.add(client);
   return encode.OK;
 }

@@ -103,7 +103,7 @@ export class Tracking {
   /** Tracks the keys of a request, and runs it with `dispatch`. */
   run(argv: readonly Buffer[], dispatch: () => Dispatched): Dispatched {
     const name = nameOf(argv[0]);
-    const { queued } = this.#client;
+    const { queued } = this.#client.transaction;
     this.#inbox.flush();
     this.#client.subscriptions?.inbox.flush();
     if (queued < 0) this.#track([argv]);
@@ -115,8 +115,8 @@ export class Tracking {
     const reply = dispatch();
     this.#inbox.subscriber.mute(false);
     if (reply === undefined) return undefined;
-    if (this.#client.queued > queued) this.#queued.push(argv);
-    if (this.#client.queued < 0 || name === 'EXEC') {
+    if (this.#client.transaction.queued > queued) this.#queued.push(argv);
+    if (this.#client.transaction.queued < 0 || name === 'EXEC') {
       this.#queued = [];
       this.caching &&= name === 'CLIENT';
     }
@@ -181,11 +181,11 @@ export class Tracking {
   /** The client must not read its cache between the reply to its write and the invalidation. */
   #withInvalidations(reply: Encoded): Encoded {
     const parts = [reply];
-    this.#client.heldMessages = parts;
+    this.#client.messages.held = parts;
     try {
       this.#inbox.flush();
     } finally {
-      this.#client.heldMessages = undefined;
+      this.#client.messages.held = undefined;
     }
     return parts.length === 1 ? reply : Buffer.concat(parts.map(encode.bytesOf));
   }

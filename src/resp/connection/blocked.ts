@@ -53,8 +53,8 @@ export class BlockedRequest {
     const { signal } = this.#controller;
     const waited = executor.blockedClients.wait(request, strategy, { timeoutMs, signal });
     this.reply = waited.catch((thrown: unknown) => this.#replyTo(thrown));
-    client.blockingRequests.add(request.argv);
-    void this.reply.then(() => client.blockingRequests.delete(request.argv));
+    client.blocking.requests.add(request.argv);
+    void this.reply.then(() => client.blocking.requests.delete(request.argv));
   }
 
   /** Ends the wait for `CLIENT UNBLOCK`. */

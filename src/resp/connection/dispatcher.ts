@@ -289,7 +289,7 @@ export class Dispatcher {
     if (queue === undefined) this.#watched.clear();
     this.#queue?.release();
     this.#queue = queue;
-    this.#client.queued = queue === undefined ? -1 : 0;
+    this.#client.transaction.queued = queue === undefined ? -1 : 0;
   }
 
   /** Returns the error reply. Inside MULTI, it also causes EXEC to fail. */
@@ -312,7 +312,7 @@ export class Dispatcher {
   ): string {
     const refusal = queue.add(argv, step);
     if (refusal !== undefined) return this.#refuse(encode.error(refusal));
-    this.#client.queued = queue.length;
+    this.#client.transaction.queued = queue.length;
     return encode.status('QUEUED');
   }
 
@@ -362,7 +362,7 @@ export class Dispatcher {
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
     const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
     if (!command.write && !this.#reserveReply(request)) return undefined;
-    if (this.#client.isClusterClient && isPerNode(command))
+    if (this.#client.cluster.isEnabled && isPerNode(command))
       return this.#run(command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
       );
@@ -372,8 +372,8 @@ export class Dispatcher {
   /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
   #withCaller(request: Request): Request {
     if (!RUNS_SCRIPT.test(request.command.name)) return request;
-    const { tracking, trace } = this.#client;
-    const client = `${tracking?.scriptInbox ?? 0} ${trace}`;
+    const { tracking, monitor } = this.#client;
+    const client = `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
     return withCaller(this.#server.users.restrict(request, this.#client), { client });
   }
 
@@ -397,17 +397,17 @@ export class Dispatcher {
   #block(request: ClientRequest, timeoutMs: number | undefined): Dispatched {
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
     const blocked = new BlockedRequest(this.#executor, request, timeoutMs, this.#client);
-    this.#client.hasTimeout = timeoutMs !== undefined;
+    this.#client.blocking.hasTimeout = timeoutMs !== undefined;
     return this.#waitFor(blocked);
   }
 
   #waitFor(blocked: Blocked): Promise<Encoded> {
     this.#blocked = blocked;
-    this.#client.unblock = (kind) => blocked.unblock(kind);
+    this.#client.blocking.unblock = (kind) => blocked.unblock(kind);
     return blocked.reply.finally(() => {
       this.#blocked = undefined;
-      this.#client.unblock = undefined;
-      this.#client.hasTimeout = false;
+      this.#client.blocking.unblock = undefined;
+      this.#client.blocking.hasTimeout = false;
     });
   }
 

@@ -49,7 +49,8 @@ export class Supervisor {
 
   /** Whether requests need nothing but statistics, so that native code can run them without {@link run}. */
   get isPlain(): boolean {
-    const { replies, noTouch, subscriptions, tracking } = this.#client;
+    const { modes, subscriptions, tracking } = this.#client;
+    const { replies, noTouch } = modes;
     if (subscriptions !== undefined || tracking !== undefined) return false;
     return (
       replies === 'ON' && !noTouch && !this.#pause.isActive && this.#server.counters.get('monitors') === 0
@@ -72,10 +73,10 @@ export class Supervisor {
     ) {
       return undefined;
     }
-    const isSkipped = client.replies === 'SKIP' && !NEVER_SKIPPED.includes(client.lastCommand);
+    const isSkipped = client.modes.replies === 'SKIP' && !NEVER_SKIPPED.includes(client.lastCommand);
     const reply = this.#runRecorded(name, argv, command, refuse);
-    if (reply === undefined || client.replies === 'ON') return reply;
-    if (isSkipped) client.replies = 'ON';
+    if (reply === undefined || client.modes.replies === 'ON') return reply;
+    if (isSkipped) client.modes.replies = 'ON';
     // Confirmations of subscriptions are messages, not replies.
     if (name.endsWith('SUBSCRIBE')) return reply;
     return reply instanceof Promise ? reply.then(() => '') : '';
@@ -94,7 +95,7 @@ export class Supervisor {
   ): Dispatched {
     const client = this.#client;
     const argv = carriedRequest(sent, name);
-    const { queued } = client;
+    const { queued } = client.transaction;
     const startedAtMs = this.#server.nowMs();
     const trace = this.#openTrace(command);
     const reply = refuse ? refuse(name, sent) : this.#tryDispatch(name, sent);
@@ -103,19 +104,19 @@ export class Supervisor {
     if (refuse || command === undefined || !fitsArity(command.arity, argv.length)) {
       const error = reply instanceof Promise ? undefined : errorOf(reply);
       if (error !== undefined) native.recordRejection(activityId(this.#server), command?.name ?? '', error);
-    } else if (queued >= 0 && client.queued > queued) {
+    } else if (queued >= 0 && client.transaction.queued > queued) {
       const before = this.#queued.at(-1)?.database ?? client.database;
       const selected = name === 'SELECT' ? databaseOf(argv[1]) : before;
       this.#queued.push({ command, argv, database: typeof selected === 'number' ? selected : before });
-      client.queuedBytes += sum(argv.map(({ length }) => length));
+      client.transaction.bytes += sum(argv.map(({ length }) => length));
     } else {
       const named = name === 'HOLDFAST.DB' ? databaseOf(sent[1]) : undefined;
       const database = typeof named === 'number' ? named : client.database;
       this.#observe({ command, argv, database }, reply, startedAtMs, scripts);
     }
-    if (queued >= 0 && (client.queued < 0 || name === 'EXEC')) {
+    if (queued >= 0 && (client.transaction.queued < 0 || name === 'EXEC')) {
       this.#queued.length = 0;
-      client.queuedBytes = 0;
+      client.transaction.bytes = 0;
     }
     return reply;
   }
@@ -124,8 +125,8 @@ export class Supervisor {
   #openTrace(command: Description | undefined): number {
     const name = command?.name ?? '';
     const isWanted = (name === 'exec' || RUNS_SCRIPT.test(name)) && this.#server.counters.get('monitors') > 0;
-    this.#client.trace = isWanted ? native.openTrace(activityId(this.#server)) : 0;
-    return this.#client.trace;
+    this.#client.monitor.trace = isWanted ? native.openTrace(activityId(this.#server)) : 0;
+    return this.#client.monitor.trace;
   }
 
   /** Returns an array that receives the commands of each script as soon as the request has ended. */
@@ -141,7 +142,8 @@ export class Supervisor {
 
   #tryDispatch(name: string, argv: readonly Buffer[]): Dispatched {
     try {
-      if (this.#client.noTouch && name !== 'TOUCH') return withoutTouch(() => this.#dispatch(name, argv));
+      if (this.#client.modes.noTouch && name !== 'TOUCH')
+        return withoutTouch(() => this.#dispatch(name, argv));
       return this.#dispatch(name, argv);
     } catch (thrown) {
       return encode.failure(thrown);
@@ -149,7 +151,7 @@ export class Supervisor {
   }
 
   #observe(call: Call, reply: Encoded | Promise<Encoded>, startedAtMs: number, scripts: Buffer[]): void {
-    const isBlocked = this.#client.unblock !== undefined;
+    const isBlocked = this.#client.blocking.unblock !== undefined;
     // The time for which a client chooses to wait does not make its command slow.
     const endedAtMs = isBlocked && call.command.name !== 'debug|sleep' ? this.#server.nowMs() : undefined;
     const queued = call.command.name === 'exec' ? [...this.#queued] : undefined;

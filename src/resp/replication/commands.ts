@@ -78,8 +78,8 @@ function startLink(client: Client, server: ServerContext, wanted?: WantedPositio
   }
   // Any other output would become a part of the stream.
   client.stopListening();
-  client.stopMonitor?.();
-  client.replies = 'OFF';
+  client.monitor.stop?.();
+  client.modes.replies = 'OFF';
   client.replica = new ReplicaLink(client, server, DECLARED.get(client) ?? {}, wanted);
   return '';
 }

@@ -119,12 +119,12 @@ export class RespServer {
     counters.add('connectionsReceived', 1);
     const id = counters.add('lastClientId', 1);
     const client = new Client(id, remote, local, native.boottimeMs());
-    client.isRemote = origin === 'network';
-    client.isInProcess = origin === 'in-process';
+    client.origin.isRemote = origin === 'network';
+    client.origin.isInProcess = origin === 'in-process';
     if (origin === 'in-process') client.user = TRUSTED;
     else this.#users.permissionsOf(client);
-    client.usesPort = origin === 'loopback' || origin === 'network';
-    client.isClusterClient = client.usesPort && this.#dependencies.discovery?.isCluster === true;
+    client.origin.usesPort = origin === 'loopback' || origin === 'network';
+    client.cluster.isEnabled = client.origin.usesPort && this.#dependencies.discovery?.isCluster === true;
     const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.context());
     const events = {
       onInput: (bytes: number) => {

@@ -171,7 +171,7 @@ function readMode(readsAnyShard: boolean): ConnectionCommand {
   return {
     arity: 1,
     run(_, client) {
-      client.readsAnyShard = readsAnyShard;
+      client.cluster.readsAnyShard = readsAnyShard;
       return OK;
     },
   };

@@ -52,7 +52,7 @@ export function executeOnOwnShards(
     if (self.shards.length > 0) return run({ shards: self.shards });
     return command.name === 'function' && !FUNCTION_WRITES.includes(nameOf(argv[1])) ? run() : NO_SHARDS;
   }
-  const { shards } = (client.readsAnyShard && self.master) || self;
+  const { shards } = (client.cluster.readsAnyShard && self.master) || self;
   if (shards.length === masters.length) return run();
   if (command.name !== 'scan') return readShards(request, shards, client, server);
   const cursor = nextCursor(argv[1]?.toString('latin1', 0, 32) ?? '', shards);
@@ -65,7 +65,7 @@ export function executeOnOwnShards(
  * has the events of its master. The events of a shard without a master stay, because no peer would send them otherwise.
  */
 export function withOwnEvents(messages: Buffer, client: Client, server: ServerContext): Encoded {
-  const topology = client.isClusterClient ? server.recentTopology?.() : undefined;
+  const topology = client.cluster.isEnabled ? server.recentTopology?.() : undefined;
   if (topology === undefined || !messages.includes('\n__key')) return messages;
   const { self, masters } = topology;
   const isOwn = (parts: readonly Buffer[]): boolean => {

@@ -22,7 +22,7 @@ export function redirectionOf(
   client: Client,
   server: ServerContext,
 ): Node | 'down' | undefined {
-  const topology = client.isClusterClient ? server.recentTopology?.() : undefined;
+  const topology = client.cluster.isEnabled ? server.recentTopology?.() : undefined;
   if (topology === undefined) return undefined;
   const master = topology.masters[shard];
   if (master === undefined) return topology.reached < topology.quorum ? 'down' : undefined;
@@ -33,7 +33,7 @@ const onlyReads = ({ name, flags }: Description): boolean => flags.includes('rea
 
 export const REDIRECT_GATE: Gate = {
   isInPipelines: true,
-  isOpen: (client) => !client.isClusterClient,
+  isOpen: (client) => !client.cluster.isEnabled,
   refusalOf({ name, argv }, client, server) {
     const [command, topology] = [descriptionOf(argv, name), server.recentTopology?.()];
     if (command === undefined || topology === undefined || SERVED_EVERYWHERE.includes(command.name))
@@ -46,7 +46,7 @@ export const REDIRECT_GATE: Gate = {
     if (shard === undefined || others.length > 0) return undefined;
     const node = redirectionOf(shard, client, server);
     if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology)}`);
-    if (node === undefined || (client.readsAnyShard && onlyReads(command))) return undefined;
+    if (node === undefined || (client.cluster.readsAnyShard && onlyReads(command))) return undefined;
     return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);
   },
 };

@@ -45,9 +45,9 @@ export class TopologyWatcher {
   endPortClients(): void {
     const { nodes = [], self } = this.topology ?? {};
     if (nodes.every((node) => node === self)) return;
-    for (const { usesPort, protocol, replica, connection } of this.#context().clients.values()) {
+    for (const { origin, protocol, replica, connection } of this.#context().clients.values()) {
       // Light clients change their peer by themselves, and Redis replicas cannot.
-      if (usesPort && protocol !== 0 && replica === undefined) connection.end();
+      if (origin.usesPort && protocol !== 0 && replica === undefined) connection.end();
     }
   }
 
