@@ -135,7 +135,7 @@ function restore(finish: Finish): Command {
     .option('--db <n>', 'include only the keys of this database (default: all)', wholeNumber(0, DATABASE_MAX))
     .option('--prefix <text>', PREFIX_MEANS)
     .addOption(
-      new Option('--on-conflict <mode>', 'what happens to a key that is there already')
+      new Option('--on-conflict <mode>', 'what happens if a key exists in the target')
         .choices(['skip', 'replace', 'fail'])
         .default('fail'),
     )
@@ -155,15 +155,18 @@ function restore(finish: Finish): Command {
 function backup(finish: Finish): Command {
   return remote(new Command('backup'))
     .description('take a backup of a running store, or of Redis, as an RDB file')
-    .argument('<out>', 'where the file goes; it is replaced when the new one is complete')
+    .argument('<out>', 'file to write; an existing file is replaced when the new one is complete')
     .requiredOption('--from <host:port,...>', ELSEWHERE, serverAddresses)
     .addOption(
       new Option(
         '--rdb-version <n>',
-        'version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
+        'RDB version to write, for a store (default: 10, that of Redis 7.0, or 12 if fields of hashes expire)',
       ).argParser(oneOf(VERSIONS)),
     )
-    .option('--stale', 'save what the peer has, also without a majority; it can lack the last writes')
+    .option(
+      '--stale',
+      'save the data of the peer even without a majority, although it may lack the last writes',
+    )
     .addHelpText(
       'after',
       examples(
@@ -180,13 +183,21 @@ function backup(finish: Finish): Command {
 /** Adds the common options of restores and backups. */
 function remote(command: Command): Command {
   return command
-    .option('--cacert <file>', 'certificates (PEM) that a rediss:// server is verified with')
-    .option('--cert <file>', 'certificate (PEM) to show to a rediss:// server')
-    .option('--key <file>', 'private key (PEM) of that certificate')
-    .option('--timeout-ms <n>', 'how long connecting may take', wholeNumber(1, TIMEOUT_MS_MAX), 2_000)
+    .option(
+      '--cacert <file>',
+      'root authorities (PEM) for a rediss:// server (default: those that Node.js trusts)',
+    )
+    .option('--cert <file>', 'client certificate (PEM) for a rediss:// server (default: none)')
+    .option('--key <file>', 'private key (PEM) of --cert')
+    .option(
+      '--timeout-ms <n>',
+      'milliseconds to wait for a connection',
+      wholeNumber(1, TIMEOUT_MS_MAX),
+      2_000,
+    )
     .option(
       '--retry-ms <n>',
-      'how long to go on without an answer; 0: nothing is tried again',
+      'milliseconds to keep retrying while the server does not reply; 0 disables retries',
       wholeNumber(0, TIMEOUT_MS_MAX),
       60_000,
     )
