@@ -170,7 +170,7 @@ export class Identity {
       // Opening the logs would erase the only evidence of the power failure. After another restart, this peer would
       // then vote although it may lack acknowledged entries (rule P2).
       if (incomplete && found.incomplete !== true) throw error;
-      // The disk is full, but an existing store must still start. Without the new boot id, the next start
+      // An existing store must start even during a shortage. Without the new boot id, the next start
       // assumes that the system has restarted. The old record is now relied on, and the last process may have
       // ended between its rename and the sync of the directory.
       syncDirectory(dir);

@@ -98,8 +98,8 @@ export class LogWriter {
     const encoded = encodeRecords(records);
     this.#queued(seq, encoded.length);
     // With `everysec`, a power failure may remove commands, but no vote, start of a term or change of the
-    // members. A peer that forgot one of these could help to elect a second leader in the same term
-    // (rule P1).
+    // members. A peer that forgot its vote, for example, could help to elect a second leader in the same
+    // term (rule P1).
     const sync = records.some((record) => record.type !== 'entry' || record.entry.kind !== 'normal');
     this.#send({ type: 'append', seq, records: encoded, sync }, [encoded.buffer as ArrayBuffer]);
   }
