@@ -141,9 +141,9 @@ export class ByteSource {
     return part;
   }
 
-  /** Closes the connection at once. */
-  close(): void {
-    this.#socket.destroy();
+  /** Closes the connection at once. A pending read rejects with `reason` if it is given. */
+  close(reason?: HoldfastError): void {
+    this.#socket.destroy(reason);
   }
 
   async #more(): Promise<Buffer> {

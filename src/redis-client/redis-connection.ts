@@ -19,6 +19,7 @@ export class RedisConnection {
   readonly #source: ByteSource;
   readonly #address: RedisAddress;
   readonly #limits: ConnectLimits;
+  readonly #closing = new AbortController();
   /** The result of the newest pipeline. The next one reads its replies after it. */
   #last: Promise<PipelineResult> = Promise.resolve({ replies: [] });
 
@@ -48,6 +49,11 @@ export class RedisConnection {
 
   get isClosed(): boolean {
     return this.#source.isClosed;
+  }
+
+  /** Aborted by {@link close}, and when a request notices that the connection has failed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
   }
 
   /** Sends requests together, without a time limit. Never rejects. */
@@ -81,9 +87,10 @@ export class RedisConnection {
     );
   }
 
-  /** Closes the connection at once. Pending requests fail. */
-  close(): void {
-    this.#source.close();
+  /** Closes the connection at once. Pending requests fail, with `reason` if it is given. */
+  close(reason?: HoldfastError): void {
+    this.#source.close(reason);
+    this.#closing.abort();
   }
 
   async #read(count: number): Promise<PipelineResult> {

@@ -20,6 +20,7 @@ export class RedisConnections {
       const there = this.#open.get(server) ?? this.#connect(server);
       const connection = await there;
       if (!connection.isClosed) return connection;
+      connection.close();
       if (this.#open.get(server) === there) this.#open.delete(server);
     }
   }

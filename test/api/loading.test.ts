@@ -203,7 +203,7 @@ test('a backup and a restore work after their first call had no free descriptor'
     try {
       for (;;) hoarded.push(openSync('/dev/null'));
     } catch {}
-    const failed = await Promise.allSettled([backupRdb(a, path), restoreRdb(path, a)]);
+    const failed = await Promise.allSettled([backupRdb(a, path), restoreRdb(path, a, { retryMs: 0 })]);
     for (const fd of hoarded) closeSync(fd);
     const { keys } = await backupRdb(a, path);
     const { restored } = await restoreRdb(path, a, { onConflict: 'replace' });

@@ -82,7 +82,15 @@ describe('rdb restore', () => {
     expect(bad).toMatchObject({ exitCode: 2, stdout: '' });
     expect(bad.stderr).toMatch(/^holdfast: USAGE: only a database number .*\n$/);
     const to = `redis://me:hidden@${await freeAddress()}`;
-    const { exitCode, stdout, stderr } = await run(['rdb', 'restore', sample.path, '--to', to]);
+    const { exitCode, stdout, stderr } = await run([
+      'rdb',
+      'restore',
+      sample.path,
+      '--to',
+      to,
+      '--retry-ms',
+      '0',
+    ]);
     expect({ exitCode, stdout }).toEqual({ exitCode: 1, stdout: '' });
     expect(stderr).toMatch(/^holdfast: IO: 127\.0\.0\.1:\d+: .*ECONNREFUSED.*\n$/);
     expect(stderr).not.toContain('hidden');

@@ -13,7 +13,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Keyspace, open } from 'holdfast';
+import { Keyspace, open, type Store } from 'holdfast';
 import { type BackupProgress, backupRdb, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
@@ -39,10 +39,33 @@ afterAll(async () => {
   temporary[Symbol.dispose]();
 });
 
-async function digestOf(path: string): Promise<string> {
+/** Returns the expiry of each key of the sample that has one. */
+async function expiriesIn(source: Store | Keyspace): Promise<number[]> {
+  return Promise.all([...sample.expiries.keys()].map((key) => source.pexpiretime(key)));
+}
+
+/**
+ * Runs `backup`, and checks that its file at `path` has exactly the keys of the sample.
+ *
+ * A store shifts its expiries by whole seconds while its group clock is off, as after an election on a busy machine. So the
+ * file must have the expiries that `store` reports before or after the backup, and the digest is compared without the shift.
+ */
+async function expectSample<T>(store: Store, path: string, backup: () => Promise<T>): Promise<T> {
+  const before = await expiriesIn(store);
+  const result = await backup();
+  const after = await expiriesIn(store);
   using keyspace = new Keyspace();
   await keyspace.load(path);
-  return keyspace.digest();
+  const saved = await expiriesIn(keyspace);
+  expect(saved.filter((atMs, i) => atMs !== before[i] && atMs !== after[i])).toEqual([]);
+  for (const [key, atMs] of sample.expiries) {
+    const shiftMs = Math.abs(keyspace.pexpiretime(key) - atMs);
+    expect(shiftMs % 1_000).toBe(0);
+    expect(shiftMs).toBeLessThan(WITHIN_MS);
+    keyspace.pexpireat(key, atMs);
+  }
+  expect(await keyspace.digest()).toBe(sample.digest);
+  return result;
 }
 
 const backupsIn = (folder: string): string[] =>
@@ -76,14 +99,26 @@ describe('a backup of a running store', () => {
   it.each(['a', 'b', 'c'])('from peer %s has every key', { timeout: WITHIN_MS }, async (name) => {
     const out = temporary.path(`${name}.rdb`);
     const seen: BackupProgress[] = [];
-    const report = await backupRdb(cluster.respAddress(name), out, {
-      password,
-      onProgress: (one) => seen.push(one),
-    });
+    const report = await expectSample(cluster.store(name), out, () =>
+      backupRdb(cluster.respAddress(name), out, {
+        password,
+        onProgress: (one) => seen.push(one),
+      }),
+    );
     expect(report).toMatchObject({ keys: sample.keys, sources: 1, checksum: 'right' });
     expect(seen.at(-1)).toEqual({ stage: 'transfer', done: report.bytes, total: report.bytes });
-    expect(await digestOf(out)).toBe(sample.digest);
     expect(leftovers()).toEqual([]);
+    await nothingLeft();
+  });
+
+  it('is complete if several run at once', { timeout: WITHIN_MS }, async () => {
+    const backups = ['one', 'two', 'three'].map((name) => {
+      const out = temporary.path(`${name}.rdb`);
+      return expectSample(cluster.store('a'), out, () =>
+        backupRdb(cluster.respAddress('a'), out, { password }),
+      );
+    });
+    for (const report of await Promise.all(backups)) expect(report.keys).toBe(sample.keys);
     await nothingLeft();
   });
 
@@ -104,9 +139,9 @@ describe('a backup of a running store', () => {
     await using sharded = await TestCluster.open({ resp, shards: 4 });
     await restoreRdb(sample.path, sharded.respAddress('a'), { password });
     const out = temporary.path('sharded.rdb');
-    const report = await backupRdb([await freeAddress(), sharded.respAddress('b')], out, { password });
+    const from = [await freeAddress(), sharded.respAddress('b')];
+    const report = await expectSample(sharded.store('b'), out, () => backupRdb(from, out, { password }));
     expect(report).toMatchObject({ keys: sample.keys, sources: 1 });
-    expect(await digestOf(out)).toBe(sample.digest);
   });
 
   it('names a key that the version cannot hold', { timeout: WITHIN_MS }, async () => {

@@ -75,3 +75,13 @@ export function refuser(to: string, text: string) {
     return [watched, passOn];
   });
 }
+
+/** Forwards connections until a client sends `text`. Then all of them stay open and silent, as after a power failure. */
+export function freezer(to: string, text: string) {
+  let isFrozen = false;
+  const pass: Pass = (chunk, into) => {
+    isFrozen ||= chunk.includes(text);
+    if (!isFrozen) into.write(chunk);
+  };
+  return between(to, () => [pass, pass]);
+}

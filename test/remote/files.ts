@@ -8,11 +8,14 @@ export interface Sample {
   /** Digest of the keys, as that of a store with one shard that holds them and nothing else. */
   readonly digest: string;
   readonly keys: number;
+  /** The keys that expire, with their Unix time in milliseconds. */
+  readonly expiries: ReadonlyMap<string, number>;
 }
 
 /** Length of the value of `shop:big`. */
 export const BIG_CHARS = 3_000_000;
 const FAR_MS = 4_000_000_000_000;
+const EXPIRING_EVERY = 5;
 
 /** Text that cannot be compressed, always the same. */
 function noise(chars: number): string {
@@ -43,7 +46,7 @@ export function fill(keyspace: Keyspace, count: number): void {
       default:
         keyspace.xadd(key, { field: String(i) }, { id: `${i}-1` });
     }
-    if (i % 5 === 0) keyspace.pexpireat(key, FAR_MS + i);
+    if (i % EXPIRING_EVERY === 0) keyspace.pexpireat(key, FAR_MS + i);
   }
   keyspace.set('shop:big', noise(BIG_CHARS));
   keyspace.set('shop:small', 'S');
@@ -54,5 +57,7 @@ export async function writeSample(path: string, count: number): Promise<Sample> 
   using keyspace = new Keyspace();
   fill(keyspace, count);
   const { keys } = await keyspace.save(path);
-  return { path, digest: await keyspace.digest(), keys };
+  const expiries = new Map<string, number>();
+  for (let i = 0; i < count; i += EXPIRING_EVERY) expiries.set(`user:${i}`, FAR_MS + i);
+  return { path, digest: await keyspace.digest(), keys, expiries };
 }

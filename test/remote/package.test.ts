@@ -36,9 +36,9 @@ it('is asked for the package by its name, and only where it is needed', { timeou
     .catch(({ code, message }) => console.log(code, message))`;
   const text = 'connecting to Redis needs the package ioredis, which is not installed: npm install ioredis';
   expect(node('-e', opening).stdout).toBe(`NEEDS_PACKAGE ${text}\n`);
-  expect(rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1').stderr).toMatch(
-    /ECONNREFUSED/,
-  );
+  expect(
+    rdb('restore', temporary.path('sample.rdb'), '--to', 'redis://localhost:1', '--retry-ms', '0').stderr,
+  ).toMatch(/ECONNREFUSED/);
   expect(rdb('backup', temporary.path('x.rdb'), '--from', 'redis://localhost:1').stderr).toMatch(
     /ECONNREFUSED/,
   );

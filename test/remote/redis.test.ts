@@ -70,10 +70,10 @@ describe('a server that accepts and never replies', () => {
   afterAll(() => void server.close());
 
   it('is given up', async () => {
-    await expect(restoreRdb(sample.path, `redis://${address}`, { timeoutMs: 200 })).rejects.toMatchObject({
-      code: 'IO',
-      message: expect.stringMatching(/no reply within 200 ms\. /),
-    });
+    const [url, times] = [`redis://${address}`, { timeoutMs: 200, retryMs: 0 }];
+    const silence = { code: 'IO', message: expect.stringMatching(/no reply within 200 ms\. /) };
+    await expect(restoreRdb(sample.path, url, times)).rejects.toMatchObject(silence);
+    await expect(backupRdb(url, temporary.path('never.rdb'), times)).rejects.toMatchObject(silence);
   });
 
   it.each(['', 'redis://'])('is not waited for any longer than wanted: %s', async (scheme) => {

@@ -1,10 +1,10 @@
 /** Servers that do what a real one does seldom: every stage of taking a dump, and what can go wrong in it. */
 
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backupRdb } from 'holdfast/rdb';
+import { backupRdb, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { smallFile } from '../rdb/build.js';
 import { Temporary } from '../rdb/temporary.js';
@@ -71,6 +71,14 @@ async function backup(answers: Record<string, string | readonly (string | Buffer
 }
 
 const bytes = (data: Buffer): Buffer[] => [...data].map((byte) => Buffer.of(byte));
+
+it('a restore waits for a server that is loading', async () => {
+  const path = temporary.path('loading.rdb');
+  writeFileSync(path, dump);
+  await using redis = await server({ PING: '-LOADING Redis is loading the dataset in memory\r\n' });
+  await expect(restoreRdb(path, redis.url, { retryMs: 200 })).rejects.toMatchObject({ code: 'LOADING' });
+  expect(redis.asked.filter((request) => request === 'PING').length).toBeGreaterThan(1);
+});
 
 describe('a dump', () => {
   it('begins with its length, after empty lines that keep the connection alive', async () => {

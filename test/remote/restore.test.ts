@@ -1,4 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store, type StoreStatus } from 'holdfast';
 import { backupRdb, RestoreError, type RestoreProgress, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -6,7 +7,7 @@ import { Temporary } from '../rdb/temporary.js';
 import { repliesOf } from '../resp/raw-client.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
-import { cutter } from './cutter.js';
+import { cutter, freezer } from './cutter.js';
 import { BIG_CHARS, type Sample, writeSample } from './files.js';
 
 const WITHIN_MS = 60_000;
@@ -199,7 +200,7 @@ describe('a restore that ends early', () => {
     timeout: WITHIN_MS,
   }, async () => {
     for (const to of [cluster.address('a'), await freeAddress()]) {
-      await expect(restoreRdb(sample.path, to)).rejects.toMatchObject({
+      await expect(restoreRdb(sample.path, to, { retryMs: 200 })).rejects.toMatchObject({
         code: 'IO',
         message: expect.stringMatching(/use its RESP port .*--resp-port/),
       });
@@ -215,7 +216,7 @@ describe('a restore that ends early', () => {
     async (retryMs, message) => {
       await using store = await open({ resp: { port: 0 } });
       const port = store.respAddress?.port ?? 0;
-      // Without this permission, the restore does not learn the real address of the store.
+      // The restore begins without the permission to ask for the other peers.
       await repliesOf(port, 'ACL SETUSER default -cluster');
       const proxy = await cutter(`127.0.0.1:${port}`, 'up', Number.POSITIVE_INFINITY);
       let gone: Promise<void> | undefined;
@@ -299,10 +300,13 @@ describe('a store that is small', () => {
 
 describe('a connection that is cut', () => {
   it.each([
+    ['up', 0],
+    ['up', 100],
     ['up', 200],
     ['up', 900],
     ['up', 50_000],
     ['up', 3_050_000],
+    ['down', 0],
     ['down', 300],
     ['down', 700],
     ['down', 1_500],
@@ -319,6 +323,43 @@ describe('a connection that is cut', () => {
       expect((await cluster.settled())[0]).toBe(sample.digest);
     },
   );
+});
+
+describe('the choice of the server', () => {
+  const portOf = (store: Store): number => store.respAddress?.port ?? 0;
+
+  it('waits for a store that is about to start', { timeout: WITHIN_MS }, async () => {
+    const address = await freeAddress();
+    const starting = sleep(300).then(() => open({ resp: { port: Number(address.split(':')[1]) } }));
+    const [report, store] = await Promise.all([
+      restoreRdb(sample.path, address, { match: 'shop:small' }),
+      starting,
+    ]);
+    await store.close();
+    expect(report.restored).toBe(1);
+  });
+
+  it('does not continue at another store that has the announced loopback address', {
+    timeout: WITHIN_MS,
+  }, async () => {
+    await using unrelated = await open({ resp: { port: 0 } });
+    await using remote = await open({ resp: { port: 0, announcePort: portOf(unrelated) } });
+    await using tunnel = await cutter(`127.0.0.1:${portOf(remote)}`, 'up', 50_000);
+    await restoreRdb(sample.path, tunnel.address);
+    expect(tunnel.cuts).toBe(1);
+    expect([await remote.dbsize(), await unrelated.dbsize()]).toEqual([sample.keys, 0]);
+  });
+
+  it('leaves a peer that has become silent', { timeout: WITHIN_MS }, async () => {
+    await using store = await open({ resp: { port: 0 } });
+    const direct = `127.0.0.1:${portOf(store)}`;
+    await using silent = await freezer(direct, 'RESTORE');
+    const report = await restoreRdb(sample.path, [silent.address, direct], {
+      match: 'shop:small',
+      retryMs: 9_000,
+    });
+    expect(report).toMatchObject({ restored: 1, unanswered: 0 });
+  });
 });
 
 describe('a cluster with users, several shards and a port in cluster mode', () => {

@@ -1,9 +1,13 @@
 /** Finds the server that a restore or a backup talks to, and whether it is a holdfast peer. */
+import { backoffMs, type PauseRange } from '../../backoff.js';
 import { HoldfastError } from '../../errors.js';
 import { parseAddress } from '../../net/address.js';
 import { isRedisAddress, type RedisAddress, redisAt } from '../../redis-client/redis-address.js';
-import type { ConnectLimits } from '../../redis-client/redis-client.js';
+import { type ConnectLimits, codeOf } from '../../redis-client/redis-client.js';
 import { RedisConnection } from '../../redis-client/redis-connection.js';
+import { patiently } from '../../redis-client/replica.js';
+import { isTemporaryForReplica } from '../../redis-client/temporary-errors.js';
+import { performance, sleep } from '../../timers.js';
 import type { RemoteOptions } from './index.js';
 
 /** The addresses that the user has given. */
@@ -23,6 +27,13 @@ export interface Contact {
  */
 const PORT_ADVICE =
   'For a holdfast peer, use its RESP port for Redis clients (option resp, or --resp-port), not its port in peers';
+
+/**
+ * How long a restore tries addresses at which no server replies. A script may have started the server a moment ago. But the
+ * usual reason is a wrong port, and its error must not take the whole `retryMs`.
+ */
+const SERVER_START_MS = 5_000;
+const RETRY_PAUSES: PauseRange = { minMs: 50, maxMs: 500 };
 
 /**
  * Parses one `redis://` or `rediss://` address, or any number of `host:port`.
@@ -48,7 +59,7 @@ export async function addressesOf(
 }
 
 /**
- * Tries the addresses in their order, until a server replies.
+ * Tries the addresses in their order, until a server replies that is ready.
  *
  * @param moreAdvice - Follows the advice about the port, if no server replies.
  * @throws HoldfastError `IO` or `PROTOCOL` of the first address; the code of a server error.
@@ -67,10 +78,31 @@ export async function firstContact(
     } catch (error) {
       connection?.close();
       limits.signal.throwIfAborted();
-      if (!(error instanceof HoldfastError) || !['IO', 'PROTOCOL'].includes(error.code)) throw error;
+      if (!(error instanceof HoldfastError)) throw error;
+      if (!['IO', 'PROTOCOL'].includes(error.code) && !isTemporaryForReplica(error.code)) throw error;
       failures.push(error);
     }
   }
+  const notReady = failures.find(({ code }) => isTemporaryForReplica(code));
+  if (notReady !== undefined) throw notReady;
   const { code = 'IO', message = '', cause } = failures[0] ?? {};
   throw new HoldfastError(code, `${message.trim()}. ${PORT_ADVICE}${moreAdvice}`, { cause });
+}
+
+/** Like {@link firstContact}, but waits for a server that is about to start, and for `retryMs` while it loads its data. */
+export async function awaitContact(
+  addresses: Addresses,
+  limits: ConnectLimits,
+  retryMs: number,
+): Promise<Contact> {
+  const { signal } = limits;
+  const deadlineMs = performance.now() + Math.min(retryMs, SERVER_START_MS);
+  for (let pauses = 0; ; pauses++) {
+    try {
+      return await patiently({ retryMs, signal }, () => firstContact(addresses, limits));
+    } catch (error) {
+      if (codeOf(error) !== 'IO' || performance.now() >= deadlineMs) throw error;
+    }
+    await sleep(backoffMs(pauses, RETRY_PAUSES), undefined, { signal });
+  }
 }

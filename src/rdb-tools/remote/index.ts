@@ -28,7 +28,8 @@ export interface RemoteOptions {
   timeoutMs?: number;
   /**
    * Time without progress in milliseconds after which the operation fails, 0 to 600,000. It includes retries
-   * during elections, or while a server is loading. 0: no retries. Default: 60,000.
+   * during elections, or while a server is loading. A restore tries an address without a server for at most 5 seconds.
+   * 0: no retries. Default: 60,000.
    */
   retryMs?: number;
   /** Aborts the operation. */

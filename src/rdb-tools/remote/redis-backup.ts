@@ -31,9 +31,9 @@ const SURVIVOR_ADVICE =
 
 /** Writes the backup of the first server that replies to `output`. */
 export async function dumpRedis(addresses: Addresses, output: Output, options: BackupOptions): Promise<Dump> {
-  const { timeoutMs, signal = new AbortController().signal, version, stale } = options;
+  const { timeoutMs, retryMs, signal = new AbortController().signal, version, stale } = options;
   // A server that runs a slow command must not make the backup fail, unless there is another one to ask.
-  const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, options.silenceMs);
+  const replyMs = addresses.length > 1 ? timeoutMs : Math.max(timeoutMs, retryMs);
   const { address, connection, isHoldfast } = await patiently(options, () =>
     firstContact(addresses, { timeoutMs, replyMs, signal }, stale ? SURVIVOR_ADVICE : ''),
   );

@@ -12,7 +12,7 @@ import { RedisConnections } from '../../redis-client/redis-connections.js';
 import { SlotMap, slotRanges } from '../../redis-client/redis-slots.js';
 import { isTemporaryForRestore } from '../../redis-client/temporary-errors.js';
 import { thrownBy } from '../../resp-codec/encode.js';
-import { type Addresses, type Contact, firstContact } from './first-contact.js';
+import { type Addresses, awaitContact, type Contact } from './first-contact.js';
 import { HoldfastPeers } from './holdfast-peers.js';
 import { commonFormat, formatOf } from './redis-version.js';
 import { argvOfKey, isConflict, type RestoreKey, type Verdict, worstOf } from './restore-key.js';
@@ -58,10 +58,11 @@ export class RedisTarget {
   /**
    * Connects, and finds out what the target is.
    *
+   * @param retryMs - How long to wait for a server that is not ready.
    * @throws HoldfastError `IO`; `ERR` for a server that is too old; the code of a server error.
    */
-  async open(): Promise<void> {
-    const contact = await firstContact(this.#addresses, this.#limits);
+  async open(retryMs: number): Promise<void> {
+    const contact = await awaitContact(this.#addresses, this.#limits, retryMs);
     this.#seed = contact.address;
     try {
       await (contact.isHoldfast ? this.#openHoldfast(contact) : this.#openRedis(contact));

@@ -139,7 +139,7 @@ export class RestoreRun {
   /** Verifies the whole file first, so that a damaged one changes nothing. */
   async #prepare(): Promise<void> {
     try {
-      await this.#target.open();
+      await this.#target.open(this.#options.retryMs);
       await readableTwice(this.#path);
       const { keys, functions, bytes, otherDatabases, lastDatabase } = await checkRdb(this.#path, {
         signal: this.#ending.signal,
