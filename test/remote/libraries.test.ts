@@ -1,8 +1,11 @@
 /** Function libraries in restores over the network. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'holdfast';
 import { restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAllShards } from '../../dist/cluster/app/executor.js';
+import { HoldfastError } from '../../dist/errors.js';
 import { Temporary } from '../rdb/temporary.js';
 import { repliesOf } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
@@ -64,3 +67,10 @@ it.skipIf(!redisVersion())(
     expect(await repliesOf(redis.port, 'FCALL number 0')).toContain(':1');
   },
 );
+
+it('a library that one shard has does not hide the failure of another shard', async () => {
+  const exists = Promise.reject(new HoldfastError('ERR', "ERR Library 'shop' already exists"));
+  const late = sleep(1).then(() => Promise.reject(new HoldfastError('NO_QUORUM', 'no leader')));
+  await expect(afterAllShards([exists, late])).rejects.toMatchObject({ code: 'NO_QUORUM' });
+  await expect(afterAllShards([exists, Promise.resolve('shop')])).rejects.toMatchObject({ code: 'ERR' });
+});

@@ -65,10 +65,20 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
     if (writes) deps.blockedClients.follow(requests);
     const [first] = replies;
     if (first === undefined) throw new RangeError(`there is no shard ${route}`);
-    return replies.length === 1 ? first : Promise.all(replies).then(() => first);
+    return replies.length === 1 ? first : afterAllShards(replies).then(() => first);
   }
   const reply = strategy === 'quickest' ? operation.read(deps.leased, requests) : undefined;
   return reply ?? readAfterBarrier(deps, operation);
+}
+
+/**
+ * Waits for the replies of all shards, and rejects if one has failed. `ERR` has the lowest priority. Otherwise a repeated
+ * `FUNCTION LOAD` would report that the library exists, although a shard without a leader still lacks it.
+ */
+export async function afterAllShards(replies: readonly Promise<unknown>[]): Promise<void> {
+  const results = await Promise.allSettled(replies);
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
+  if (errors.length > 0) throw errors.find((error) => error?.code !== 'ERR') ?? errors[0];
 }
 
 async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
