@@ -10,7 +10,7 @@ import type { Contact } from './first-contact.js';
 
 /**
  * A machine that loses its power or its network closes no connection. A missing reply to a key does not show this, because
- * a large value can take long. So a second connection sends `PING`, which a peer that works answers at once.
+ * a large value can take long. So a second connection sends `PING`, to which a peer that works replies at once.
  */
 const PROBE_EVERY_MS = 1_000;
 const PROBE_REPLY_MS = 3_000;
@@ -52,7 +52,7 @@ export class HoldfastPeers {
   }
 
   /**
-   * Opens a connection that accepts the keys of all shards. Refuses a server that is no peer: an address from
+   * Opens a connection that accepts the keys of all shards. Refuses a server that is no peer. An address from
    * the private network of the peers can lead to an unrelated Redis in that of the user, which must not receive the keys.
    */
   async connect(address: RedisAddress, limits: ConnectLimits): Promise<RedisConnection> {
@@ -70,7 +70,7 @@ export class HoldfastPeers {
 }
 
 /**
- * Omits announced loopback addresses, unless the `contacted` address is one of them. Behind a tunnel or in a container, a peer
+ * Omits announced loopback addresses, unless the `contacted` address is one of them. Through a tunnel or from a container, a peer
  * announces 127.0.0.1:6379, where the machine of the user may have another store. That one would accept the remaining keys,
  * and the restore would report them as restored.
  */
