@@ -53,7 +53,7 @@ export class HoldfastPeers {
 
   /**
    * Opens a connection that accepts the keys of all shards. Refuses a server that is no peer. An address from
-   * the private network of the peers can lead to an unrelated Redis in that of the user, which must not receive the keys.
+   * the private network of the peers can lead to an unrelated Redis in that of the user.
    */
   async connect(address: RedisAddress, limits: ConnectLimits): Promise<RedisConnection> {
     const hasOthers = this.#labels.length > 1;
