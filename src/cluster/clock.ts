@@ -11,7 +11,7 @@ import { clearTimeout, performance, setImmediate, setTimeout } from '../timers.j
 const ACCEPTED_UPTIME_MS = 10 * 60 * 1000;
 
 /**
- * The only source of time, timers and random numbers for a shard. The simulator passes its own, so that a
+ * The source of time, timers and random numbers for a shard. The simulator passes its own, so that a
  * seed determines the whole run.
  */
 export interface Clock {

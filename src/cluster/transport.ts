@@ -50,8 +50,8 @@ export interface Network {
 }
 
 /**
- * The messages that use the control connection. On the bulk connection they could wait for megabytes of
- * entries or snapshot chunks, and an election or a read would time out (rule G3).
+ * The messages that share the control connection with heartbeats. On the bulk connection they could wait for
+ * megabytes of entries or snapshot chunks, and an election or a read could time out (rule G3).
  */
 const URGENT: ReadonlySet<Message['type']> = new Set([
   'preVote',

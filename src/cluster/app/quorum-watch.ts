@@ -43,7 +43,7 @@ export class QuorumWatch {
       return;
     }
     // After a blocked event loop, timers run before messages. The message with the new leader may already
-    // wait, so the timer lets the I/O run first. Otherwise each long block would report a lost quorum.
+    // wait, so the timer lets the I/O run first. Otherwise a long block could report a lost quorum.
     const timer = setTimeout(() => setImmediate(() => this.#expire(shard, timer)), this.#waitMs);
     this.#timers.set(shard, timer);
   }

@@ -154,8 +154,7 @@ export class Snapshots {
     const before = this.#outgoing.get(to);
     if (before !== undefined) {
       // A transfer to this follower is still open. When it ends, the new request is reported as failed, so
-      // that the Raft core probes and decides again. If only the last acknowledgement is missing, the Raft
-      // core has waited long enough for it, and the transfer ends now.
+      // that the Raft core probes and decides again.
       this.#requestedAgain.add(to);
       // The Raft core requests another one only after it has waited long enough for the last acknowledgement.
       if (before.isSent) before.end();

@@ -338,7 +338,7 @@ impl<'d> Commands<'d, '_> {
         if self.is_full && spec.grows(argv) {
             return Err(OUT_OF_MEMORY);
         }
-        // As in Redis, the memory limit applies only to the first write. A refusal after it would leave the
+        // As in Redis, `is_full` refuses only the first write. A refusal after it would leave the
         // script half done.
         self.is_full = false;
         match self
