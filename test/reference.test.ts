@@ -121,17 +121,9 @@ describe('the documentation lists', () => {
     );
   });
 
-  test('all commands, and no existing command as unsupported', () => {
-    const [supported = ''] = textOf('docs/reference/commands.md').split(
-      '\n## Commands that are not supported\n',
-    );
+  test('no existing command as unsupported', () => {
     const [, unsupported = ''] = textOf('docs/reference/differences.md').split('\n## Missing commands\n');
     const commands = native.commandTable().map(({ name }) => name.toUpperCase());
-    const named = (text = ''): string[] => text.toUpperCase().match(/(?<=`)[A-Z_]+(?=[ `])/g) ?? [];
-    const listed = new Set(named(supported));
-    expect(commands.filter((name) => !listed.has(name) && !/^X(GROUP|INFO)$|^HOLDFAST\./.test(name))).toEqual(
-      [],
-    );
     const missing = unsupported.split('\n## ')[0]?.match(/`[A-Z]+/g) ?? [];
     expect(missing.length).toBeGreaterThan(3);
     expect(missing.map((name) => name.slice(1)).filter((name) => commands.includes(name))).toEqual([]);

@@ -2,10 +2,10 @@
 
 import { HoldfastError, REDACTED, takesPassword } from '../errors.js';
 import type { Argument, Bytes, CommandFact } from '../native/addon.js';
-import { factOf } from './api/table.js';
 import { argument, bytes } from './arguments.js';
 import type { AnyDefinition, Definition } from './definition.js';
 import type { Request } from './executor.js';
+import { factOf } from './facts.js';
 import { tooManyArguments } from './redis-style.js';
 
 /** The method that runs a definition. A symbol, so that it is not part of the public API. */

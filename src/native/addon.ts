@@ -8,6 +8,7 @@ import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
+import type { CommandFact } from './addon-commands.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -158,22 +159,7 @@ export interface NativeHandle<B extends string | Buffer = string | Buffer> exten
   release(): void;
 }
 
-/** A row of the native command table. */
-export interface CommandFact {
-  name: string;
-  arity: number;
-  write: boolean;
-  /** Whether the command may need memory, as the flag `denyoom` in Redis. */
-  grows: boolean;
-  /**
-   * The positions of the keys among the arguments, as in Redis. `all`: the command may access any key.
-   * `none`: it has no keys. `found`: they depend on the arguments, use {@link Native.slotsOf}.
-   */
-  keys: { first: number; last: number; step: number } | { counted: number } | 'all' | 'none' | 'found';
-  /** The words that `resp/reference/traits.ts` describes, separated by spaces. */
-  traits: string;
-  subcommands: readonly CommandFact[];
-}
+export type { CommandFact };
 
 /** Which keys are evicted at the limit. See {@link MemoryOptions.maxMemoryPolicy}. */
 export type MaxMemoryPolicy =

@@ -1,29 +1,31 @@
 /** What the commands of the connection and the server have in common. */
 
-import { factOf } from '../commands/api/table.js';
 import { mayBlock } from '../commands/blocking/blocking-request.js';
+import { factOf } from '../commands/facts.js';
 import type { CommandFact } from '../native/addon.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { CATALOG, type Description } from './reference/catalog.js';
 
 /** Runs a command. A command may only wait for an event if it has a `signal`, which ends the wait. */
-type Run = (
+export type Run = (
   argv: readonly Buffer[],
   client: Client,
   server: ServerContext,
   signal?: AbortSignal,
 ) => string | Promise<string>;
 
-/** A command that the store does not run. */
-export interface ConnectionCommand {
-  /** The length of `argv`. If negative, its absolute value is the minimum. */
-  readonly arity: number;
+/** A command with subcommands. */
+export interface Family {
+  /** Runs a request without a subcommand, if the arity of the command allows one. */
   readonly run: Run;
-  readonly subcommands?: ReadonlyMap<string, ConnectionCommand>;
+  readonly subcommands: ReadonlyMap<string, Run>;
   /** For subcommands of Redis that do not exist here: the reason, and what to use instead. */
   readonly unsupported?: Readonly<Record<string, string>>;
 }
+
+/** A command that the store does not run. Its entry in `reference/groups/` has its arity and its flags. */
+export type ConnectionCommand = Run | Family;
 
 /** Returns the error reply for a wrong number of arguments. */
 export function wrongArity(name: string): string {
@@ -45,7 +47,7 @@ export function nameOf(argument: Buffer | undefined): string {
 }
 
 /** Commands or subcommands by their names in upper case. */
-export type CommandTable = Readonly<Record<string, ConnectionCommand>>;
+export type CommandTable = Readonly<Record<string, Run>>;
 
 export const SYNTAX_ERROR = encode.error('ERR syntax error');
 export const NOT_INTEGER = 'ERR value is not an integer or out of range';
@@ -116,7 +118,6 @@ function help([argument]: readonly Buffer[]): string {
 }
 
 /** Returns a command that needs a subcommand. It also has `HELP`. */
-export function family(subcommands: CommandTable): ConnectionCommand {
-  const all = { ...subcommands, HELP: { arity: 2, run: help } };
-  return { arity: -2, run: help, subcommands: new Map(Object.entries(all)) };
+export function family(subcommands: CommandTable): Family {
+  return { run: help, subcommands: new Map(Object.entries({ ...subcommands, HELP: help })) };
 }

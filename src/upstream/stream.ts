@@ -1,6 +1,6 @@
 /** Converts the replication stream of a server to requests for shards. */
 
-import { factOf } from '../commands/api/table.js';
+import { factOf } from '../commands/facts.js';
 import { routeOf } from '../engine/router.js';
 import type { StreamPosition } from '../engine/upstream-status.js';
 import { protocolError } from '../errors.js';

@@ -7,7 +7,7 @@ import { open } from '../../dist/index.js';
 import { createRedis } from '../../dist/ioredis.js';
 import { native } from '../../dist/native/addon.js';
 import { COMMANDS } from '../../dist/resp/commands/connection-commands.js';
-import { CATALOG } from '../../dist/resp/reference/catalog.js';
+import { CATALOG, serverCommandOf } from '../../dist/resp/reference/catalog.js';
 import { Temporary } from '../rdb/temporary.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { RawClient, repliesOf, request } from '../resp/raw-client.js';
@@ -35,7 +35,7 @@ describe('authentication', () => {
     const store = await storeWith({ users: { none: 'on nopass ~* &*' } });
     using client = await RawClient.connect(store.respAddress);
     if (code === 'NOPERM') await client.ask(['AUTH', 'none', '']);
-    const own = [...COMMANDS].map(([name, { arity }]) => ({ name, arity }));
+    const own = [...COMMANDS.keys()].map((name) => ({ name, arity: serverCommandOf(name).arity }));
     const internal = [...own, ...native.commandTable()].filter(
       ({ name }) => !CATALOG.has(name.toUpperCase()),
     );

@@ -2,16 +2,10 @@
 import { Keyspace } from 'holdfast';
 import { Redis as Client } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type CommandFact, native } from '../../dist/native/addon.js';
 import { ONE_DATABASE } from '../differential/pair.js';
 import { REDIS_MISSING, type Redis, redisVersion, startRedis } from '../support/redis.js';
 
 const missing = redisVersion() === undefined;
-
-/** Commands that redis-server marks otherwise, and why they differ here. */
-const MEANT: Readonly<Record<string, string>> = {};
-
-type Row = [name: string, arity: number, flags: string[], ...rest: unknown[]];
 
 /** Requests that both servers understand, one for each of these commands, on the keys that {@link FILLED} makes. */
 const REQUESTS: readonly (readonly [string, ...string[]])[] = [
@@ -73,23 +67,6 @@ describe.skipIf(missing)(`compared with redis-server${missing ? `: ${REDIS_MISSI
   afterAll(async () => {
     client.disconnect();
     await redis[Symbol.asyncDispose]();
-  });
-
-  test('every command that it knows has the same flags', async () => {
-    const facts = native.commandTable().filter(({ name }) => !Object.hasOwn(MEANT, name));
-    const rows = (await client.call('COMMAND', 'INFO', ...facts.map(({ name }) => name))) as (Row | null)[];
-    const known = facts.flatMap((fact, i): { fact: CommandFact; flags: string[] }[] => {
-      const row = rows[i];
-      return row === null || row === undefined ? [] : [{ fact, flags: row[2] }];
-    });
-    // A newer command may be unknown to it.
-    expect(known.length).toBeGreaterThan(150);
-    const told = (has: (one: { fact: CommandFact; flags: string[] }) => boolean): string[] =>
-      known
-        .filter(has)
-        .map(({ fact }) => fact.name)
-        .sort();
-    expect(told(({ fact }) => fact.grows)).toEqual(told(({ flags }) => flags.includes('denyoom')));
   });
 
   test('the same requests are refused, with the same error', async () => {

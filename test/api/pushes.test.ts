@@ -1,7 +1,7 @@
 /** The writes that can serve blocked clients, compared with what random commands of all families do. */
 import { afterAll, describe, expect, test } from 'vitest';
-import { factOf } from '../../dist/commands/api/table.js';
 import { pushOf } from '../../dist/commands/blocking/pushes.js';
+import { factOf } from '../../dist/commands/facts.js';
 import { native } from '../../dist/native/addon.js';
 import { FAMILIES } from '../differential/families/index.js';
 import { Generator } from '../differential/generate.js';

@@ -1,54 +1,55 @@
-/** The typed methods against the native command table, which holds the facts. */
+/**
+ * The typed methods against the native command table, which holds the facts. `HOLDFAST_WRITE_DOCS=1` writes the lists of
+ * commands in `docs/reference/commands.md`.
+ */
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Keyspace, ReadOnlyCommands, SyncCommands } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
+import { CATALOG } from '../../dist/resp/reference/catalog.js';
+import { ROOT } from '../support/markdown.js';
 
 const facts = new Map(native.commandTable().map((fact) => [fact.name, fact]));
 
 /** Members of the surfaces that are no commands. */
 const OTHERS = ['constructor', 'call', 'multi', 'transaction', 'lock'];
 
-/** Commands without a method, and why. */
-const UNTYPED: Readonly<Record<string, string>> = {
-  getset: 'set with `get` does the same',
-  setex: 'set with `ex` does the same',
-  psetex: 'set with `px` does the same',
-  delifeq: 'compareAndDelete',
-  'holdfast.as': 'carries the caller of a script',
-  'holdfast.as_ro': 'carries the caller of a script',
-  'holdfast.watch': 'for WATCH and transaction',
-  'holdfast.unwatch': 'for WATCH and transaction',
-  substr: 'an old name of getrange',
-  georadius: 'geosearch does the same',
-  georadius_ro: 'geosearch does the same',
-  georadiusbymember: 'geosearch does the same',
-  georadiusbymember_ro: 'geosearch does the same',
-  hmset: 'hset does the same',
-  rpoplpush: 'lmove does the same',
-  xgroup: 'a method for each subcommand: xgroupCreate and others',
-  script: 'a method for each subcommand: scriptLoad and others',
-  function: 'a method for each subcommand: functionLoad and others',
-  xinfo: 'a method for each subcommand: xinfoStream and others',
-  zrangebylex: 'zrange with `by` does the same',
-  zrangebyscore: 'zrange with `by` does the same',
-  zrevrange: 'zrange with `rev` does the same',
-  zrevrangebylex: 'zrange with `by` and `rev` does the same',
-  zrevrangebyscore: 'zrange with `by` and `rev` does the same',
-  flushdb: 'methods do not select databases: call',
-  move: 'methods do not select databases: call',
-  swapdb: 'methods do not select databases: call',
-  pubsub: 'answers differ by subcommand: call',
-  spublish: 'for clients of the Redis endpoint',
-  memory: 'answers differ by subcommand: call',
-  object: 'answers differ by subcommand: call',
-  'holdfast.follow': 'for Store.upstream',
-  'holdfast.config': 'for CONFIG SET',
-  dump: 'a payload for other servers, of bytes only: call',
-  restore: 'a payload from other servers, of bytes only: call',
-  pfdebug: 'for test suites: call',
-  pfselftest: 'for test suites: call',
-  ping: 'for clients of the Redis endpoint',
-  echo: 'for clients of the Redis endpoint',
+/** Commands without a method of their name, and what to use instead. The documentation shows this list. */
+const UNTYPED: readonly (readonly [commands: string, instead: string])[] = [
+  ['dump restore object memory ping echo', '`call`'],
+  ['pubsub spublish pfdebug pfselftest', '`call`'],
+  ['getset setex psetex', '`set` with `get`, `ex` or `px`'],
+  ['substr', '`getrange`'],
+  ['delifeq', '`compareAndDelete`'],
+  ['hmset', '`hset`'],
+  ['rpoplpush', '`lmove`'],
+  ['zrangebyscore zrangebylex zrevrange zrevrangebyscore zrevrangebylex', '`zrange` with `by` and `rev`'],
+  ['georadius georadiusbymember georadius_ro georadiusbymember_ro', '`geosearch`, `geosearchstore`'],
+  [
+    'xgroup xinfo script function',
+    'the methods of their subcommands, such as `xgroupCreate` and `scriptLoad`',
+  ],
+  [
+    'flushdb move swapdb',
+    '`call`; methods use database 0, and `flushall` empties all [databases](../guides/redis-clients.md#databases)',
+  ],
+];
+
+/** The rows of the list of methods, by the groups of the catalog. */
+const GROUP_TITLES: Readonly<Record<string, string>> = {
+  string: 'Strings',
+  bitmap: 'Bitmaps',
+  hyperloglog: 'HyperLogLog',
+  hash: 'Hashes',
+  list: 'Lists',
+  set: 'Sets',
+  'sorted-set': 'Sorted sets',
+  geo: 'Geo',
+  stream: 'Streams',
+  generic: 'Keys',
+  pubsub: '[Messages](../guides/pubsub.md)',
+  scripting: '[Scripts](../guides/scripts.md)',
+  server: 'Server',
 };
 
 function methodsOf(prototype: object): string[] {
@@ -81,8 +82,8 @@ describe('the command table', () => {
 
   test('has no command without a method, but for a reason', () => {
     const typed = new Set([...reading, ...writing].map((name) => name.replace(/Ro$/, '_ro')));
-    const missing = [...facts.keys()].filter((name) => !typed.has(name) && !(name in UNTYPED));
-    expect(missing).toEqual([]);
+    const missing = [...facts.keys()].filter((name) => !typed.has(name) && !name.startsWith('holdfast.'));
+    expect(missing.sort()).toEqual(UNTYPED.flatMap(([commands]) => commands.split(' ')).sort());
   });
 
   test('names commands in lower case, once', () => {
@@ -90,6 +91,43 @@ describe('the command table', () => {
     expect(names.filter((name) => name !== name.toLowerCase())).toEqual([]);
     expect(new Set(names).size).toBe(names.length);
   });
+});
+
+test('the documentation lists each method, and each command without one', () => {
+  const groupOf = (method: string) => CATALOG.get(commandOf(method).toUpperCase())?.group ?? '';
+  const methods = [...reading, ...writing].sort();
+  expect(methods.filter((method) => !(groupOf(method) in GROUP_TITLES))).toEqual([]);
+  const code = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(', ');
+  const tables = {
+    '| Group | Methods |': Object.entries(GROUP_TITLES).map(
+      ([group, title]) => `| ${title} | ${code(methods.filter((method) => groupOf(method) === group))} |\n`,
+    ),
+    '| Command | Use instead |': UNTYPED.map(
+      ([commands, instead]) => `| ${code(commands.toUpperCase().split(' '))} | ${instead} |\n`,
+    ),
+  };
+  const path = `${ROOT}docs/reference/commands.md`;
+  let page = readFileSync(path, 'utf8');
+  for (const [header, rows] of Object.entries(tables)) {
+    const table = page.match(/^(\|.*\n)+/gm)?.find((text) => text.startsWith(header));
+    if (table === undefined) throw new Error(`${path} has no table that begins with ${header}`);
+    page = page.replace(table, () => `${header}\n|---|---|\n${rows.join('')}`);
+  }
+  if (process.env.HOLDFAST_WRITE_DOCS === '1') writeFileSync(path, page);
+  expect(readFileSync(path, 'utf8'), 'run this test with HOLDFAST_WRITE_DOCS=1').toBe(page);
+});
+
+test('the design lists each internal command', () => {
+  const sources = ['src', 'native/src'].flatMap((folder) =>
+    readdirSync(`${ROOT}${folder}`, { recursive: true, encoding: 'utf8' })
+      .filter((path) => /(?<!tests)\.(ts|rs)$/.test(path))
+      .map((path) => readFileSync(`${ROOT}${folder}/${path}`, 'utf8')),
+  );
+  const namesIn = (text: string) => [...new Set(text.match(/\bHOLDFAST\.[A-Z][A-Z_-]+/g))].sort();
+  const used = namesIn([...sources, [...facts.keys()].join(' ').toUpperCase()].join(' '));
+  expect(used.length).toBeGreaterThan(10);
+  const rows = readFileSync(`${ROOT}docs/design.md`, 'utf8').match(/^\| `HOLDFAST\.\S+/gm) ?? [];
+  expect(namesIn(rows.join(' '))).toEqual(used);
 });
 
 test('a surface that reads refuses commands that write', () => {

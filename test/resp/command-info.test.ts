@@ -4,9 +4,10 @@ import { promisify } from 'node:util';
 import { open, type Store } from 'holdfast';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { mayBlock } from '../../src/commands/blocking/blocking-request.js';
 import { native } from '../../src/native/addon.js';
 import { COMMANDS } from '../../src/resp/commands/connection-commands.js';
-import { CATALOG } from '../../src/resp/reference/catalog.js';
+import { CATALOG, serverCommandOf } from '../../src/resp/reference/catalog.js';
 import { keySpecsOf } from '../../src/resp/reference/key-specs.js';
 import { fewestArguments } from '../../src/resp/reference/syntax.js';
 import { SeededRandom } from '../support/random.js';
@@ -35,8 +36,7 @@ test('the documented syntax of each native command has the arity and the keys of
     const name = path.join('|').toUpperCase();
     const { parameters = [], arity = 0, keySpecs = [] } = CATALOG.get(name) ?? {};
     expect.soft(path.length + fewestArguments(parameters), name).toBe(Math.abs(arity));
-    const flags = keySpecs.map((spec) => spec.flags.join('+'));
-    expect.soft(keySpecsOf(parameters, path.length, flags), name).toEqual(keySpecs);
+    expect.soft(keySpecsOf(parameters, path.length, keySpecs), name).toEqual(keySpecs);
   }
 });
 
@@ -44,12 +44,17 @@ test('no description repeats a flag of the native table', () => {
   expect([...CATALOG.values()].filter(({ flags }) => new Set(flags).size < flags.length)).toEqual([]);
 });
 
-test('each command of the connection is described with its arity', () => {
-  for (const [name, { arity, subcommands = [] }] of [...COMMANDS].filter(([name]) => isPublic(name))) {
-    expect.soft(CATALOG.get(name)?.arity, name).toBe(arity);
-    for (const [child, row] of subcommands)
-      expect.soft(CATALOG.get(`${name}|${child}`)?.arity, child).toBe(row.arity);
+test('each command of the connection has an entry', () => {
+  for (const [name, command] of COMMANDS) {
+    const children = typeof command === 'function' ? [] : [...command.subcommands.keys()];
+    for (const path of [name, ...children.map((child) => `${name}|${child}`)])
+      expect.soft(serverCommandOf(path).name).toBe(path.toLowerCase());
   }
+});
+
+test('exactly the rows with the flag for blocking have a parser for their wait', () => {
+  const rows = native.commandTable();
+  expect(rows.filter(mayBlock)).toEqual(rows.filter(({ flags }) => flags.includes('blocking')));
 });
 
 test('each described command exists', async () => {
@@ -133,6 +138,25 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       }),
     );
   }
+
+  test('each native row has the arity and the keys of Redis, and writes and needs memory as there', async () => {
+    const rows = (await theirs.call('COMMAND')) as Row[];
+    const known = new Map(rows.map((row) => [row[0], row]));
+    const shared = native.commandTable().filter(({ name }) => known.has(name));
+    expect(shared.length).toBeGreaterThan(150);
+    for (const { name, arity, write, grows, keys, subcommands } of shared) {
+      const [, theirArity, flags = [], first, last, step] = known.get(name) ?? [];
+      expect.soft(grows, name).toBe(flags.includes('denyoom'));
+      // In Redis, only the subcommands have further facts. The next test compares them.
+      if (subcommands.length > 0) continue;
+      // Redis 7.2 has added WITHSCORE.
+      if (!/^z(rev)?rank$/.test(name)) expect.soft(arity, name).toBe(theirArity);
+      // Messages and scripts go through the log.
+      const isLogged = flags.includes('write') || /^(s?publish|eval|evalsha|fcall)$/.test(name);
+      expect.soft(write, name).toBe(isLogged);
+      if (typeof keys === 'object' && 'first' in keys) expect.soft(keys, name).toEqual({ first, last, step });
+    }
+  });
 
   test('flags, categories, tips and key specifications differ only on purpose', async () => {
     const [own, other] = await Promise.all([facts(store.respAddress?.port), facts(server.port)]);

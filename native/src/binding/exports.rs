@@ -1,17 +1,18 @@
 //! The addon's exports.
 
 use super::calls::handle::{Handle, Mode, registered};
+use super::command_table::command_table;
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
 use super::runtime::env::{make, remember, text, throw};
 use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use super::runtime::guard::caught;
-use super::runtime::js::{array, boolean, bulk, integer, null, number, object, set, undefined};
+use super::runtime::js::{array, bulk, integer, null, number, object, set, undefined};
 use super::{
     calls::blocked_clients, calls::fast_collections, calls::fast_path, calls::generic, calls::resp_reply,
 };
 use crate::clock;
 use crate::command::route::{SHARDS_MAX, slot_keys};
-use crate::command::{Args, Grows, KeyList, Keys, Spec, categorized, resolve};
+use crate::command::{Args, KeyList, Spec, resolve};
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::slot::slot_of;
 use crate::keyspace::{Keyspace, MemoryLimit, Statistics};
@@ -182,45 +183,6 @@ fn settings(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
 
 fn digest(env: napi_env, [id]: [napi_value; 1]) -> Outcome {
     text(env, &format!("{:032x}", in_use(env, id)?.keyspace.digest()))
-}
-
-fn fact(env: napi_env, category: &str, spec: &Spec) -> Outcome {
-    let count = |n: i64| number(env, n as f64);
-    let keys = match spec.keys {
-        Keys::None => text(env, "none")?,
-        Keys::All => text(env, "all")?,
-        Keys::Found(_) => text(env, "found")?,
-        Keys::Counted { at } => object(env, &[(c"counted", count(at as i64)?)])?,
-        Keys::Range { first, last, step } => {
-            let (first, last, step) = (count(first as i64)?, count(last as i64)?, count(step as i64)?);
-            object(env, &[(c"first", first), (c"last", last), (c"step", step)])?
-        }
-    };
-    let (write, grows) = (
-        boolean(env, spec.write)?,
-        boolean(env, matches!(spec.grows, Grows::Always))?,
-    );
-    let (name, arity) = (text(env, spec.name)?, count(i64::from(spec.arity))?);
-    object(
-        env,
-        &[
-            (c"name", name),
-            (c"arity", arity),
-            (c"write", write),
-            (c"grows", grows),
-            (c"keys", keys),
-            (c"traits", text(env, &format!("{category} {}", spec.traits))?),
-            (
-                c"subcommands",
-                array(env, spec.subcommands, |row| fact(env, "", row))?,
-            ),
-        ],
-    )
-}
-
-fn command_table(env: napi_env, []: [napi_value; 0]) -> Outcome {
-    let specs: Vec<_> = categorized(LOCAL).collect();
-    array(env, &specs, |(category, spec)| fact(env, category, spec))
 }
 
 fn slot(env: napi_env, [key]: [napi_value; 1]) -> Outcome {

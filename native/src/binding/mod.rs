@@ -8,6 +8,7 @@ mod activity;
 mod backlog;
 mod calls;
 mod collection_limits;
+mod command_table;
 mod debug;
 mod exports;
 mod files;

@@ -63,6 +63,12 @@ pub fn matching<T>(
     Ok(found)
 }
 
+/// Whether one of `args` is one of `options`, in upper or lower case.
+pub fn has_option(args: &[&[u8]], options: &[&str]) -> bool {
+    args.iter()
+        .any(|arg| options.iter().any(|option| is_option(arg, option)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,17 +3,20 @@
 //! `SELECT` belongs to a connection. Each request contains its database, so that sessions and the log have no
 //! such state.
 
-use super::Cost::{PerArgument, Plain};
 use super::args::int;
-use super::{Args, CommandResult, Keys, ONE, Spec, write};
+use super::row::*;
+use super::{Args, CommandResult};
 use crate::keyspace::{Class, DATABASE_PREFIX, DATABASES, Database, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("move", 3, ONE, Plain, move_).with("fast RW+access+update"),
-    write("swapdb", 3, Keys::All, PerArgument(2_000), swapdb).with("fast @dangerous"),
+    write("move", 3, ONE, Plain, &[Fast], move_)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim).pushes(Push::Many { key: 1 }),
+    write("swapdb", 3, Keys::All, PerArgument(2_000), &[Fast], swapdb)
+        .propagates(Effect(propagate::swap)).categories(&[Category::Dangerous]),
 ];
 
 pub(super) const SAME_OBJECT: Status = Status::Text("ERR source and destination objects are the same");

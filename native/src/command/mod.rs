@@ -1,5 +1,5 @@
 //! The command table. Dispatch, slot routing, the replicated log and the TypeScript code all read it, so each
-//! fact about a command is in one place.
+//! fact about a command is in one place. The rows are in [`families`], and [`row`] explains how to write one.
 //!
 //! A command is a deterministic function of the state, its arguments, the time and a seed. It reads no clock,
 //! takes random numbers only from [`Db::rng`], and no result depends on the order of a hash table.
@@ -10,7 +10,9 @@ mod database;
 mod execute;
 mod expiry;
 pub mod families;
+mod flags;
 pub mod index_range;
+mod key_use;
 #[cfg(test)]
 #[path = "tests/limits.rs"]
 mod limits;
@@ -18,6 +20,7 @@ pub mod numkeys;
 pub mod permissions;
 mod propagate;
 pub mod route;
+pub mod row;
 mod sample;
 pub mod scan;
 mod script;
@@ -44,6 +47,10 @@ pub use transaction::{
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
+use flags::{Category, Flag, Tip};
+use key_use::KeyUse;
+use propagate::Propagation;
+use row::Push;
 use smallvec::SmallVec;
 
 /// The arguments of a request (`argv`). The first one is the name of the command.
@@ -159,9 +166,19 @@ pub struct Spec {
     pub cost: Cost,
     /// The function of the command. Callers use [`Spec::run`].
     pub(crate) handler: Handler,
-    /// What `COMMAND` and ACLs need in addition to the other fields: flags, categories, tips, and the use of
-    /// each key. `src/resp/reference/traits.ts` describes the words.
-    pub traits: &'static str,
+    /// The flags of the command. A subcommand also has those of its parent.
+    pub flags: &'static [Flag],
+    /// How the command uses its first key, its second key, and so on. The last item applies to all further keys.
+    /// If there is none, a subcommand has the uses of its parent, and a read has [`key_use::RO_ACCESS`].
+    pub uses: &'static [KeyUse],
+    /// How a write reaches the Redis replicas.
+    pub propagation: Propagation,
+    /// The elements that a write can add for blocked clients.
+    pub push: Option<Push>,
+    /// The ACL categories, in addition to that of the family and those that follow from the flags.
+    pub categories: &'static [Category],
+    /// The hints for clients in `COMMAND INFO`.
+    pub tips: &'static [Tip],
     /// The rows of the subcommands.
     pub subcommands: &'static [Spec],
     /// The first cluster version with this row. Until then, plain keyspaces and reads can use the command.
@@ -171,24 +188,10 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Sets [`Spec::traits`].
-    pub const fn with(self, traits: &'static str) -> Spec {
-        Spec { traits, ..self }
-    }
-
-    /// Sets the rows of the subcommands.
-    pub const fn subcommands(self, subcommands: &'static [Spec]) -> Spec {
-        Spec { subcommands, ..self }
-    }
-
-    /// Sets the first cluster version with this row.
-    pub const fn since(self, since: u16) -> Spec {
-        Spec { since, ..self }
-    }
-
-    /// Sets the last cluster version with this row.
-    pub const fn until(self, until: u16) -> Spec {
-        Spec { until, ..self }
+    /// Whether the row lists a flag.
+    #[inline]
+    pub fn has(&self, flag: Flag) -> bool {
+        self.flags.contains(&flag)
     }
 
     /// Whether this row belongs to a cluster version.
@@ -197,66 +200,32 @@ impl Spec {
     }
 }
 
-/// A row for a command that only reads.
-pub const fn read(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
-    Spec {
-        name,
-        arity,
-        write: false,
-        grows: Grows::Never,
-        keys,
-        locks: Locks::Keys,
-        cost,
-        handler,
-        traits: "",
-        subcommands: &[],
-        since: 1,
-        until: u16::MAX,
-    }
-}
-
-/// A row for a command that may write, but needs no memory.
-pub const fn write(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
-    Spec {
-        write: true,
-        ..read(name, arity, keys, cost, handler)
-    }
-}
-
-/// A row for a command that may write and need memory.
-pub const fn grow(name: &'static str, arity: i32, keys: Keys, cost: Cost, handler: Handler) -> Spec {
-    Spec {
-        grows: Grows::Always,
-        ..write(name, arity, keys, cost, handler)
-    }
-}
-
 /// The command groups. Each has the ACL category of all its rows, and the constant `COMMANDS` of its module.
 ///
 /// This must be a `static`, because pipelines identify a command by its address. The compiler may copy a `const` into
 /// each codegen unit. No address would match then, and all requests would silently take the slow path.
-static FAMILIES: &[(&str, &[Spec])] = &[
-    ("@string", families::string::COMMANDS),
-    ("@bitmap", families::bitmap::COMMANDS),
-    ("@hyperloglog", families::hyperloglog::COMMANDS),
-    ("@geo", families::geo::COMMANDS),
-    ("@hash", families::hash::COMMANDS),
-    ("@hash", families::hash::expiry::COMMANDS),
-    ("@list", families::list::COMMANDS),
-    ("@set", families::set::COMMANDS),
-    ("@sortedset", families::zset::COMMANDS),
-    ("", families::blocking::COMMANDS),
-    ("@stream", families::stream::COMMANDS),
-    ("@keyspace", families::key::COMMANDS),
-    ("@keyspace", database::COMMANDS),
-    ("", watch::COMMANDS),
-    ("", families::sort::COMMANDS),
-    ("", families::object::COMMANDS),
-    ("@pubsub", families::pubsub::COMMANDS),
-    ("@keyspace", families::rdb::COMMANDS),
-    ("", families::server::COMMANDS),
-    ("@scripting", script::COMMANDS),
-    ("@admin", upstream::COMMANDS),
+static FAMILIES: &[(Option<Category>, &[Spec])] = &[
+    (Some(Category::String), families::string::COMMANDS),
+    (Some(Category::Bitmap), families::bitmap::COMMANDS),
+    (Some(Category::HyperLogLog), families::hyperloglog::COMMANDS),
+    (Some(Category::Geo), families::geo::COMMANDS),
+    (Some(Category::Hash), families::hash::COMMANDS),
+    (Some(Category::Hash), families::hash::expiry::COMMANDS),
+    (Some(Category::List), families::list::COMMANDS),
+    (Some(Category::Set), families::set::COMMANDS),
+    (Some(Category::SortedSet), families::zset::COMMANDS),
+    (None, families::blocking::COMMANDS),
+    (Some(Category::Stream), families::stream::COMMANDS),
+    (Some(Category::Keyspace), families::key::COMMANDS),
+    (Some(Category::Keyspace), database::COMMANDS),
+    (None, watch::COMMANDS),
+    (None, families::sort::COMMANDS),
+    (None, families::object::COMMANDS),
+    (Some(Category::PubSub), families::pubsub::COMMANDS),
+    (Some(Category::Keyspace), families::rdb::COMMANDS),
+    (None, families::server::COMMANDS),
+    (Some(Category::Scripting), script::COMMANDS),
+    (Some(Category::Admin), upstream::COMMANDS),
 ];
 
 /// The commands of a cluster version.
@@ -265,7 +234,7 @@ pub fn table(version: u16) -> impl Iterator<Item = &'static Spec> {
 }
 
 /// Like [`table`], with the ACL category of each command's group.
-pub fn categorized(version: u16) -> impl Iterator<Item = (&'static str, &'static Spec)> {
+pub fn categorized(version: u16) -> impl Iterator<Item = (Option<Category>, &'static Spec)> {
     let rows = FAMILIES
         .iter()
         .flat_map(|&(category, rows)| rows.iter().map(move |row| (category, row)));

@@ -8,7 +8,8 @@
 //! - `&pattern`: channels.
 
 use super::args::is_option;
-use super::{Args, KeyList, Spec, families::sort, resolve};
+use super::key_use::KeyFlag;
+use super::{Args, KeyList, Spec, families::sort, resolve, subcommand};
 use crate::glob;
 
 const READ: u8 = 1;
@@ -73,36 +74,22 @@ impl<'a> Accesses<'a> {
 
 /// Returns [`Accesses::modes`]. A command that only reveals metadata, such as a length, needs neither mode.
 fn modes_of(spec: &Spec, argv: Args<'_>) -> [u8; 2] {
-    let has = |from: usize, options: &[&str]| {
-        argv[from..]
-            .iter()
-            .any(|arg| options.iter().any(|option| is_option(arg, option)))
+    let row = match spec.subcommands {
+        [] => spec,
+        rows => subcommand::find(argv, rows)
+            .filter(|row| !row.uses.is_empty())
+            .unwrap_or(spec),
     };
-    match spec.name {
-        "set" if !has(3, &["GET", "IFEQ"]) => [WRITE; 2],
-        "bitfield" if !has(2, &["SET", "INCRBY"]) => [READ; 2],
-        _ => {
-            let subcommand = spec
-                .subcommands
-                .iter()
-                .find(|row| argv[1].eq_ignore_ascii_case(row.name.as_bytes()));
-            let rows = subcommand.into_iter().chain([spec]);
-            let mut modes = rows.flat_map(|row| row.traits.split(' ')).filter_map(mode_of);
-            let first = modes.next().unwrap_or(if spec.write { WRITE } else { READ });
-            [first, modes.next().unwrap_or(first)]
-        }
-    }
+    let mut modes = row.uses.iter().map(|key_use| mode_of(key_use.flags_for(argv)));
+    let first = modes.next().unwrap_or(READ);
+    [first, modes.next().unwrap_or(first)]
 }
 
-/// Converts key flags such as `RW+access+delete`. Returns `None` for other traits.
-fn mode_of(flags: &str) -> Option<u8> {
-    let mut flags = flags.split(['+', '=']);
-    matches!(flags.next()?, "RO" | "RW" | "OW" | "RM").then(|| {
-        flags.fold(0, |mode, flag| match flag {
-            "access" => mode | READ,
-            "insert" | "update" | "delete" => mode | WRITE,
-            _ => mode,
-        })
+fn mode_of(flags: &[KeyFlag]) -> u8 {
+    flags.iter().fold(0, |mode, flag| match flag {
+        KeyFlag::Access => mode | READ,
+        KeyFlag::Insert | KeyFlag::Update | KeyFlag::Delete => mode | WRITE,
+        _ => mode,
     })
 }
 
@@ -165,3 +152,7 @@ impl Selector<'_> {
         })
     }
 }
+
+#[cfg(test)]
+#[path = "tests/permissions.rs"]
+mod tests;

@@ -4,71 +4,37 @@
 //! that depends on them by its result. Rules use the commands of Redis 7.0, except for `HPEXPIREAT` and
 //! `HPERSIST`, which only replicas with expiring hash fields receive.
 
-use super::args::is_option;
-use super::{Args, CommandResult, Locks, Spec, families::sort, families::stream, known};
+use super::{Args, CommandResult, Locks, Spec};
 use crate::keyspace::{Db, EntryView, Expiry};
 use crate::rdb::payload;
-use crate::rdb::scripts::dump_libraries;
 use crate::rdb::write::replica_version;
 use crate::reply::Reply;
 use crate::value::{HashValue, Value};
 
-/// Sends the effects of a successful request. It runs after the command, with its locks.
-type Rule = fn(&Db<'_>, Args<'_>, &Reply);
+/// Sends the effects of a successful request with [`Db::propagate`]. It runs after the command, with its locks.
+pub type Rule = fn(&Db<'_>, Args<'_>, &Reply);
 
-/// Returns the rule of a write. A command without a rule causes a full resynchronization.
-#[rustfmt::skip]
-fn rule_of(name: &str) -> Option<Rule> {
-    Some(match name {
-        "append" | "setrange" | "incr" | "decr" | "incrby" | "decrby" | "mset" | "msetnx"
-        | "setbit" | "bitop" | "bitfield" | "pfadd" | "hset" | "hmset" | "hsetnx" | "hdel"
-        | "lpush" | "rpush" | "lpushx" | "rpushx" | "lpop" | "rpop" | "lmpop" | "lset" | "lrem" | "ltrim"
-        | "linsert" | "lmove" | "rpoplpush"
-        | "sadd" | "srem" | "smove" | "sunionstore" | "sinterstore" | "sdiffstore"
-        | "zrem" | "zpopmin" | "zpopmax" | "zmpop" | "zdiffstore"
-        | "xdel" | "xsetid" | "xgroup" | "xack"
-        | "del" | "unlink" | "persist" | "rename" | "renamenx" | "copy" | "move"
-        | "publish" | "spublish" => |db, argv, _| db.propagate(argv),
-        "set" | "setnx" | "setex" | "psetex" | "getset" | "getdel" | "delifeq" | "incrbyfloat" | "pfmerge"
-        | "restore" | "zunionstore" | "zinterstore" | "zrangestore" | "geosearchstore" => {
-            |db, argv, _| value(db, argv[1])
-        }
-        "pfdebug" => |db, argv, _| value(db, argv[2]),
-        "sort" => |db, argv, _| sort::destination(argv).into_iter().for_each(|key| value(db, key)),
-        "georadius" | "georadiusbymember" => {
-            |db, argv, _| known("georadius").keys_of(argv)[1..].iter().for_each(|key| value(db, key))
-        }
-        "expire" | "pexpire" | "expireat" | "pexpireat" | "getex" => expiry,
-        "hincrby" | "hincrbyfloat" => field,
-        "hexpire" | "hpexpire" | "hexpireat" | "hpexpireat" | "hpersist" => field_expiries,
-        "zadd" | "zincrby" => |db, argv, _| scores(db, argv, 2),
-        "geoadd" => |db, argv, _| scores(db, argv, 3),
-        "spop" => popped_members,
-        // The name without its first letter is that of the command that does not block.
-        "blpop" | "brpop" | "bzpopmin" | "bzpopmax" => {
-            |db, argv, reply| bulks(reply).take(1).for_each(|key| db.propagate(&[&argv[0][1..], key]))
-        }
-        "blmove" | "brpoplpush" => |db, argv, _| joined(db, &[&argv[0][1..]], &argv[1..argv.len() - 1]),
-        "blmpop" | "bzmpop" => |db, argv, _| joined(db, &[&argv[0][1..]], &argv[2..]),
-        "xadd" => stream::propagate::xadd,
-        "xtrim" => stream::propagate::xtrim,
-        "xreadgroup" => stream::propagate::xreadgroup,
-        "xclaim" => stream::propagate::xclaim,
-        "xautoclaim" => stream::propagate::xautoclaim,
-        "swapdb" => swap,
-        "function" => libraries,
-        // The commands that they call are propagated.
-        "eval" | "evalsha" | "fcall" | "holdfast.as" | "holdfast.follow"
-        // Their functions propagate them, because that needs the state before the change.
-        | "flushall" | "flushdb" | "zremrangebyrank" | "zremrangebyscore" | "zremrangebylex"
-        // Redis does not replicate this state.
-        | "script" | "holdfast.config" | "holdfast.watch" | "holdfast.unwatch" => |_, _, _| {},
-        _ => return None,
-    })
+/// How a write reaches the Redis replicas. The first three send nothing if the request has changed no key.
+#[derive(Clone, Copy, Debug)]
+pub enum Propagation {
+    /// Sends the request itself. Redis 7.0 must know the command with all of its options. Its effect must not
+    /// depend on a clock, on random numbers or on floating-point arithmetic.
+    Verbatim,
+    /// Sends the resulting value and expiry of the key in the first argument, or its removal. This is correct for
+    /// each write that changes only this key, but it takes time in proportion to the size of the value.
+    WholeValue,
+    /// The rule sends other commands with the same effect.
+    Effect(Rule),
+    /// As [`Propagation::Effect`], for a write that has an effect without a change of a key, such as `PUBLISH`.
+    Always(Rule),
+    /// The function of the command sends the effects, because that needs the state before the change. For a
+    /// script, the commands that it calls are propagated.
+    ByHandler,
+    /// The row is a subcommand, and the row of its command decides.
+    ByParent,
+    /// The command only reads, or changes a state that Redis does not replicate.
+    Never,
 }
-
-/// Writes that have an effect without a change of a key.
-const KEYLESS: &[&str] = &["publish", "spublish", "function"];
 
 impl Spec {
     /// Calls the function of the command, and sends its effects to the Redis replicas.
@@ -93,10 +59,15 @@ impl Spec {
         }
         let writes = db.writes();
         let reply = self.call_handler(db, argv)?;
-        if db.backlog().is_active() && (db.writes() > writes || KEYLESS.contains(&self.name)) {
-            match rule_of(self.name) {
-                Some(rule) => rule(db, argv, &reply),
-                None => db.backlog().invalidate(),
+        if db.backlog().is_active() {
+            let has_changed = db.writes() > writes;
+            match self.propagation {
+                Propagation::Always(rule) => rule(db, argv, &reply),
+                _ if !has_changed => {}
+                Propagation::Verbatim => db.propagate(argv),
+                Propagation::WholeValue => value(db, argv[1]),
+                Propagation::Effect(rule) => rule(db, argv, &reply),
+                Propagation::ByHandler | Propagation::ByParent | Propagation::Never => {}
             }
         }
         Ok(reply)
@@ -137,7 +108,7 @@ fn expiry_time(db: &Db<'_>, key: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Sends the whole value of a key, and its expiry.
-fn value(db: &Db<'_>, key: &[u8]) {
+pub(super) fn value(db: &Db<'_>, key: &[u8]) {
     match (db.peek_view(key), expiry_time(db, key).as_deref()) {
         (None, _) => db.propagate(&[b"DEL", key]),
         (Some(EntryView::Str(text)), None) => db.propagate(&[b"SET", key, text]),
@@ -156,7 +127,8 @@ fn value(db: &Db<'_>, key: &[u8]) {
     }
 }
 
-fn expiry(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+/// Sends the absolute expiry of the key in the first argument, or its removal if that time has passed.
+pub(super) fn expiry(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
     let key = argv[1];
     match expiry_time(db, key) {
         Some(at) => db.propagate(&[b"PEXPIREAT", key, &at]),
@@ -173,7 +145,7 @@ fn hash_at<'d>(db: &'d Db<'_>, key: &[u8]) -> Option<&'d HashValue> {
 }
 
 /// Sends the value of a field. `HSET` removes its expiry, so that follows.
-fn field(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+pub(super) fn field(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
     let (key, field) = (argv[1], argv[2]);
     if let Some(hash) = hash_at(db, key)
         && let Some(value) = hash.get(field)
@@ -186,7 +158,7 @@ fn field(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
 }
 
 /// The reply has an item for each field, and the fields are the last arguments.
-fn field_expiries(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
+pub(super) fn field_expiries(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
     for field in &argv[argv.len() - items(reply).len()..] {
         field_expiry(db, argv[1], field);
     }
@@ -201,13 +173,13 @@ fn field_expiry(db: &Db<'_>, key: &[u8], field: &[u8]) {
     }
 }
 
-/// Sends the resulting scores, because Valkey accepts fewer notations of numbers. Every `step`th argument from the
+/// Sends the resulting scores, because Valkey accepts fewer notations of numbers. Every `STEP`th argument from the
 /// end is a member. If an option is also the name of a member, its unchanged score is sent.
-fn scores(db: &Db<'_>, argv: Args<'_>, step: usize) {
+pub(super) fn scores<const STEP: usize>(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
     let Some(EntryView::Value(Value::ZSet(zset))) = db.peek_view(argv[1]) else {
         return;
     };
-    let members = argv[2..].iter().rev().step_by(step);
+    let members = argv[2..].iter().rev().step_by(STEP);
     let scored: Vec<_> = members
         .filter_map(|&member| Some((format!("{:e}", zset.score(member)?), member)))
         .collect();
@@ -220,45 +192,37 @@ fn scores(db: &Db<'_>, argv: Args<'_>, step: usize) {
     }
 }
 
-fn popped_members(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
+/// Sends the removal of the members in the reply, because a replica would pick others.
+pub(super) fn popped_members(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
     let members: Vec<_> = bulks(reply).collect();
     if !members.is_empty() {
         joined(db, &[b"SREM", argv[1]], &members);
     }
 }
 
-/// Each of several shards swaps only its own keys, which no command can express.
-fn swap(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+/// Sends `SWAPDB`. With several shards, each one swaps only its own keys, at its own time. A replica has the keys of
+/// all shards and no command for such a partial swap, so it needs a full resynchronization.
+pub(super) fn swap(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
     match db.scripts().shard.get() {
         Some((_, 2..)) => db.backlog().invalidate(),
         _ => db.propagate(argv),
     }
 }
 
-/// Sends all libraries of the first shard, which a snapshot may already contain. The lock of the catalog orders
-/// the changes of several threads.
-fn libraries(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
-    let changes = ["LOAD", "DELETE", "FLUSH", "RESTORE"]
-        .iter()
-        .any(|name| is_option(argv[1], name));
-    if changes && db.scripts().shard.get().is_none_or(|&(shard, _)| shard == 0) {
-        db.scripts().edit(|catalog| {
-            let payload = dump_libraries(&catalog.libraries);
-            db.backlog().send(&[b"FUNCTION", b"RESTORE", &payload, b"FLUSH"]);
-        });
+/// Sends a pop from the key in the reply. Here and in the next two rules, the name without its first letter is that
+/// of the command that does not block: `BLPOP` becomes `LPOP`.
+pub(super) fn blocking_pop(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
+    if let Some(key) = bulks(reply).next() {
+        db.propagate(&[&argv[0][1..], key]);
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::rule_of;
-    use crate::command::table;
-    use crate::version::LOCAL;
+/// Sends `BLMOVE` or `BRPOPLPUSH` without the timeout, which is the last argument.
+pub(super) fn blocking_move(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    joined(db, &[&argv[0][1..]], &argv[1..argv.len() - 1]);
+}
 
-    #[test]
-    fn every_write_has_a_rule() {
-        let missing = table(LOCAL).filter(|spec| spec.write && rule_of(spec.name).is_none());
-        let names: Vec<_> = missing.map(|spec| spec.name).collect();
-        assert!(names.is_empty(), "add {names:?} to `rule_of`");
-    }
+/// Sends `BLMPOP` or `BZMPOP` without the timeout, which is the first argument.
+pub(super) fn blocking_mpop(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    joined(db, &[&argv[0][1..]], &argv[2..]);
 }

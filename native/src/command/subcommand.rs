@@ -6,7 +6,8 @@ use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
 
-fn find<'s>(argv: Args<'_>, rows: &'s [Spec]) -> Option<&'s Spec> {
+/// Returns the row of the subcommand in the second argument.
+pub fn find<'s>(argv: Args<'_>, rows: &'s [Spec]) -> Option<&'s Spec> {
     rows.iter()
         .find(|row| argv[1].eq_ignore_ascii_case(row.name.as_bytes()))
 }

@@ -4,10 +4,8 @@
 //! position from `expected` to `next`, together with the keys. So a repeated or late request has no effect.
 
 use super::args::{self, int, is_option};
-use super::{
-    Args, CommandResult, Cost, Grows, Keys, Locks, Spec, families::hyperloglog, resolve, split_database,
-    write,
-};
+use super::row::*;
+use super::{Args, CommandResult, Grows, Locks, families::hyperloglog, resolve, split_database, subcommand};
 use crate::keyspace::{Caller, DATABASES, Db, Scope};
 use crate::reply::Reply;
 use crate::resp::{self, Progress};
@@ -15,11 +13,15 @@ use crate::status::Status;
 use crate::value::HashValue;
 
 /// The family's rows. `FUNCTION LOAD` needs the script engine, so the command locks as a script does.
-pub const COMMANDS: &[Spec] = &[Spec {
-    locks: Locks::OnDemand,
-    grows: Grows::Some(|argv| argv.len() > 4),
-    ..write("holdfast.follow", -1, Keys::All, Cost::Plain, follow)
-}];
+#[rustfmt::skip]
+pub const COMMANDS: &[Spec] = &[
+    Spec {
+        locks: Locks::OnDemand,
+        grows: Grows::Some(|argv| argv.len() > 4),
+        ..write("holdfast.follow", -1, Keys::All, Plain, &[], follow)
+            .propagates(ByHandler)
+    },
+];
 
 /// Precedes the position after a command has failed. The keys then belong to no position.
 const FAILED: &[u8] = b"!";
@@ -41,12 +43,10 @@ pub fn check_write(db: &Db<'_>, spec: &Spec, argv: Args<'_>) -> Result<(), Statu
 /// Returns false for scripts, because each of their commands is checked.
 #[cold]
 fn changes_data(spec: &Spec, argv: Args<'_>) -> bool {
-    match spec.name {
-        "publish" | "spublish" | "script" => false,
-        "function" => ["LOAD", "DELETE", "FLUSH", "RESTORE"]
-            .iter()
-            .any(|name| is_option(argv[1], name)),
-        _ => !is_wrapper_or_internal(spec),
+    match spec.locks {
+        // `FUNCTION` or `SCRIPT`. Stored scripts are only a cache, so their subcommands lack the flag.
+        Locks::Nothing => subcommand::find(argv, spec.subcommands).is_some_and(|row| row.has(Flag::Write)),
+        _ => !spec.has(PubSub) && !is_wrapper_or_internal(spec),
     }
 }
 

@@ -1,9 +1,9 @@
 //! The requests that implement `WATCH`. Their arguments are the number of the watcher, and keys. Watches are
 //! replicated state, so all of them count as writes.
 
-use super::Cost::Plain;
 use super::args::int;
-use super::{Args, CommandResult, Keys, Spec, write};
+use super::row::*;
+use super::{Args, CommandResult};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -20,9 +20,12 @@ const WATCHED: Keys = Keys::Range {
 };
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("holdfast.watch", -3, WATCHED, Plain, watch),
-    write(UNWATCH, -3, WATCHED, Plain, unwatch),
+    write("holdfast.watch", -3, WATCHED, Plain, &[], watch)
+        .uses(&[RW_UPDATE]).propagates(Never),
+    write(UNWATCH, -3, WATCHED, Plain, &[], unwatch)
+        .uses(&[RW_UPDATE]).propagates(Never),
 ];
 
 fn watch(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -2,10 +2,12 @@
  * Finds out why a transaction was discarded before its first command. Native code returns only the error of
  * `EXEC`, which does not name the command that caused it.
  */
+
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import { failureOf, subjectOf } from '../call-error.js';
 import type { Request } from '../executor.js';
+import { subcommandOf } from '../facts.js';
 
 /** Returns the rejection handler of a transaction. If a command was refused, its error names the first such command. */
 export function failureOfAll(requests: readonly Request[]): (error: unknown) => never {
@@ -40,13 +42,11 @@ function malformed({ argv }: Request): HoldfastError | undefined {
   }
 }
 
-/**
- * Returns a function that returns the `OOM` error for a request that may need memory. The command table has a
- * single row for `XGROUP`, although only `CREATE` and `CREATECONSUMER` need memory.
- */
+/** Returns a function that returns the `OOM` error for a request that may need memory. */
 function outOf(shortage: string): (request: Request) => HoldfastError | undefined {
   return ({ argv, command }) => {
-    const grows = command.grows || (command.name === 'xgroup' && /^create/i.test(String(argv[1])));
-    return grows ? new HoldfastError('OOM', shortage) : undefined;
+    // Of the subcommands of `XGROUP`, only `CREATE` and `CREATECONSUMER` need memory. Libraries of `FUNCTION` are no keys.
+    const { grows, keys } = subcommandOf(command, argv[1]) ?? command;
+    return grows && keys !== 'none' ? new HoldfastError('OOM', shortage) : undefined;
   };
 }

@@ -1,6 +1,4 @@
-/** The complete client API, composed of the families of commands, and the native command table. */
-import { isUint8Array } from 'node:util/types';
-import { type Argument, type CommandFact, native } from '../../native/addon.js';
+/** The complete client API, composed of the families of commands. */
 import { type BitmapReads, type BitmapWrites, bitmapReads, bitmapWrites } from '../families/bitmaps.js';
 import { type GeoReads, type GeoWrites, geoReads, geoWrites } from '../families/geo.js';
 import {
@@ -135,15 +133,3 @@ export const writes = {
   ...streamGroupWrites,
   ...keyWrites,
 };
-
-let facts: ReadonlyMap<string, CommandFact> | undefined;
-
-/**
- * Returns the command's row in the native command table, or `undefined` if there is no such command. Ignores
- * case.
- */
-export function factOf(name: Argument): CommandFact | undefined {
-  facts ??= new Map(native.commandTable().map((fact) => [fact.name.toUpperCase(), fact]));
-  const text = isUint8Array(name) ? Buffer.from(name).toString('latin1') : String(name);
-  return facts.get(text) ?? facts.get(text.toUpperCase());
-}

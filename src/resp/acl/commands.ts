@@ -148,16 +148,16 @@ async function save(_: readonly Buffer[], __: Client, server: ServerContext): Pr
 }
 
 export const ACL: CommandTable = {
-  CAT: { arity: -2, run: categories },
-  DELUSER: { arity: -3, run: deleteUsers },
-  DRYRUN: { arity: -4, run: dryRun },
-  GENPASS: { arity: -2, run: generatePassword },
-  GETUSER: { arity: 3, run: getUser },
-  LIST: { arity: 2, run: (_, __, server) => array(sorted(server).map(describeUser).map(bytes)) },
-  LOAD: { arity: 2, run: load },
-  LOG: { arity: -2, run: showLog },
-  SAVE: { arity: 2, run: save },
-  SETUSER: { arity: -3, run: setUser },
-  USERS: { arity: 2, run: (_, __, server) => array(sorted(server).map(({ name }) => bytes(name))) },
-  WHOAMI: { arity: 2, run: (_, { user }) => bytes(user?.name ?? 'default') },
+  CAT: categories,
+  DELUSER: deleteUsers,
+  DRYRUN: dryRun,
+  GENPASS: generatePassword,
+  GETUSER: getUser,
+  LIST: (_, __, server) => array(sorted(server).map(describeUser).map(bytes)),
+  LOAD: load,
+  LOG: showLog,
+  SAVE: save,
+  SETUSER: setUser,
+  USERS: (_, __, server) => array(sorted(server).map(({ name }) => bytes(name))),
+  WHOAMI: (_, { user }) => bytes(user?.name ?? 'default'),
 };

@@ -1,7 +1,7 @@
 /** What a user may do. `native/src/command/permissions.rs` checks requests, and describes the encoding. */
 
-import { factOf } from '../../commands/api/table.js';
 import type { Request } from '../../commands/executor.js';
+import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';

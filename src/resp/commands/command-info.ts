@@ -2,17 +2,8 @@
 import { native, type ReplyEncoding } from '../../native/addon.js';
 import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
-import {
-  type ConnectionCommand,
-  descriptionOf,
-  excerpt,
-  family,
-  fitsArity,
-  nameOf,
-  SYNTAX_ERROR,
-} from '../command.js';
+import { descriptionOf, excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
 import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
-import { historyOf, sinceOf } from '../reference/history.js';
 import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.js';
 import type { Parameter } from '../reference/syntax.js';
 
@@ -79,14 +70,13 @@ function parametersReply(
 }
 
 function docsReply(commands: readonly Description[], protocol: ReplyEncoding): string {
-  const pairs = commands.map(({ name, summary, group, parameters, subcommands }) => {
-    const since = sinceOf(name);
-    const history = historyOf(name).map(({ version, text }) => array([bulk(version), bulk(text)]));
+  const pairs = commands.map(({ name, summary, since, history, group, parameters, subcommands }) => {
+    const changes = history.map((change) => array(change.map((text) => bulk(text))));
     const fields = {
       summary: bulk(summary),
       since: since && bulk(since),
       group: bulk(group),
-      history: history.length > 0 ? set(history, protocol) : undefined,
+      history: changes.length > 0 ? set(changes, protocol) : undefined,
       arguments: parametersReply(parameters, protocol),
       subcommands: subcommands.length > 0 ? docsReply(subcommands, protocol) : undefined,
     };
@@ -153,15 +143,14 @@ function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client):
 }
 
 /** Without a subcommand, it is `COMMAND INFO`. */
-export const COMMAND: ConnectionCommand = {
+export const COMMAND: Family = {
   ...family({
-    COUNT: { arity: 2, run: () => integer(COMMAND_LIST.length) },
-    DOCS: { arity: -2, run: docs },
-    GETKEYS: { arity: -3, run: keys },
-    GETKEYSANDFLAGS: { arity: -3, run: keys },
-    INFO: { arity: -2, run: info },
-    LIST: { arity: -2, run: list },
+    COUNT: () => integer(COMMAND_LIST.length),
+    DOCS: docs,
+    GETKEYS: keys,
+    GETKEYSANDFLAGS: keys,
+    INFO: info,
+    LIST: list,
   }),
-  arity: -1,
   run: info,
 };

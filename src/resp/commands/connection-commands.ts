@@ -1,12 +1,13 @@
 /** The commands of the connection and the server, such as `CLIENT` and `CONFIG`. All others belong to the store. */
 
-import { factOf } from '../../commands/api/table.js';
+import { factOf } from '../../commands/facts.js';
 import { limits } from '../../limits.js';
 import * as encode from '../../resp-codec/encode.js';
 import { ACL } from '../acl/commands.js';
 import { auth } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import {
+  type CommandTable,
   type ConnectionCommand,
   excerpt,
   family,
@@ -14,8 +15,10 @@ import {
   integerOf,
   NOT_INTEGER,
   nameOf,
+  type Run,
   wrongArity,
 } from '../command.js';
+import { type Description, serverCommandOf } from '../reference/catalog.js';
 import { REPLICATION } from '../replication/commands.js';
 import { CLUSTER_COMMANDS } from '../topology/cluster.js';
 import { SENTINEL } from '../topology/sentinel.js';
@@ -62,103 +65,107 @@ function forward(_: readonly Buffer[], client: Client): string {
   return encode.OK;
 }
 
-const CONFIG: Readonly<Record<string, ConnectionCommand>> = {
-  GET: { arity: -3, run: configGet },
-  SET: { arity: -4, run: configSet },
-  RESETSTAT: { arity: 2, run: (_, __, server) => resetStatistics(server) },
-  REWRITE: { arity: 2, run: configRewrite },
+const CONFIG: CommandTable = {
+  GET: configGet,
+  SET: configSet,
+  RESETSTAT: (_, __, server) => resetStatistics(server),
+  REWRITE: configRewrite,
 };
 
 /** The commands by their names in upper case. */
 export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, ConnectionCommand>([
-  ['PING', { arity: -1, run: ping }],
-  ['ECHO', { arity: 2, run: ([, message = '']) => encode.bulk(message) }],
-  ['HELLO', { arity: -1, run: hello }],
-  ['AUTH', { arity: -2, run: auth }],
+  ['PING', ping],
+  ['ECHO', ([, message = '']) => encode.bulk(message)],
+  ['HELLO', hello],
+  ['AUTH', auth],
   ...SUBSCRIPTION_COMMANDS,
-  ['SELECT', { arity: 2, run: select }],
+  ['SELECT', select],
   // The dispatcher ends the watches.
-  ['UNWATCH', { arity: 1, run: () => encode.OK }],
+  ['UNWATCH', () => encode.OK],
   ['ACL', family(ACL)],
   ['CLIENT', family(CLIENT)],
   ['CONFIG', family(CONFIG)],
   ['COMMAND', COMMAND],
   ['DEBUG', family(DEBUG)],
-  ['SCRIPT', family({ KILL: { arity: 2, run: killScript } })],
-  ['FUNCTION', family({ KILL: { arity: 2, run: killScript } })],
+  ['SCRIPT', family({ KILL: killScript })],
+  ['FUNCTION', family({ KILL: killScript })],
   ['LATENCY', family(LATENCY)],
   ['SLOWLOG', family(SLOWLOG)],
   ['MEMORY', family(MEMORY)],
-  ['MODULE', family({ LIST: { arity: 2, run: () => encode.array([]) } })],
-  ['REPLICAOF', { arity: -3, run: replicaOf }],
-  ['SLAVEOF', { arity: -3, run: replicaOf }],
-  ['MONITOR', { arity: 1, run: monitor }],
-  ['WAIT', { arity: 3, run: wait }],
-  ['LOLWUT', { arity: -1, run: lolwut }],
+  ['MODULE', family({ LIST: () => encode.array([]) })],
+  ['REPLICAOF', replicaOf],
+  ['SLAVEOF', replicaOf],
+  ['MONITOR', monitor],
+  ['WAIT', wait],
+  ['LOLWUT', lolwut],
   ...Object.entries(PERSISTENCE),
   ...Object.entries(REPLICATION),
   ...Object.entries(CLUSTER_COMMANDS),
   ['SENTINEL', SENTINEL],
   [
     'INFO',
-    {
-      arity: -1,
-      run: async ([, ...sections], client, server) => {
-        const text = await infoText(
-          server,
-          client,
-          sections.map((section) => section.toString('latin1')),
-        );
-        return encode.verbatim(text, client.protocol);
-      },
+    async ([, ...sections], client, server) => {
+      const text = await infoText(
+        server,
+        client,
+        sections.map((section) => section.toString('latin1')),
+      );
+      return encode.verbatim(text, client.protocol);
     },
   ],
   // For light clients.
-  ['HOLDFAST.FORWARD', { arity: 1, run: forward }],
-  ['HOLDFAST.CHANGES', { arity: -2, run: changesPage }],
-  [
-    'HOLDFAST.STATUS',
-    { arity: 1, run: async (_, __, { status }) => encode.bulk(JSON.stringify(await status())) },
-  ],
+  ['HOLDFAST.FORWARD', forward],
+  ['HOLDFAST.CHANGES', changesPage],
+  ['HOLDFAST.STATUS', async (_, __, { status }) => encode.bulk(JSON.stringify(await status()))],
   [
     'ROLE',
-    {
-      arity: 1,
-      run: async (_, __, server) =>
-        upstreamRole(await upstreamOf(server)) ?? roleReply(server, await server.status()),
-    },
+    async (_, __, server) =>
+      upstreamRole(await upstreamOf(server)) ?? roleReply(server, await server.status()),
   ],
 ]);
 
-/** A command with its arguments. See {@link ConnectionCommand}. */
+/** Runs a command with the arguments of one request. It never throws or rejects. `signal` ends a wait. */
 export type BoundCommand = (
   client: Client,
   server: ServerContext,
   signal?: AbortSignal,
 ) => string | Promise<string>;
 
+/** A valid request of a command that the store does not run. */
+export interface OwnRequest {
+  /** The command, or the subcommand if the request has one. */
+  readonly description: Description;
+  readonly run: BoundCommand;
+}
+
 /**
- * Looks up a command of the connection. Returns a function that runs it and never throws or rejects. Returns an error reply
- * for a wrong number of arguments or an unknown subcommand, and `undefined` for commands of the store.
+ * Looks up a command of the connection. Returns an error reply for a wrong number of arguments or an unknown
+ * subcommand, and `undefined` for commands of the store.
  */
-export function connectionCommand(name: string, argv: readonly Buffer[]): BoundCommand | string | undefined {
-  let command = COMMANDS.get(name);
+export function connectionCommand(name: string, argv: readonly Buffer[]): OwnRequest | string | undefined {
+  const command = COMMANDS.get(name);
   if (command === undefined) return undefined;
-  if (!fitsArity(command.arity, argv.length)) return wrongArity(name);
-  if (command.subcommands !== undefined && argv.length > 1) {
-    const subcommand = nameOf(argv[1]);
-    const instead = command.unsupported?.[subcommand];
-    if (instead !== undefined) return encode.error(`ERR ${name} ${subcommand} is not supported: ${instead}`);
-    command = command.subcommands.get(subcommand);
-    if (command === undefined) {
-      // The store has other subcommands, such as MEMORY USAGE.
-      if (factOf(name) !== undefined) return undefined;
-      const reason = name === 'DEBUG' ? ' Hooks into the internals of Redis do not exist in holdfast.' : '';
-      return encode.error(`ERR unknown subcommand '${excerpt(argv[1])}'. Try ${name} HELP.${reason}`);
-    }
-    if (!fitsArity(command.arity, argv.length)) return wrongArity(`${name}|${subcommand}`);
-  }
-  const { run } = command;
+  if (typeof command === 'function') return checked(name, command, argv);
+  if (argv.length === 1) return checked(name, command.run, argv);
+  const subcommand = nameOf(argv[1]);
+  const instead = command.unsupported?.[subcommand];
+  if (instead !== undefined) return encode.error(`ERR ${name} ${subcommand} is not supported: ${instead}`);
+  const run = command.subcommands.get(subcommand);
+  if (run !== undefined) return checked(`${name}|${subcommand}`, run, argv);
+  // The store has other subcommands, such as MEMORY USAGE.
+  if (factOf(name) !== undefined) return undefined;
+  const reason = name === 'DEBUG' ? ' Hooks into the internals of Redis do not exist in holdfast.' : '';
+  return encode.error(`ERR unknown subcommand '${excerpt(argv[1])}'. Try ${name} HELP.${reason}`);
+}
+
+function checked(name: string, run: Run, argv: readonly Buffer[]): OwnRequest | string {
+  const description = serverCommandOf(name);
+  return fitsArity(description.arity, argv.length)
+    ? { description, run: bound(run, argv) }
+    : wrongArity(name);
+}
+
+function bound(run: Run, argv: readonly Buffer[]): BoundCommand {
   return (client, server, signal) => {
     try {
       const reply = run(argv, client, server, signal);

@@ -168,13 +168,13 @@ function sampleReply([, , type]: readonly Buffer[], { protocol }: Client): strin
 
 /** The subcommands of `DEBUG`. */
 export const DEBUG: CommandTable = {
-  DIGEST: { arity: 2, run: digestOfShards },
-  'DIGEST-VALUE': { arity: -2, run: digestsOfValues },
-  ERROR: { arity: 3, run: ([, , text]) => encode.error(String(text)) },
-  OBJECT: { arity: 3, run: describeValue },
-  POPULATE: { arity: -3, run: populate },
-  PROTOCOL: { arity: 3, run: sampleReply },
-  RELOAD: { arity: 2, run: reload },
-  'SET-ACTIVE-EXPIRE': { arity: 3, run: setActiveExpire },
-  SLEEP: { arity: 3, run: delay },
+  DIGEST: digestOfShards,
+  'DIGEST-VALUE': digestsOfValues,
+  ERROR: ([, , text]) => encode.error(String(text)),
+  OBJECT: describeValue,
+  POPULATE: populate,
+  PROTOCOL: sampleReply,
+  RELOAD: reload,
+  'SET-ACTIVE-EXPIRE': setActiveExpire,
+  SLEEP: delay,
 };

@@ -37,9 +37,9 @@ function resetSlowLog(_: readonly Buffer[], __: Client, server: ServerContext): 
 
 /** The subcommands of `SLOWLOG`. */
 export const SLOWLOG: CommandTable = {
-  GET: { arity: -2, run: slowEntries },
-  LEN: { arity: 2, run: (_, __, server) => integer(activityOf(server).slowLogLength) },
-  RESET: { arity: 2, run: resetSlowLog },
+  GET: slowEntries,
+  LEN: (_, __, server) => integer(activityOf(server).slowLogLength),
+  RESET: resetSlowLog,
 };
 
 function latest(_: readonly Buffer[], __: Client, server: ServerContext): string {
@@ -112,10 +112,10 @@ function histograms(argv: readonly Buffer[], { protocol }: Client, server: Serve
 
 /** The subcommands of `LATENCY`. */
 export const LATENCY: CommandTable = {
-  LATEST: { arity: 2, run: latest },
-  HISTORY: { arity: 3, run: history },
-  RESET: { arity: -2, run: resetSpikes },
-  GRAPH: { arity: 3, run: graph },
-  DOCTOR: { arity: 2, run: (_, { protocol }, server) => verbatim(diagnosis(server), protocol) },
-  HISTOGRAM: { arity: -2, run: histograms },
+  LATEST: latest,
+  HISTORY: history,
+  RESET: resetSpikes,
+  GRAPH: graph,
+  DOCTOR: (_, { protocol }, server) => verbatim(diagnosis(server), protocol),
+  HISTOGRAM: histograms,
 };

@@ -156,13 +156,10 @@ function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContex
 
 /** The subcommands of `MEMORY`. */
 export const MEMORY: CommandTable = {
-  STATS: { arity: 2, run: stats },
-  DOCTOR: { arity: 2, run: doctor },
-  'MALLOC-STATS': {
-    arity: 2,
-    run: (_, { protocol }) =>
-      encode.verbatim('The allocator is mimalloc, built without statistics.\n', protocol),
-  },
+  STATS: stats,
+  DOCTOR: doctor,
+  'MALLOC-STATS': (_, { protocol }) =>
+    encode.verbatim('The allocator is mimalloc, built without statistics.\n', protocol),
   // The cron thread returns free memory to the system every second.
-  PURGE: { arity: 2, run: () => encode.OK },
+  PURGE: () => encode.OK,
 };

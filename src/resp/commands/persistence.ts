@@ -87,11 +87,11 @@ async function shutdown(argv: readonly Buffer[], client: Client, server: ServerC
 
 /** The commands of this file. */
 export const PERSISTENCE: CommandTable = {
-  SAVE: { arity: 1, run: (_, __, server) => startSave(server).then(() => encode.OK) },
-  BGSAVE: { arity: -1, run: saveInBackground },
-  BGREWRITEAOF: { arity: 1, run: compactLogs },
-  LASTSAVE: { arity: 1, run: (_, __, server) => encode.integer(lastSaveSeconds(server)) },
-  SHUTDOWN: { arity: -1, run: shutdown },
+  SAVE: (_, __, server) => startSave(server).then(() => encode.OK),
+  BGSAVE: saveInBackground,
+  BGREWRITEAOF: compactLogs,
+  LASTSAVE: (_, __, server) => encode.integer(lastSaveSeconds(server)),
+  SHUTDOWN: shutdown,
 };
 
 /** Returns the section `Persistence`. The logs of the shards take the place of the AOF. */

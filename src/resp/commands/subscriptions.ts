@@ -95,12 +95,12 @@ function unsubscribe(kind: Kind, [, ...given]: readonly Buffer[], client: Client
 
 /** The commands that change subscriptions. */
 export const SUBSCRIPTION_COMMANDS = new Map([
-  ['SUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'channel') }],
-  ['PSUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'pattern') }],
-  ['SSUBSCRIBE', { arity: -2, run: subscribe.bind(undefined, 'shardChannel') }],
-  ['UNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'channel') }],
-  ['PUNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'pattern') }],
-  ['SUNSUBSCRIBE', { arity: -1, run: unsubscribe.bind(undefined, 'shardChannel') }],
+  ['SUBSCRIBE', subscribe.bind(undefined, 'channel')],
+  ['PSUBSCRIBE', subscribe.bind(undefined, 'pattern')],
+  ['SSUBSCRIBE', subscribe.bind(undefined, 'shardChannel')],
+  ['UNSUBSCRIBE', unsubscribe.bind(undefined, 'channel')],
+  ['PUNSUBSCRIBE', unsubscribe.bind(undefined, 'pattern')],
+  ['SUNSUBSCRIBE', unsubscribe.bind(undefined, 'shardChannel')],
 ]);
 
 /**

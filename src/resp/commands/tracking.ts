@@ -3,7 +3,7 @@
  * concurrent change is missed. An invalidation follows the replies of all earlier reads.
  */
 
-import { factOf } from '../../commands/api/table.js';
+import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { Topic } from '../../native/addon-subscriber.js';

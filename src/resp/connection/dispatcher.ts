@@ -17,10 +17,11 @@ import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { TRUSTED } from '../acl/users.js';
 import type { Client, ServerContext } from '../client.js';
-import { fitsArity, nameOf, storeCommandOf, wrongArity } from '../command.js';
-import { type BoundCommand, connectionCommand, databaseOf } from '../commands/connection-commands.js';
-import { SUBSCRIPTION_COMMANDS, subscriberReply } from '../commands/subscriptions.js';
-import { executeOnOwnShards, isPerNode } from '../topology/per-node.js';
+import { descriptionOf, fitsArity, nameOf, storeCommandOf, wrongArity } from '../command.js';
+import { connectionCommand, databaseOf, type OwnRequest } from '../commands/connection-commands.js';
+import { subscriberReply } from '../commands/subscriptions.js';
+import { serverCommandOf } from '../reference/catalog.js';
+import { executeOnOwnShards } from '../topology/per-node.js';
 import { redirectionOf } from '../topology/redirect.js';
 import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
 import { noteDebugRequest } from './debugger-gate.js';
@@ -36,51 +37,23 @@ const QUOTED_CHARACTERS_MAX = 128;
 
 export type { Dispatched };
 
-/** Commands that control transactions or the connection, with their arity as in the command table. */
-const CONTROLS: ReadonlyMap<string, number> = new Map([
-  ['MULTI', 1],
-  ['EXEC', 1],
-  ['DISCARD', 1],
-  ['WATCH', -2],
-  ['QUIT', -1],
-  ['RESET', 1],
-  ['HOLDFAST.BLOCK', -3],
-  ['HOLDFAST.DB', -3],
-  ['HOLDFAST.UNBLOCK', 2],
-]);
+/** Commands that control transactions or the connection, with their arity. The dispatcher itself runs them. */
+const CONTROLS: ReadonlyMap<string, number> = new Map(
+  [
+    'MULTI',
+    'EXEC',
+    'DISCARD',
+    'WATCH',
+    'QUIT',
+    'RESET',
+    'HOLDFAST.BLOCK',
+    'HOLDFAST.DB',
+    'HOLDFAST.UNBLOCK',
+  ].map((name) => [name, serverCommandOf(name).arity]),
+);
 
 /** The first words of HTTP requests. As in Redis, they end the connection, so that web pages cannot send commands. */
 const HTTP_WORDS = ['POST', 'HOST:'];
-
-/** Commands of the server that must see the effects of all earlier requests, and of no later one. */
-const ORDERED = new Set([
-  'ACL',
-  'INFO',
-  'SLOWLOG',
-  'LATENCY',
-  'MEMORY',
-  'CONFIG',
-  'CLUSTER',
-  'SENTINEL',
-  'DEBUG',
-  'WAIT',
-  'HOLDFAST.WAITREPLICAS',
-  'PSYNC',
-  'SYNC',
-  'SAVE',
-  'BGSAVE',
-  'BGREWRITEAOF',
-  'SHUTDOWN',
-  ...SUBSCRIPTION_COMMANDS.keys(),
-]);
-/** Commands of the server that block the client. */
-const WAITING = ['wait', 'holdfast.waitreplicas', 'debug|sleep'];
-/**
- * What a Redis replica may send after `PSYNC`. Other commands could write into its stream, or replace the user that
- * is allowed to receive it. The stream has no place for an error, so they close the connection.
- */
-const FROM_REPLICAS = ['REPLCONF', 'PING', 'PSYNC', 'SYNC'];
-const NOT_IN_TRANSACTIONS = ['SAVE', 'SHUTDOWN', 'PSYNC', 'SYNC', 'REPLCONF'];
 
 /** The dispatcher of a connection. */
 export class Dispatcher {
@@ -171,7 +144,7 @@ export class Dispatcher {
   /** Runs a request. Never throws, and the promise never rejects: errors are encoded as replies. */
   dispatch(argv: readonly Buffer[]): Dispatched {
     if (this.#blocked !== undefined || this.#exclusive) return undefined;
-    if (this.#client.replica !== undefined && !FROM_REPLICAS.includes(nameOf(argv[0]))) {
+    if (this.#client.replica !== undefined && !descriptionOf(argv)?.dispatch.includes('fromReplicas')) {
       this.#client.connection.destroy();
       return '';
     }
@@ -224,25 +197,26 @@ export class Dispatcher {
     const own = connectionCommand(name, argv);
     if (typeof own === 'string') return this.#refuse(own);
     if (name === 'UNWATCH' && this.#queue === undefined) this.#watched.clear();
-    if (own !== undefined) return this.#runOwn(name, argv, own);
+    if (own !== undefined) return this.#runOwn(argv, own);
     const fact = storeCommandOf(name);
     if (fact === undefined) return this.#refuse(unknownCommand(argv, this.#server));
     if (!fitsArity(fact.arity, argv.length)) return this.#refuse(wrongArity(name));
     return this.#queue === undefined ? this.#execute(argv, fact) : this.#enqueue(this.#queue, argv, fact);
   }
 
-  #runOwn(name: string, argv: readonly Buffer[], own: BoundCommand): Dispatched {
+  #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
+    const { flags, dispatch } = description;
     if (this.#queue !== undefined) {
-      if (!NOT_IN_TRANSACTIONS.includes(name)) return this.#enqueue(this.#queue, argv, own);
-      return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
+      if (flags.includes('no_multi') || dispatch.includes('neverQueued'))
+        return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
+      return this.#enqueue(this.#queue, argv, run);
     }
-    const isOrdered = ORDERED.has(name) || this.#client.lastCommand === 'client|tracking';
-    if (!isOrdered) return own(this.#client, this.#server);
+    if (!dispatch.includes('ordered')) return run(this.#client, this.#server);
     if (this.#logRequests > 0 || this.#barrierReads > 0) return undefined;
-    if (WAITING.includes(this.#client.lastCommand)) {
-      return this.#waitFor(blockedCommand((signal) => own(this.#client, this.#server, signal)));
+    if (dispatch.includes('waits')) {
+      return this.#waitFor(blockedCommand((signal) => run(this.#client, this.#server, signal)));
     }
-    const reply = own(this.#client, this.#server);
+    const reply = run(this.#client, this.#server);
     if (!(reply instanceof Promise)) return reply;
     this.#exclusive = true;
     return reply.finally(() => {
@@ -362,7 +336,7 @@ export class Dispatcher {
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
     const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
     if (!command.write && !this.#reserveReply(request)) return undefined;
-    if (this.#client.cluster.isEnabled && isPerNode(command))
+    if (this.#client.cluster.isEnabled && command.isPerNode)
       return this.#run(command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
       );

@@ -8,9 +8,8 @@
  * does not wait either, because clients take a late reply for a dead connection.
  */
 import type { Client, ServerContext } from '../client.js';
+import { CATALOG } from '../reference/catalog.js';
 import { passesBarrier } from '../topology/view.js';
-
-const ENDS_SUBSCRIPTIONS = ['UNSUBSCRIBE', 'PUNSUBSCRIBE', 'SUNSUBSCRIBE', 'RESET', 'QUIT'];
 
 /** The barriers of one client. */
 export class MessageBarrier {
@@ -28,7 +27,8 @@ export class MessageBarrier {
   /** Returns whether the command `name` has to wait. If so, the connection dispatches it again later. */
   defers(name: string): boolean {
     const { subscriptions, lastCommandAtMs, connection } = this.#client;
-    if (subscriptions === undefined || !ENDS_SUBSCRIPTIONS.includes(name)) return false;
+    if (subscriptions === undefined || !CATALOG.get(name)?.dispatch.includes('endsSubscriptions'))
+      return false;
     if (this.#isPending || this.#coveredInputAtMs === lastCommandAtMs) return this.#isPending;
     this.#coveredInputAtMs = lastCommandAtMs;
     const barrier = passesBarrier(this.#server, 'DBSIZE', 'quickest');

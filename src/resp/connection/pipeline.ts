@@ -3,7 +3,6 @@
  * requests. With a log, they become one batch with one promise. The dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import { mayPush } from '../../commands/blocking/pushes.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
 import { type CommandFact, type Encoded, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
@@ -39,7 +38,7 @@ function isPlain(command: CommandFact): boolean {
 
 const WITH_PUSHES = stateFor(isPlain);
 /** Blocked clients of this thread are served between a push and the next request. */
-const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && !mayPush(command));
+const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push === null);
 
 const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x2d;
 

@@ -1,6 +1,6 @@
 /** What applies to every request of a client: statistics, the slow log, monitors, pauses and `CLIENT REPLY`. */
 
-import { factOf } from '../../commands/api/table.js';
+import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { withoutTouch } from '../../native/no-touch.js';
@@ -28,8 +28,6 @@ interface Call {
 }
 
 const ERROR_BYTES_MAX = 64;
-/** `CLIENT REPLY SKIP` does not apply to these commands. */
-const NEVER_SKIPPED = ['client|reply', 'reset'];
 
 /** Runs the requests of a client through its dispatcher. */
 export class Supervisor {
@@ -73,7 +71,7 @@ export class Supervisor {
     ) {
       return undefined;
     }
-    const isSkipped = client.modes.replies === 'SKIP' && !NEVER_SKIPPED.includes(client.lastCommand);
+    const isSkipped = client.modes.replies === 'SKIP' && !command?.dispatch.includes('neverSkipped');
     const reply = this.#runRecorded(name, argv, command, refuse);
     if (reply === undefined || client.modes.replies === 'ON') return reply;
     if (isSkipped) client.modes.replies = 'ON';

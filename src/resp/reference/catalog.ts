@@ -1,107 +1,190 @@
 /**
- * The descriptions of all commands of Redis clients. The texts in this folder document each command, as
- * `NAME syntax - Summary.` Subcommands are named `PARENT|NAME`.
- *
- * A command of the native table has its arity, flags, categories and keys from its row. The commands of connections
- * have no row. Their syntax determines the arity and the keys, and their traits follow the summary in parentheses.
+ * The descriptions of all commands of Redis clients. Each joins an entry in `groups/` with the row of the native
+ * table, which has the arity, the flags and the keys. The commands of connections and of the server have no row, so
+ * their entries have these facts, too.
  */
-import { factOf } from '../../commands/api/table.js';
-import type { CommandFact } from '../../native/addon.js';
-import { DATA_COMMANDS } from './data-commands.js';
+import { factOf, subcommandOf } from '../../commands/facts.js';
+import type { Category, CommandFact, CommandFlag, CommandTip, KeyUse } from '../../native/addon-commands.js';
+import type { DispatchFlag, Entries, Entry, Version } from './entry.js';
+import { BITMAP } from './groups/bitmap.js';
+import { CLUSTER } from './groups/cluster.js';
+import { CONNECTION } from './groups/connection.js';
+import { GENERIC } from './groups/generic.js';
+import { GEO } from './groups/geo.js';
+import { HASH } from './groups/hash.js';
+import { HYPERLOGLOG } from './groups/hyperloglog.js';
+import { INTERNAL } from './groups/internal.js';
+import { LIST } from './groups/list.js';
+import { PUBSUB } from './groups/pubsub.js';
+import { SCRIPTING } from './groups/scripting.js';
+import { SENTINEL } from './groups/sentinel.js';
+import { SERVER } from './groups/server.js';
+import { SET } from './groups/set.js';
+import { SORTED_SET } from './groups/sorted-set.js';
+import { STREAM } from './groups/stream.js';
+import { STRING } from './groups/string.js';
+import { TRANSACTIONS } from './groups/transactions.js';
 import { isMovable, type KeySpec, keySpecsOf, rowKeySpecs } from './key-specs.js';
-import { SERVER_COMMANDS } from './server-commands.js';
 import { fewestArguments, isVariadic, type Parameter, parseSyntax } from './syntax.js';
-import { categoriesOf, isFlag, keyTraitsOf, rowFlags, tipsOf } from './traits.js';
+import { categoriesOf, inherit, rowFlags, type Traits } from './traits.js';
 
-/** An entry of the texts. */
-interface CatalogEntry {
+/** The groups by their names in `COMMAND DOCS`. */
+const GROUPS: Readonly<Record<string, Entries>> = {
+  generic: GENERIC,
+  string: STRING,
+  bitmap: BITMAP,
+  hyperloglog: HYPERLOGLOG,
+  geo: GEO,
+  hash: HASH,
+  list: LIST,
+  set: SET,
+  'sorted-set': SORTED_SET,
+  stream: STREAM,
+  connection: CONNECTION,
+  cluster: CLUSTER,
+  sentinel: SENTINEL,
+  transactions: TRANSACTIONS,
+  pubsub: PUBSUB,
+  scripting: SCRIPTING,
+  server: SERVER,
+};
+
+/** A command or a subcommand. */
+export interface Description {
   /** In lower case, such as `get` or `client|list`. */
   readonly name: string;
   readonly group: string;
+  /** The arguments after the name. */
   readonly syntax: string;
   readonly summary: string;
-  readonly traits: readonly string[];
-}
-
-/** A command or a subcommand. */
-export interface Description extends Omit<CatalogEntry, 'traits'> {
+  /** The first version of Redis with the command, or `undefined` if Redis does not have it. */
+  readonly since: Version | undefined;
+  readonly history: NonNullable<Entry['history']>;
+  /** The length of `argv`. If negative, its absolute value is the minimum. */
   readonly arity: number;
   readonly parameters: readonly Parameter[];
-  readonly flags: readonly string[];
+  readonly flags: readonly CommandFlag[];
+  readonly dispatch: readonly DispatchFlag[];
+  /** The ACL categories, each with its `@`. */
   readonly categories: readonly string[];
-  readonly tips: readonly string[];
+  readonly tips: readonly CommandTip[];
   readonly keySpecs: readonly KeySpec[];
   readonly subcommands: readonly Description[];
 }
 
-const ENTRY = /^(\S+) ?(.*?) - (.*\.)(?: \((.*)\))?$/;
-/** The ACL categories of the groups, for commands without a row. */
-const GROUP_TRAITS: Readonly<Record<string, readonly string[]>> = {
-  connection: ['@connection'],
-  transactions: ['@transaction'],
-};
-
-function parseEntries(group: string, text: string): CatalogEntry[] {
-  const entries = text.trim().split(/\n(?=\S)/);
-  return entries.map((entry) => {
-    const [, name = '', syntax = '', summary = '', traits] = ENTRY.exec(entry.replace(/\s+/g, ' ')) ?? [];
-    const row = rowOf(name.toLowerCase());
-    const own = [...(traits?.split(' ') ?? []), ...(GROUP_TRAITS[group] ?? [])];
-    return { name: name.toLowerCase(), group, syntax, summary, traits: row?.traits.split(' ') ?? own };
-  });
+/** An entry with what its place in a group and its row add to it. */
+interface Declaration extends Pick<Description, 'name' | 'group' | 'syntax'> {
+  readonly entry: Entry;
+  readonly row: CommandFact | undefined;
+  readonly traits: Traits;
 }
+
+/** The ACL categories of the groups, for commands without a row. */
+const GROUP_CATEGORIES: Readonly<Record<string, readonly Category[]>> = {
+  connection: ['connection'],
+  transactions: ['transaction'],
+};
+/** The row of a write must declare the use of its keys, so only reads have a default. */
+const READS_KEYS: readonly KeyUse[] = [{ flags: ['RO', 'access'] }];
 
 function rowOf(name: string): CommandFact | undefined {
   const [parent = '', child] = name.split('|');
   const row = factOf(parent);
-  return child === undefined ? row : row?.subcommands.find((subcommand) => subcommand.name === child);
+  return row === undefined || child === undefined ? row : subcommandOf(row, child);
 }
 
-function describeCommand(entry: CatalogEntry): Description {
-  const { traits, ...texts } = entry;
-  const row = rowOf(entry.name);
-  const parameters = parseSyntax(entry.syntax);
-  const start = entry.name.split('|').length;
-  const flags = [...(row ? rowFlags(row, traits) : []), ...traits.filter(isFlag)];
-  const keyTraits = keyTraitsOf(traits, flags);
-  const keySpecs = row ? rowKeySpecs(row, keyTraits) : keySpecsOf(parameters, start, keyTraits);
+function declarationOf(group: string, usage: string, entry: Entry): Declaration {
+  const [word = '', ...words] = usage.split(/\s+/);
+  const name = word.toLowerCase();
+  const row = rowOf(name);
+  if (row && (entry.flags || entry.categories || entry.tips || entry.keyFlags))
+    throw new Error(`${name} has a native row, so its flags, categories and tips belong there`);
+  const { flags, categories, tips, keyUses } = row ?? {
+    flags: entry.flags ?? [],
+    categories: [...(entry.categories ?? []), ...(GROUP_CATEGORIES[group] ?? [])],
+    tips: entry.tips ?? [],
+    keyUses: entry.keyFlags ? [{ flags: entry.keyFlags }] : [],
+  };
+  const traits = { flags, categories, tips, keyUses, dispatch: entry.dispatch ?? [] };
+  return { name, group, syntax: words.join(' '), entry, row, traits };
+}
+
+function describeCommand({ name, group, syntax, entry, row, traits }: Declaration): Description {
+  const parameters = parseSyntax(syntax);
+  const start = name.split('|').length;
+  const flags = [...(row ? rowFlags(row, traits) : []), ...traits.flags];
+  const uses = traits.keyUses.length > 0 ? traits.keyUses : READS_KEYS;
+  const keySpecs = row ? rowKeySpecs(row, uses) : keySpecsOf(parameters, start, uses);
   if (keySpecs.some(isMovable)) flags.push('movablekeys');
   const fewest = start + fewestArguments(parameters);
-  const arity = row?.arity ?? (isVariadic(parameters) ? -fewest : fewest);
-  const [categories, tips] = [categoriesOf(traits, flags), traits.flatMap(tipsOf)];
-  return { ...texts, arity, parameters, flags, categories, tips, keySpecs, subcommands: [] };
+  return {
+    name,
+    group,
+    syntax,
+    summary: entry.summary,
+    since: entry.since,
+    history: entry.history ?? [],
+    arity: row?.arity ?? (isVariadic(parameters) ? -fewest : fewest),
+    parameters,
+    flags,
+    dispatch: traits.dispatch,
+    categories: categoriesOf(traits.categories, flags),
+    tips: traits.tips,
+    keySpecs,
+    subcommands: [],
+  };
 }
 
-function describeParent(parent: CatalogEntry, children: readonly CatalogEntry[]): Description {
-  const help = {
-    name: `${parent.name}|help`,
-    summary: 'Lists the subcommands.',
-    traits: ['loading', 'stale', ...parent.traits.filter((trait) => trait.startsWith('@'))],
-  };
-  const inheriting = children.map((child) => ({ ...child, traits: [...child.traits, ...parent.traits] }));
-  const subcommands = [...inheriting, { ...parent, ...help }].map(describeCommand);
+/** Describes `HELP`, which each command with subcommands has without an entry. */
+function describeHelp({ name, group, entry, traits }: Declaration): Description {
+  const help = describeCommand({
+    ...declarationOf(group, `${name}|help`, { summary: 'Lists the subcommands.' }),
+    traits: { ...traits, flags: ['loading', 'stale'], tips: [] },
+  });
+  return { ...help, since: entry.helpSince ?? entry.since };
+}
+
+function describeParent(parent: Declaration, children: readonly Declaration[]): Description {
+  const described = children.map((child) => ({
+    ...describeCommand({ ...child, traits: inherit(child.traits, parent.traits) }),
+    since: child.entry.since ?? parent.entry.since,
+  }));
+  const subcommands = [...described, describeHelp(parent)];
   const description = { ...describeCommand(parent), keySpecs: [], subcommands };
   // Only COMMAND also runs without a subcommand.
-  if (parent.name === 'command') return { ...description, arity: -1, tips: tipsOf('unordered') };
+  if (parent.name === 'command')
+    return { ...description, arity: -1, tips: ['nondeterministic_output_order'] };
   return { ...description, arity: -2, flags: [], categories: ['@slow'], tips: [] };
 }
 
-function describeGroup([group, text]: [string, string]): Description[] {
-  const entries = parseEntries(group, text);
-  return entries.flatMap((entry) => {
-    if (entry.name.includes('|')) return [];
-    const children = entries.filter(({ name }) => name.startsWith(`${entry.name}|`));
-    return children.length === 0 ? describeCommand(entry) : describeParent(entry, children);
+function describeGroup([group, entries]: [string, Entries]): Description[] {
+  const commands = Object.entries(entries).map(([usage, entry]) => declarationOf(group, usage, entry));
+  return commands.flatMap((command) => {
+    if (command.name.includes('|')) return [];
+    const children = commands.filter(({ name }) => name.startsWith(`${command.name}|`));
+    return children.length === 0 ? describeCommand(command) : describeParent(command, children);
   });
 }
 
+function byName(commands: readonly Description[]): ReadonlyMap<string, Description> {
+  const all = commands.flatMap((command) => [command, ...command.subcommands]);
+  return new Map(all.map((one) => [one.name.toUpperCase(), one]));
+}
+
 /** All commands, without subcommands. */
-export const COMMAND_LIST = Object.entries({ ...DATA_COMMANDS, ...SERVER_COMMANDS }).flatMap(describeGroup);
+export const COMMAND_LIST = Object.entries(GROUPS).flatMap(describeGroup);
 
 /** All commands and subcommands, by their names in upper case. */
-export const CATALOG: ReadonlyMap<string, Description> = new Map(
-  COMMAND_LIST.flatMap((command) => [command, ...command.subcommands]).map((one) => [
-    one.name.toUpperCase(),
-    one,
-  ]),
-);
+export const CATALOG = byName(COMMAND_LIST);
+
+const INTERNAL_CATALOG = byName(describeGroup(['internal', INTERNAL]));
+
+/**
+ * Returns the description of a command or subcommand that the port implements, by its name in upper case. Unlike
+ * {@link CATALOG}, it includes the internal commands. Throws if the command has no entry.
+ */
+export function serverCommandOf(name: string): Description {
+  const description = CATALOG.get(name) ?? INTERNAL_CATALOG.get(name);
+  if (description === undefined) throw new Error(`${name} needs an entry in src/resp/reference/groups`);
+  return description;
+}

@@ -1,11 +1,11 @@
 /** Key specifications: the rules with which clients and proxies find the keys of a request. */
-import type { CommandFact } from '../../native/addon.js';
+import type { CommandFact, KeyFlag, KeyUse } from '../../native/addon-commands.js';
 import { fewestArguments, type Parameter } from './syntax.js';
 
 /** Where some keys of a command are. */
 export interface KeySpec {
   /** How the command uses the keys, such as `RW` and `insert`. */
-  readonly flags: readonly string[];
+  readonly flags: readonly KeyFlag[];
   /** The position of the first key or of `numkeys`. With `keyword`, the position where the search starts. */
   readonly index: number;
   /** The token before the keys. */
@@ -20,13 +20,13 @@ export interface KeySpec {
 }
 
 /**
- * Returns a specification for each parameter with keys. `start` is the position of the first parameter. `flags`
+ * Returns a specification for each parameter with keys. `start` is the position of the first parameter. `uses`
  * has an item for each specification, and its last item applies to the remaining ones.
  */
 export function keySpecsOf(
   parameters: readonly Parameter[],
   start: number,
-  flags: readonly string[],
+  uses: readonly Pick<KeyUse, 'flags'>[],
 ): KeySpec[] {
   const specs: KeySpec[] = [];
   parameters.forEach((parameter, at) => {
@@ -35,7 +35,7 @@ export function keySpecsOf(
     if (key?.type !== 'key') return;
     const counted = parameters[at - 1]?.name === 'numkeys';
     specs.push({
-      flags: (flags[specs.length] ?? flags.at(-1) ?? '').split('+'),
+      flags: (uses[specs.length] ?? uses.at(-1))?.flags ?? [],
       index: start + fewestArguments(parameters.slice(0, counted ? at - 1 : at)),
       keyword: token,
       counted,
@@ -50,24 +50,22 @@ export function keySpecsOf(
 const SINGLE = { keyword: undefined, counted: false, last: 0, step: 1, limit: 0 };
 const COUNTED = { ...SINGLE, counted: true, last: -1 };
 
-/** Returns the specifications of a native command. `traits` has an item for each of them. */
-export function rowKeySpecs({ keys }: CommandFact, traits: readonly string[]): KeySpec[] {
+/** Returns the specifications of a native command. `uses` has an item for each of them. */
+export function rowKeySpecs({ keys }: CommandFact, uses: readonly KeyUse[]): KeySpec[] {
   if (keys === 'all' || keys === 'none') return [];
-  return traits.map((trait, at) => {
-    const [uses = '', position = ''] = trait.split('=');
-    const flags = uses.split('+');
-    if (keys === 'found') return { flags, ...parsePosition(position) };
+  return uses.map((use, at) => {
+    if (keys === 'found') return foundKeySpec(use);
+    const { flags } = use;
     if ('counted' in keys) return { ...COUNTED, flags, index: keys.counted };
-    const last = at === traits.length - 1 ? Math.min(keys.last, 0) : 0;
+    const last = at === uses.length - 1 ? Math.min(keys.last, 0) : 0;
     return { ...SINGLE, flags, index: keys.first + at, last, step: keys.step };
   });
 }
 
-function parsePosition(position: string): Omit<KeySpec, 'flags'> {
-  if (position.startsWith('#')) return { ...COUNTED, index: Number(position.slice(1)) };
-  const [index, keyword] = position.split(':').reverse();
+function foundKeySpec({ flags, index = 0, counted, keyword }: KeyUse): KeySpec {
+  if (counted) return { ...COUNTED, flags, index };
   // An id for each key follows the keys of streams.
-  return { ...SINGLE, index: Number(index), keyword, ...(keyword === 'STREAMS' && { last: -1, limit: 2 }) };
+  return { ...SINGLE, flags, index, keyword, ...(keyword === 'STREAMS' && { last: -1, limit: 2 }) };
 }
 
 /** Whether the positions of the keys depend on other arguments. */

@@ -1,58 +1,47 @@
-/**
- * The words that describe a command for `COMMAND` and for ACLs. Subcommands inherit those of their parent.
- *
- * - `@name`: an ACL category that does not follow from the flags.
- * - `RW+insert`: the flags of the next key. The last such word applies to all remaining keys. The default is
- *   `RO+access` for reads and `RW+update` for writes.
- * - `RO+access=1`: the same with a position, for rows with `Keys::Found`. `=#2` is the position of `numkeys`.
- *   `=STORE:2` is a keyword before the key, with its first possible position.
- * - `random`, `unordered`: the reply or its order can vary.
- * - `request/response`: the policies for clients of a Redis Cluster.
- * - Any other word is a flag of Redis.
- */
-import type { CommandFact } from '../../native/addon.js';
+/** Derives the flags and ACL categories that `COMMAND INFO` reports from those that a row or an entry declares. */
+import {
+  CATEGORIES,
+  type Category,
+  type CommandFact,
+  type CommandFlag,
+} from '../../native/addon-commands.js';
+import type { DispatchFlag } from './entry.js';
 
-const KEY_TRAIT = /^(RO|RW|OW|RM|not_key)\b/;
-const TIPS: Readonly<Record<string, string>> = {
-  random: 'nondeterministic_output',
-  unordered: 'nondeterministic_output_order',
-};
-/** In the order of Redis. */
-const CATEGORIES =
-  `keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin
-  fast slow blocking dangerous connection transaction scripting`.split(/\s+/);
+/** What a command declares, in its native row or else in its entry. */
+export interface Traits extends Pick<CommandFact, 'flags' | 'categories' | 'tips' | 'keyUses'> {
+  readonly dispatch: readonly DispatchFlag[];
+}
 
-export const isFlag = (trait: string): boolean =>
-  /^\w+$/.test(trait) && !KEY_TRAIT.test(trait) && !(trait in TIPS);
+/** Returns the traits of a subcommand together with those of its parent. */
+export function inherit(child: Traits, parent: Traits): Traits {
+  return {
+    flags: [...child.flags, ...parent.flags],
+    categories: [...child.categories, ...parent.categories],
+    tips: [...child.tips, ...parent.tips],
+    keyUses: child.keyUses.length > 0 ? child.keyUses : parent.keyUses,
+    dispatch: [...child.dispatch, ...parent.dispatch],
+  };
+}
 
 /** Returns the flags for the kind of a row. Scripts and messages go through the log, but are no writes for Redis. */
-export function rowFlags({ keys, write, grows }: CommandFact, traits: readonly string[]): string[] {
-  const usesKeys = keys !== 'none' && !traits.includes('@scripting') && !traits.includes('@pubsub');
-  return [...(usesKeys ? [write ? 'write' : 'readonly'] : []), ...(grows ? ['denyoom'] : [])];
+export function rowFlags({ keys, write, grows }: CommandFact, { categories }: Traits): CommandFlag[] {
+  const flags: CommandFlag[] = [];
+  const usesKeys = keys !== 'none' && !categories.includes('scripting') && !categories.includes('pubsub');
+  if (usesKeys) flags.push(write ? 'write' : 'readonly');
+  if (grows) flags.push('denyoom');
+  return flags;
 }
 
-/** Returns the traits that describe keys, or the default. */
-export function keyTraitsOf(traits: readonly string[], flags: readonly string[]): string[] {
-  const given = traits.filter((trait) => KEY_TRAIT.test(trait));
-  return given.length > 0 ? given : [flags.includes('write') ? 'RW+update' : 'RO+access'];
-}
-
-export function tipsOf(trait: string): string[] {
-  const [request, response] = trait.split('/');
-  if (response === undefined) return TIPS[trait] === undefined ? [] : [TIPS[trait]];
-  return [`request_policy:${request}`, ...(response === '' ? [] : [`response_policy:${response}`])];
-}
-
-/** A flag implies the category with its name. */
-export function categoriesOf(traits: readonly string[], flags: readonly string[]): string[] {
-  const implied: Record<string, boolean> = {
+/** Returns all categories of a command, each with its `@`. A flag implies the category with its name. */
+export function categoriesOf(declared: readonly Category[], flags: readonly CommandFlag[]): string[] {
+  const implied: Partial<Record<Category, boolean>> = {
     // As in Redis, the right to read includes no scripts.
-    read: flags.includes('readonly') && !traits.includes('@scripting'),
+    read: flags.includes('readonly') && !declared.includes('scripting'),
     slow: !flags.includes('fast'),
     dangerous: flags.includes('admin'),
   };
   const names = CATEGORIES.filter(
-    (name) => implied[name] || flags.includes(name) || traits.includes(`@${name}`),
+    (name) => implied[name] || declared.includes(name) || flags.some((flag) => flag === name),
   );
   return names.map((name) => `@${name}`);
 }

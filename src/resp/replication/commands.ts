@@ -124,8 +124,8 @@ function countReply(count: number, { keyspaces }: ServerContext): string {
 
 /** The commands of this file. */
 export const REPLICATION: CommandTable = {
-  REPLCONF: { arity: -1, run: replconf },
-  PSYNC: { arity: -3, run: psync },
-  SYNC: { arity: 1, run: (_, client, server) => startLink(client, server) },
-  'HOLDFAST.WAITREPLICAS': { arity: 3, run: waitForReplicas },
+  REPLCONF: replconf,
+  PSYNC: psync,
+  SYNC: (_, client, server) => startLink(client, server),
+  'HOLDFAST.WAITREPLICAS': waitForReplicas,
 };

@@ -5,12 +5,13 @@ import { formatNodeAddress } from '../../net/address.js';
 import { array, bulk, error, integer, OK, record, verbatim } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import {
-  type CommandTable,
   type ConnectionCommand,
   excerpt,
+  type Family,
   family,
   integerOf,
   NOT_INTEGER,
+  type Run,
 } from '../command.js';
 import { sum } from '../commands/statistics.js';
 import { keysInSlot } from './per-node.js';
@@ -118,24 +119,18 @@ const info: Describe = (topology, { protocol }) => {
 };
 
 /** Returns a subcommand for operators, which replies at once. */
-function present(describe: Describe): ConnectionCommand {
-  return {
-    arity: 2,
-    run: async (_, client, server) => describe(await presentTopology(client, server), client, server),
-  };
+function present(describe: Describe): Run {
+  return async (_, client, server) => describe(await presentTopology(client, server), client, server);
 }
 
 /** Returns a subcommand for clients. It fails unless all slots have a master, so that they ask another node. */
-function confirmed(describe: Describe): ConnectionCommand {
-  return {
-    arity: 2,
-    async run(_, client, server) {
-      const isCluster = server.discovery?.isCluster === true;
-      const topology = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
-      if (!topology.masters.includes(undefined)) return describe(topology, client, server);
-      // After `ERR`, tools treat the port as a single server.
-      return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);
-    },
+function confirmed(describe: Describe): Run {
+  return async (_, client, server) => {
+    const isCluster = server.discovery?.isCluster === true;
+    const topology = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
+    if (!topology.masters.includes(undefined)) return describe(topology, client, server);
+    // After `ERR`, tools treat the port as a single server.
+    return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);
   };
 }
 
@@ -167,29 +162,26 @@ async function getKeys([, , ...args]: readonly Buffer[], client: Client, server:
   return array(keys);
 }
 
-function readMode(readsAnyShard: boolean): ConnectionCommand {
-  return {
-    arity: 1,
-    run(_, client) {
-      client.cluster.readsAnyShard = readsAnyShard;
-      return OK;
-    },
+function readMode(readsAnyShard: boolean): Run {
+  return (_, client) => {
+    client.cluster.readsAnyShard = readsAnyShard;
+    return OK;
   };
 }
 
 const because = (reason: string, names: string) => names.split(' ').map((name) => [name, reason]);
 
-const CLUSTER: ConnectionCommand = {
+const CLUSTER: Family = {
   ...family({
-    COUNTKEYSINSLOT: { arity: 3, run: countKeys },
-    GETKEYSINSLOT: { arity: 4, run: getKeys },
+    COUNTKEYSINSLOT: countKeys,
+    GETKEYSINSLOT: getKeys,
     INFO: present(info),
-    KEYSLOT: { arity: 3, run: ([, , key = '']) => integer(native.slotOf(key)) },
+    KEYSLOT: ([, , key = '']) => integer(native.slotOf(key)),
     MYID: present(({ self }) => bulk(self.id)),
     NODES: present(nodes),
-    REPLICAS: { arity: 3, run: replicas },
+    REPLICAS: replicas,
     SHARDS: confirmed(shards),
-    SLAVES: { arity: 3, run: replicas },
+    SLAVES: replicas,
     SLOTS: confirmed(slots),
   }),
   unsupported: Object.fromEntries([
@@ -204,9 +196,9 @@ const CLUSTER: ConnectionCommand = {
 };
 
 /** The commands of this file. */
-export const CLUSTER_COMMANDS: CommandTable = {
+export const CLUSTER_COMMANDS: Readonly<Record<string, ConnectionCommand>> = {
   CLUSTER,
   READONLY: readMode(true),
   READWRITE: readMode(false),
-  ASKING: { arity: 1, run: () => OK },
+  ASKING: () => OK,
 };

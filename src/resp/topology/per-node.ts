@@ -1,25 +1,23 @@
 /**
- * Commands that cluster clients send to each master. With the option `resp.cluster`, they only use the shards of this
- * master. Otherwise each key would appear several times, and a second `FUNCTION LOAD` would fail. The same holds for
- * keyspace events, to which cluster clients subscribe on each master.
+ * Commands that cluster clients send to each master. Their rows have the flag `PerNode`. With the option
+ * `resp.cluster`, they only use the shards of this master. Otherwise each key would appear several times, and a second
+ * `FUNCTION LOAD` would fail. The same holds for keyspace events, to which cluster clients subscribe on each master.
  */
 
 import { requestOf } from '../../commands/client-api.js';
 import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
+import { subcommandOf } from '../../commands/facts.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
-import { type CommandFact, type Encoded, native } from '../../native/addon.js';
+import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
-import { nameOf } from '../command.js';
 import type { ClientRequest } from '../connection/blocked.js';
 import { whyNoMaster } from './view.js';
 
-const PER_NODE = ['dbsize', 'flushall', 'flushdb', 'function', 'keys', 'randomkey', 'scan'];
-const FUNCTION_WRITES = ['DELETE', 'FLUSH', 'LOAD', 'RESTORE'];
 /** A cursor of `SCAN` is a position times this number, plus the shard. See `native/src/command/route.rs`. */
 const CURSOR_SHARDS = BigInt(limits.shardsMax);
 /** The `COUNT` of each step of {@link keysInSlot}. */
@@ -28,9 +26,6 @@ const EVENT_CHANNEL = /^__key(space|event)@\d+__:/;
 const NO_SHARDS = encode.error(
   "READONLY You can't write against a read only replica. This peer leads no shard",
 );
-
-/** Whether {@link executeOnOwnShards} has to run the command for a cluster client. */
-export const isPerNode = ({ name }: CommandFact): boolean => PER_NODE.includes(name);
 
 /** Runs a request on the shards of this master. After `READONLY`, a replica reads the shards of its master. */
 export function executeOnOwnShards(
@@ -50,7 +45,9 @@ export function executeOnOwnShards(
     return encode.error(`${reached < quorum ? 'CLUSTERDOWN' : 'TRYAGAIN'} ${whyNoMaster(topology)}`);
   if (command.write) {
     if (self.shards.length > 0) return run({ shards: self.shards });
-    return command.name === 'function' && !FUNCTION_WRITES.includes(nameOf(argv[1])) ? run() : NO_SHARDS;
+    // `FUNCTION` goes through the log, but a master without shards can run its subcommands that only read.
+    const changes = command.subcommands.length === 0 || subcommandOf(command, argv[1])?.write;
+    return changes ? NO_SHARDS : run();
   }
   const { shards } = (client.cluster.readsAnyShard && self.master) || self;
   if (shards.length === masters.length) return run();

@@ -3,7 +3,7 @@ import type { ReplyEncoding } from '../../native/addon.js';
 import { formatAddress } from '../../net/address.js';
 import { array, bulk, error, map, nilArray, OK, status } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { type ConnectionCommand, family } from '../command.js';
+import { type Family, family, type Run } from '../command.js';
 import {
   CONFIRM_MS,
   confirmedTopology,
@@ -14,7 +14,7 @@ import {
 } from './view.js';
 
 type Fields = Readonly<Record<string, string | number>>;
-type Run = (client: Client, server: ServerContext) => Promise<string>;
+type Answer = (client: Client, server: ServerContext) => Promise<string>;
 
 const NO_SUCH_MASTER = error('ERR No such master with that name');
 /** Stands for a master that this peer cannot confirm. */
@@ -76,20 +76,20 @@ function masterReply(topology: Topology, { protocol }: Client, server: ServerCon
 }
 
 /** After an error, node-redis asks the next sentinel. After flags, it would ask this one again and again. */
-const master: Run = async (client, server) => {
+const master: Answer = async (client, server) => {
   const topology = await confirmedTopology(client, server, 'first shard');
   return topology.masters[0] ? masterReply(topology, client, server) : noMaster(topology);
 };
 
 const noMaster = (topology: Topology): string => error(`MASTERDOWN ${whyNoMaster(topology)}`);
 
-const masterAddress: Run = async (client, server) => {
+const masterAddress: Answer = async (client, server) => {
   const [node] = (await confirmedTopology(client, server, 'first shard')).masters;
   return node === undefined ? nilArray(client.protocol) : array([bulk(node.host), bulk(String(node.port))]);
 };
 
 /** Without a leader, replicas count as down, because they cannot serve reads. */
-const replicas: Run = async (client, server) => {
+const replicas: Answer = async (client, server) => {
   const topology = await confirmedTopology(client, server, 'first shard');
   const [node] = topology.masters;
   const replies = replicasOf(topology, node).map((replica) => {
@@ -109,7 +109,7 @@ const replicas: Run = async (client, server) => {
   return array(replies);
 };
 
-const sentinels: Run = async (client, server) => {
+const sentinels: Answer = async (client, server) => {
   const votes = { 'last-hello-message': 0, 'voted-leader': '?', 'voted-leader-epoch': 0 };
   const others = sentinelsOf(await presentTopology(client, server));
   return array(
@@ -119,7 +119,7 @@ const sentinels: Run = async (client, server) => {
   );
 };
 
-const checkQuorum: Run = async (client, server) => {
+const checkQuorum: Answer = async (client, server) => {
   const { reached, quorum } = await presentTopology(client, server);
   if (reached < quorum)
     return error(`NOQUORUM ${reached} usable Sentinels. A failover needs ${quorum} members`);
@@ -127,7 +127,7 @@ const checkQuorum: Run = async (client, server) => {
 };
 
 /** As in Sentinel, the reply only confirms the start. */
-const failover: Run = async (client, server) => {
+const failover: Answer = async (client, server) => {
   const topology = await confirmedTopology(client, server, 'first shard');
   const [node] = topology.masters;
   if (node === undefined) return noMaster(topology);
@@ -139,32 +139,23 @@ const failover: Run = async (client, server) => {
 };
 
 /** Returns a subcommand that takes the name of the master. */
-function named(run: Run, otherwise = (_: ReplyEncoding) => NO_SUCH_MASTER): ConnectionCommand {
-  return {
-    arity: 3,
-    run: ([, , name], client, server) =>
-      name?.equals(Buffer.from(masterNameOf(server))) ? run(client, server) : otherwise(client.protocol),
-  };
+function named(run: Answer, otherwise = (_: ReplyEncoding) => NO_SUCH_MASTER): Run {
+  return ([, , name], client, server) =>
+    name?.equals(Buffer.from(masterNameOf(server))) ? run(client, server) : otherwise(client.protocol);
 }
 
 const CONFIGURING = ['CONFIG', 'FLUSHCONFIG', 'MONITOR', 'REMOVE', 'RESET', 'SET'];
 
 /** The command with its subcommands. */
-export const SENTINEL: ConnectionCommand = {
+export const SENTINEL: Family = {
   ...family({
     CKQUORUM: named(checkQuorum),
     FAILOVER: named(failover),
     'GET-MASTER-ADDR-BY-NAME': named(masterAddress, nilArray),
     MASTER: named(master),
-    MASTERS: {
-      arity: 2,
-      run: async (_, client, server) =>
-        array([masterReply(await confirmedTopology(client, server, 'first shard'), client, server)]),
-    },
-    MYID: {
-      arity: 2,
-      run: async (_, client, server) => bulk((await presentTopology(client, server)).self.id),
-    },
+    MASTERS: async (_, client, server) =>
+      array([masterReply(await confirmedTopology(client, server, 'first shard'), client, server)]),
+    MYID: async (_, client, server) => bulk((await presentTopology(client, server)).self.id),
     REPLICAS: named(replicas),
     SENTINELS: named(sentinels),
     SLAVES: named(replicas),

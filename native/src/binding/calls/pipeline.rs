@@ -11,6 +11,7 @@ use crate::binding::runtime::guard::{Unwound, caught};
 use crate::binding::runtime::js::{self, check_system};
 use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
+use crate::command::row::Flag;
 use crate::command::{
     Args, Keys, Locks, Spec, execute_resolved, observe, resolve, split_database, table, wrap_for_client,
 };
@@ -236,10 +237,9 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
 
 /// Returns the present size of the values that a request reads completely. Does not wait for locked keys.
 fn value_bytes(shard: &Registered, database: Database, spec: &Spec, argv: Args<'_>) -> usize {
-    match spec.name {
-        "get" | "mget" | "dump" | "hgetall" | "hkeys" | "hvals" | "smembers" => {}
-        "getrange" | "lrange" | "zrange" | "zrevrange" if matches!(argv, [_, _, b"0", b"-1", ..]) => {}
-        _ => return 0,
+    let is_whole_range = spec.has(Flag::ReturnsRange) && matches!(argv, [_, _, b"0", b"-1", ..]);
+    if !spec.has(Flag::ReturnsValue) && !is_whole_range {
+        return 0;
     }
     let size = |key: &[u8]| {
         let mut db = shard.keyspace.db_for(key);

@@ -1,6 +1,7 @@
 //! `BITFIELD` and `BITFIELD_RO`: integers of 1 to 64 bits at any offset of a string.
 
-use crate::command::args::{int, is_option};
+use crate::command::args::{has_option, int, is_option};
+use crate::command::row::{KeyUse, RO_ACCESS, RW_ACCESS_UPDATE};
 use crate::command::{Args, CommandResult, families::bitmap};
 use crate::keyspace::{Class, Db, STRING_BYTES_MAX};
 use crate::reply::Reply;
@@ -245,3 +246,11 @@ pub(in crate::command) fn bitfield_ro(db: &mut Db<'_>, argv: Args<'_>) -> Comman
 #[cfg(test)]
 #[path = "tests/bitfield.rs"]
 mod tests;
+
+/// `BITFIELD` changes its key only with `SET` or `INCRBY`.
+pub fn key_use(argv: Args<'_>) -> KeyUse {
+    match has_option(&argv[2..], &["SET", "INCRBY"]) {
+        true => RW_ACCESS_UPDATE,
+        false => RO_ACCESS,
+    }
+}

@@ -1,8 +1,8 @@
 //! Bitmap commands. `BITFIELD` is in [`crate::command::families::bitfield`].
 
-use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::args::{int, is_option};
-use crate::command::{Args, CommandResult, Keys, ONE, Spec, families::bitfield, grow, read};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, families::bitfield};
 use crate::keyspace::{Class, Db, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -21,14 +21,18 @@ const OPERATION_KEYS: Keys = Keys::Range {
 const BYTES_PER_STEP: usize = 64;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("setbit", 4, ONE, Builds, setbit).with("RW+access+update"),
-    read("getbit", 3, ONE, Plain, getbit).with("fast"),
-    read("bitcount", -2, ONE, Reports, bitcount),
-    read("bitpos", -3, ONE, Reports, bitpos),
-    grow("bitop", -4, OPERATION_KEYS, Builds, bitop).with("OW+update RO+access"),
-    grow("bitfield", -2, ONE, Builds, bitfield::bitfield).with("RW+access+update+variable_flags"),
-    read("bitfield_ro", -2, ONE, Plain, bitfield::bitfield_ro).with("fast"),
+    grow("setbit", 4, ONE, Builds, &[], setbit)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
+    read("getbit", 3, ONE, Plain, &[Fast], getbit),
+    read("bitcount", -2, ONE, Reports, &[], bitcount),
+    read("bitpos", -3, ONE, Reports, &[], bitpos),
+    grow("bitop", -4, OPERATION_KEYS, Builds, &[], bitop)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Verbatim),
+    grow("bitfield", -2, ONE, Builds, &[], bitfield::bitfield)
+        .uses(&[RW_ACCESS_UPDATE.varies(bitfield::key_use)]).propagates(Verbatim),
+    read("bitfield_ro", -2, ONE, Plain, &[Fast], bitfield::bitfield_ro),
 ];
 
 pub(in crate::command) const BAD_OFFSET: Status =

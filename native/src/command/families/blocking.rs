@@ -5,11 +5,9 @@
 #[cfg(test)]
 mod tests;
 
-use crate::command::Cost::Plain;
 use crate::command::numkeys::Pop;
-use crate::command::{
-    Args, CommandResult, Keys, Spec, TWO, args, families::list, families::zset, grow, write,
-};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, args, families::list, families::zset};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
@@ -22,23 +20,29 @@ const ALL_BUT_LAST: Keys = Keys::Range {
 };
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("blpop", -3, ALL_BUT_LAST, Plain, |db, argv| pop(db, argv, false))
-        .with("@list blocking RW+access+delete"),
-    write("brpop", -3, ALL_BUT_LAST, Plain, |db, argv| pop(db, argv, true))
-        .with("@list blocking RW+access+delete"),
-    grow("blmove", 6, TWO, Plain, blmove).with("@list blocking RW+access+delete RW+insert"),
-    grow("brpoplpush", 4, TWO, Plain, brpoplpush).with("@list blocking RW+access+delete RW+insert"),
-    write("blmpop", -5, Keys::Counted { at: 2 }, Plain, blmpop).with("@list blocking RW+access+delete"),
-    write("bzpopmin", -3, ALL_BUT_LAST, Plain, |db, argv| {
-        zpop(db, argv, false)
-    })
-    .with("@sortedset blocking fast RW+access+delete"),
-    write("bzpopmax", -3, ALL_BUT_LAST, Plain, |db, argv| {
-        zpop(db, argv, true)
-    })
-    .with("@sortedset blocking fast RW+access+delete"),
-    write("bzmpop", -5, Keys::Counted { at: 2 }, Plain, bzmpop).with("@sortedset blocking RW+access+delete"),
+    write("blpop", -3, ALL_BUT_LAST, Plain, &[Blocking], |db, argv| pop(db, argv, false))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop)).categories(&[Category::List]),
+    write("brpop", -3, ALL_BUT_LAST, Plain, &[Blocking], |db, argv| pop(db, argv, true))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop)).categories(&[Category::List]),
+    grow("blmove", 6, TWO, Plain, &[Blocking], blmove)
+        .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Effect(propagate::blocking_move))
+        .pushes(Push::One { key: 2 }).categories(&[Category::List]),
+    grow("brpoplpush", 4, TWO, Plain, &[Blocking], brpoplpush)
+        .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Effect(propagate::blocking_move))
+        .pushes(Push::One { key: 2 }).categories(&[Category::List]),
+    write("blmpop", -5, Keys::Counted { at: 2 }, Plain, &[Blocking], blmpop)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_mpop)).categories(&[Category::List]),
+    write("bzpopmin", -3, ALL_BUT_LAST, Plain, &[Blocking, Fast], |db, argv| zpop(db, argv, false))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop))
+        .categories(&[Category::SortedSet]),
+    write("bzpopmax", -3, ALL_BUT_LAST, Plain, &[Blocking, Fast], |db, argv| zpop(db, argv, true))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop))
+        .categories(&[Category::SortedSet]),
+    write("bzmpop", -5, Keys::Counted { at: 2 }, Plain, &[Blocking], bzmpop)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_mpop))
+        .categories(&[Category::SortedSet]),
 ];
 
 /// Checks a timeout: seconds with an optional fraction. 0 means no timeout.

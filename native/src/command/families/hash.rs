@@ -2,10 +2,10 @@
 
 pub mod expiry;
 
-use crate::command::Cost::{Plain, Reports};
 use crate::command::args::int;
+use crate::command::row::*;
 use crate::command::scan::{self, ScanOptions};
-use crate::command::{Args, CommandResult, ONE, Spec, grow, read, sample, write};
+use crate::command::{Args, CommandResult, sample};
 use crate::keyspace::{Class, Db};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
@@ -14,23 +14,30 @@ use crate::value::{Element, HashValue};
 use smallvec::SmallVec;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("hset", -4, ONE, Plain, hset).with("fast"),
-    grow("hmset", -4, ONE, Plain, hmset).with("fast"),
-    grow("hsetnx", 4, ONE, Plain, hsetnx).with("fast RW+insert"),
-    read("hget", 3, ONE, Plain, hget).with("fast"),
-    read("hmget", -3, ONE, Reports, hmget).with("fast"),
-    read("hgetall", 2, ONE, Plain, hgetall).with("unordered"),
-    read("hkeys", 2, ONE, Plain, hkeys).with("unordered"),
-    read("hvals", 2, ONE, Plain, hvals).with("unordered"),
-    write("hdel", -3, ONE, Plain, hdel).with("fast RW+delete"),
-    read("hexists", 3, ONE, Plain, hexists).with("fast RO"),
-    read("hlen", 2, ONE, Plain, hlen).with("fast RO"),
-    read("hstrlen", 3, ONE, Plain, hstrlen).with("fast RO"),
-    grow("hincrby", 4, ONE, Plain, hincrby).with("fast RW+access+update"),
-    grow("hincrbyfloat", 4, ONE, Reports, hincrbyfloat).with("fast RW+access+update"),
-    read("hrandfield", -2, ONE, Reports, hrandfield).with("random"),
-    read("hscan", -3, ONE, Reports, hscan).with("random"),
+    grow("hset", -4, ONE, Plain, &[Fast, Inline], hset)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    grow("hmset", -4, ONE, Plain, &[Fast], hmset)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    grow("hsetnx", 4, ONE, Plain, &[Fast], hsetnx)
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    read("hget", 3, ONE, Plain, &[Fast], hget),
+    read("hmget", -3, ONE, Reports, &[Fast], hmget),
+    read("hgetall", 2, ONE, Plain, &[ReturnsValue], hgetall).tips(&[RandomOrder]),
+    read("hkeys", 2, ONE, Plain, &[ReturnsValue], hkeys).tips(&[RandomOrder]),
+    read("hvals", 2, ONE, Plain, &[ReturnsValue], hvals).tips(&[RandomOrder]),
+    write("hdel", -3, ONE, Plain, &[Fast, Inline], hdel)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    read("hexists", 3, ONE, Plain, &[Fast], hexists).uses(&[RO]),
+    read("hlen", 2, ONE, Plain, &[Fast], hlen).uses(&[RO]),
+    read("hstrlen", 3, ONE, Plain, &[Fast], hstrlen).uses(&[RO]),
+    grow("hincrby", 4, ONE, Plain, &[Fast, Inline], hincrby)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::field)),
+    grow("hincrbyfloat", 4, ONE, Reports, &[Fast], hincrbyfloat)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::field)),
+    read("hrandfield", -2, ONE, Reports, &[], hrandfield).tips(&[RandomOutput]),
+    read("hscan", -3, ONE, Reports, &[], hscan).tips(&[RandomOutput]),
 ];
 
 /// Sets fields and returns the number of new ones. `name` is the command, for errors.

@@ -4,9 +4,9 @@
 //! `PFCOUNT` only reads. Redis stores the computed cardinality in the sketch. Here a read may run on any
 //! peer, and all peers must have the same bytes.
 
-use crate::command::Cost::{Builds, PerArgument};
 use crate::command::args::is_option;
-use crate::command::{Args, CommandResult, Keys, ONE, REST, SECOND, Spec, grow, read};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -19,12 +19,16 @@ const MERGE_STEPS: usize = 4000;
 const DENSE_BYTES: usize = REGISTERS * 6 / 8;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("pfadd", -2, ONE, PerArgument(64), pfadd).with("fast RW+insert"),
-    read("pfcount", -2, REST, PerArgument(MERGE_STEPS / 2), pfcount),
-    grow("pfmerge", -2, REST, Builds, pfmerge).with("RW+access+insert RO+access"),
-    grow("pfdebug", 3, SECOND, Builds, pfdebug).with("admin RW+access"),
-    read("pfselftest", 1, Keys::None, PerArgument(500_000), pfselftest).with("admin"),
+    grow("pfadd", -2, ONE, PerArgument(64), &[Fast], pfadd)
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    read("pfcount", -2, REST, PerArgument(MERGE_STEPS / 2), &[], pfcount),
+    grow("pfmerge", -2, REST, Builds, &[], pfmerge)
+        .uses(&[RW_ACCESS_INSERT, RO_ACCESS]).propagates(WholeValue),
+    grow("pfdebug", 3, SECOND, Builds, &[Admin], pfdebug)
+        .uses(&[RW_ACCESS]).propagates(Effect(|db, argv, _| propagate::value(db, argv[2]))),
+    read("pfselftest", 1, Keys::None, PerArgument(500_000), &[Admin], pfselftest),
 ];
 
 fn refused(fault: Fault) -> Status {

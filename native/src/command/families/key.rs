@@ -4,51 +4,53 @@
 //! `MIGRATE`, because keys stay in their shard. `WAIT` and `WAITAOF` are not needed: a majority has
 //! every acknowledged write.
 
-use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::args::{self, int, is_option};
 use crate::command::database::{SAME_OBJECT, parse_database};
 use crate::command::expiry::{self, Unit};
+use crate::command::row::*;
 use crate::command::scan::{self, Filter, ScanOptions};
-use crate::command::{Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, read, write};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Class, Db, EntryView, Expiry};
 use crate::reply::Reply;
 use crate::status::Status;
 use smallvec::SmallVec;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("del", -2, REST, Plain, del).with("RM+delete multi_shard/agg_sum"),
-    write("unlink", -2, REST, Plain, del).with("fast RM+delete multi_shard/agg_sum"),
-    read("exists", -2, REST, Plain, exists).with("fast RO multi_shard/agg_sum"),
-    read("touch", -2, REST, Plain, touch).with("fast RO multi_shard/agg_sum"),
-    read("type", 2, ONE, Plain, type_).with("fast RO"),
-    write("expire", -3, ONE, Plain, |db, argv| {
-        expire(db, argv, Unit::Seconds, "expire")
-    })
-    .with("fast"),
-    write("pexpire", -3, ONE, Plain, |db, argv| {
-        expire(db, argv, Unit::Milliseconds, "pexpire")
-    })
-    .with("fast"),
-    write("expireat", -3, ONE, Plain, |db, argv| {
-        expire(db, argv, Unit::UnixSeconds, "expireat")
-    })
-    .with("fast"),
-    write("pexpireat", -3, ONE, Plain, |db, argv| {
-        expire(db, argv, Unit::UnixMilliseconds, "pexpireat")
-    })
-    .with("fast"),
-    read("ttl", 2, ONE, Plain, ttl).with("fast random"),
-    read("pttl", 2, ONE, Plain, pttl).with("fast random"),
-    read("expiretime", 2, ONE, Plain, expiretime).with("fast"),
-    read("pexpiretime", 2, ONE, Plain, pexpiretime).with("fast"),
-    write("persist", 2, ONE, Plain, persist).with("fast"),
-    write("rename", 3, TWO, Plain, rename).with("RW+access+delete OW+update"),
-    write("renamenx", 3, TWO, Plain, renamenx).with("fast RW+access+delete OW+insert"),
-    grow("copy", -3, TWO, Builds, copy).with("RO+access OW+update"),
-    read("scan", -2, Keys::All, Reports, scan).with("random special/"),
-    read("keys", 2, Keys::All, Reports, keys).with("@dangerous all_shards/ unordered"),
-    read("randomkey", 1, Keys::All, Plain, randomkey).with("all_shards/ random"),
+    write("del", -2, REST, Plain, &[], del)
+        .uses(&[RM_DELETE]).propagates(Verbatim).tips(&[MultiShard, AggSum]),
+    write("unlink", -2, REST, Plain, &[Fast], del)
+        .uses(&[RM_DELETE]).propagates(Verbatim).tips(&[MultiShard, AggSum]),
+    read("exists", -2, REST, Plain, &[Fast], exists).uses(&[RO]).tips(&[MultiShard, AggSum]),
+    read("touch", -2, REST, Plain, &[Fast], touch).uses(&[RO]).tips(&[MultiShard, AggSum]),
+    read("type", 2, ONE, Plain, &[Fast], type_).uses(&[RO]),
+    write("expire", -3, ONE, Plain, &[Fast, Inline], |db, argv| expire(db, argv, Unit::Seconds, "expire"))
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::expiry)),
+    write("pexpire", -3, ONE, Plain, &[Fast, Inline],
+        |db, argv| expire(db, argv, Unit::Milliseconds, "pexpire"))
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::expiry)),
+    write("expireat", -3, ONE, Plain, &[Fast], |db, argv| expire(db, argv, Unit::UnixSeconds, "expireat"))
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::expiry)),
+    write("pexpireat", -3, ONE, Plain, &[Fast],
+        |db, argv| expire(db, argv, Unit::UnixMilliseconds, "pexpireat"))
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::expiry)),
+    read("ttl", 2, ONE, Plain, &[Fast], ttl).tips(&[RandomOutput]),
+    read("pttl", 2, ONE, Plain, &[Fast], pttl).tips(&[RandomOutput]),
+    read("expiretime", 2, ONE, Plain, &[Fast], expiretime),
+    read("pexpiretime", 2, ONE, Plain, &[Fast], pexpiretime),
+    write("persist", 2, ONE, Plain, &[Fast, Inline], persist)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    write("rename", 3, TWO, Plain, &[], rename)
+        .uses(&[RW_ACCESS_DELETE, OW_UPDATE]).propagates(Verbatim).pushes(Push::Many { key: 2 }),
+    write("renamenx", 3, TWO, Plain, &[Fast], renamenx)
+        .uses(&[RW_ACCESS_DELETE, OW_INSERT]).propagates(Verbatim).pushes(Push::Many { key: 2 }),
+    grow("copy", -3, TWO, Builds, &[], copy)
+        .uses(&[RO_ACCESS, OW_UPDATE]).propagates(Verbatim).pushes(Push::Many { key: 2 }),
+    read("scan", -2, Keys::All, Reports, &[PerNode], scan).tips(&[RandomOutput, SpecialRequest]),
+    read("keys", 2, Keys::All, Reports, &[PerNode], keys)
+        .categories(&[Category::Dangerous]).tips(&[AllShards, RandomOrder]),
+    read("randomkey", 1, Keys::All, Plain, &[PerNode], randomkey).tips(&[AllShards, RandomOutput]),
 ];
 
 fn del(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -3,9 +3,9 @@
 #[cfg(test)]
 mod tests;
 
-use crate::command::Cost::{Plain, Reports};
 use crate::command::numkeys::Pop;
-use crate::command::{Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, write};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, args, index_range};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -14,36 +14,38 @@ use crate::value::list::End;
 use crate::value::{Element, ListValue};
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("lpush", -3, ONE, Plain, |db, argv| push(db, argv, End::Head)).with("fast RW+insert"),
-    grow("rpush", -3, ONE, Plain, |db, argv| push(db, argv, End::Tail)).with("fast RW+insert"),
-    grow("lpushx", -3, ONE, Plain, |db, argv| {
-        push_if_there(db, argv, End::Head)
-    })
-    .with("fast RW+insert"),
-    grow("rpushx", -3, ONE, Plain, |db, argv| {
-        push_if_there(db, argv, End::Tail)
-    })
-    .with("fast RW+insert"),
-    write("lpop", -2, ONE, Plain, |db, argv| {
-        pop(db, argv, "lpop", End::Head)
-    })
-    .with("fast RW+access+delete"),
-    write("rpop", -2, ONE, Plain, |db, argv| {
-        pop(db, argv, "rpop", End::Tail)
-    })
-    .with("fast RW+access+delete"),
-    write("lmpop", -4, Keys::Counted { at: 1 }, Plain, lmpop).with("RW+access+delete"),
-    read("llen", 2, ONE, Plain, llen).with("fast RO"),
-    read("lrange", 4, ONE, Reports, lrange),
-    read("lindex", 3, ONE, Reports, lindex),
-    grow("lset", 4, ONE, Reports, lset),
-    write("lrem", 4, ONE, Reports, lrem).with("RW+delete"),
-    write("ltrim", 4, ONE, Plain, ltrim).with("RW+delete"),
-    grow("linsert", 5, ONE, Reports, linsert).with("RW+insert"),
-    grow("lmove", 5, TWO, Plain, lmove).with("RW+access+delete RW+insert"),
-    grow("rpoplpush", 3, TWO, Plain, rpoplpush).with("RW+access+delete RW+insert"),
-    read("lpos", -3, ONE, Reports, lpos),
+    grow("lpush", -3, ONE, Plain, &[Fast, Inline], |db, argv| push(db, argv, End::Head))
+        .uses(&[RW_INSERT]).propagates(Verbatim).pushes(Push::Arguments { step: 1 }),
+    grow("rpush", -3, ONE, Plain, &[Fast, Inline], |db, argv| push(db, argv, End::Tail))
+        .uses(&[RW_INSERT]).propagates(Verbatim).pushes(Push::Arguments { step: 1 }),
+    grow("lpushx", -3, ONE, Plain, &[Fast], |db, argv| push_if_there(db, argv, End::Head))
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    grow("rpushx", -3, ONE, Plain, &[Fast], |db, argv| push_if_there(db, argv, End::Tail))
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    write("lpop", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, "lpop", End::Head))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    write("rpop", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, "rpop", End::Tail))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    write("lmpop", -4, Keys::Counted { at: 1 }, Plain, &[], lmpop)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    read("llen", 2, ONE, Plain, &[Fast], llen).uses(&[RO]),
+    read("lrange", 4, ONE, Reports, &[ReturnsRange], lrange),
+    read("lindex", 3, ONE, Reports, &[], lindex),
+    grow("lset", 4, ONE, Reports, &[], lset)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    write("lrem", 4, ONE, Reports, &[], lrem)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    write("ltrim", 4, ONE, Plain, &[], ltrim)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    grow("linsert", 5, ONE, Reports, &[], linsert)
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    grow("lmove", 5, TWO, Plain, &[], lmove)
+        .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Verbatim).pushes(Push::One { key: 2 }),
+    grow("rpoplpush", 3, TWO, Plain, &[], rpoplpush)
+        .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Verbatim).pushes(Push::One { key: 2 }),
+    read("lpos", -3, ONE, Reports, &[], lpos),
 ];
 
 fn push_event(end: End) -> &'static str {

@@ -1,32 +1,34 @@
 //! `OBJECT` and `MEMORY USAGE`.
 
-use crate::command::Cost::{PerArgument, Plain};
 use crate::command::args::{int, is_option};
+use crate::command::row::*;
 use crate::command::subcommand::{dispatch, help};
-use crate::command::{Args, CommandResult, Keys, SECOND, Spec, read};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Db, Usage};
 use crate::reply::Reply;
 use crate::status::Status;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    read("object", -2, SECOND, Plain, |db, argv| dispatch(db, argv, OBJECT))
-        .with("@keyspace random RO")
-        .subcommands(OBJECT),
-    read("memory", -2, SECOND, PerArgument(64), |db, argv| {
-        dispatch(db, argv, MEMORY)
-    })
-    .subcommands(MEMORY),
+    read("object", -2, SECOND, Plain, &[], |db, argv| dispatch(db, argv, OBJECT))
+        .uses(&[RO]).categories(&[Category::Keyspace]).tips(&[RandomOutput]).subcommands(OBJECT),
+    read("memory", -2, SECOND, PerArgument(64), &[], |db, argv| dispatch(db, argv, MEMORY))
+        .subcommands(MEMORY),
 ];
 
+#[rustfmt::skip]
 const OBJECT: &[Spec] = &[
-    read("encoding", 3, SECOND, Plain, object),
-    read("freq", 3, SECOND, Plain, access),
-    read("idletime", 3, SECOND, Plain, access),
-    read("refcount", 3, SECOND, Plain, object),
-    read("help", 2, Keys::None, Plain, |_, _| help(OBJECT_HELP)),
+    read("encoding", 3, SECOND, Plain, &[], object),
+    read("freq", 3, SECOND, Plain, &[], access),
+    read("idletime", 3, SECOND, Plain, &[], access),
+    read("refcount", 3, SECOND, Plain, &[], object),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(OBJECT_HELP)),
 ];
-const MEMORY: &[Spec] = &[read("usage", -3, SECOND, PerArgument(64), usage).with("RO")];
+#[rustfmt::skip]
+const MEMORY: &[Spec] = &[
+    read("usage", -3, SECOND, PerArgument(64), &[], usage).uses(&[RO]),
+];
 
 const OBJECT_HELP: &[&str] = &[
     "OBJECT <subcommand> [<key>]. Subcommands are:",

@@ -1,28 +1,24 @@
 //! `PUBLISH`, `SPUBLISH` and `PUBSUB`. A message is a write, so that the log brings it to all peers in order.
 
-use crate::command::Cost::Plain;
 use crate::command::args;
+use crate::command::row::*;
 use crate::command::subcommand::{dispatch, help, misused};
-use crate::command::{Args, CommandResult, Keys, ONE, Spec, read, write};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::Db;
 use crate::keyspace::changes::broker::Topic::{self, Channel, Pattern, ShardChannel};
 use crate::reply::Reply;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("publish", 3, Keys::None, Plain, |db, argv| {
-        publish(db, argv, Channel)
-    })
-    .with("pubsub loading stale fast"),
-    write("spublish", 3, ONE, Plain, |db, argv| {
-        publish(db, argv, ShardChannel)
-    })
-    .with("pubsub loading stale fast not_key"),
-    read("pubsub", -2, Keys::None, Plain, |db, argv| {
-        dispatch(db, argv, PUBSUB)
-    })
-    .with("pubsub loading stale")
-    .subcommands(PUBSUB),
+    write("publish", 3, Keys::None, Plain, &[PubSub, Loading, Stale, Fast, Inline],
+        |db, argv| publish(db, argv, Channel))
+        .propagates(Always(|db, argv, _| db.propagate(argv))),
+    write("spublish", 3, ONE, Plain, &[PubSub, Loading, Stale, Fast, Inline],
+        |db, argv| publish(db, argv, ShardChannel))
+        .uses(&[NOT_KEY]).propagates(Always(|db, argv, _| db.propagate(argv))),
+    read("pubsub", -2, Keys::None, Plain, &[PubSub, Loading, Stale], |db, argv| dispatch(db, argv, PUBSUB))
+        .subcommands(PUBSUB),
 ];
 
 const HELP: &[&str] = &[
@@ -45,23 +41,14 @@ fn publish(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
     Ok(Reply::count(db.broker().publish(topic, argv[1], argv[2])))
 }
 
+#[rustfmt::skip]
 const PUBSUB: &[Spec] = &[
-    read("channels", -2, Keys::None, Plain, |db, argv| {
-        channels(db, argv, Channel)
-    }),
-    read("numsub", -2, Keys::None, Plain, |db, argv| {
-        counts(db, argv, Channel)
-    }),
-    read("shardchannels", -2, Keys::None, Plain, |db, argv| {
-        channels(db, argv, ShardChannel)
-    }),
-    read("shardnumsub", -2, Keys::None, Plain, |db, argv| {
-        counts(db, argv, ShardChannel)
-    }),
-    read("numpat", 2, Keys::None, Plain, |db, _| {
-        Ok(Reply::count(db.broker().name_count(Pattern)))
-    }),
-    read("help", 2, Keys::None, Plain, |_, _| help(HELP)),
+    read("channels", -2, Keys::None, Plain, &[], |db, argv| channels(db, argv, Channel)),
+    read("numsub", -2, Keys::None, Plain, &[], |db, argv| counts(db, argv, Channel)),
+    read("shardchannels", -2, Keys::None, Plain, &[], |db, argv| channels(db, argv, ShardChannel)),
+    read("shardnumsub", -2, Keys::None, Plain, &[], |db, argv| counts(db, argv, ShardChannel)),
+    read("numpat", 2, Keys::None, Plain, &[], |db, _| Ok(Reply::count(db.broker().name_count(Pattern)))),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(HELP)),
 ];
 
 fn channels(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {

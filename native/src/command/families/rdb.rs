@@ -1,8 +1,8 @@
 //! `DUMP` and `RESTORE`.
 
-use crate::command::Cost::{Builds, Reports};
 use crate::command::args::{int, is_option};
-use crate::command::{Args, CommandResult, ONE, Spec, grow, read};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{
     Class, DATABASES, Db, EntryView, Expiry, Keyspace, SEGMENTS, Usage, WRITTEN_BYTES_PER_STEP, size_within,
 };
@@ -13,9 +13,12 @@ use crate::status::Status;
 use std::iter::repeat;
 
 /// The family.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    read("dump", 2, ONE, Reports, dump).with("random"),
-    grow("restore", -4, ONE, Builds, restore).with("@dangerous OW+update"),
+    read("dump", 2, ONE, Reports, &[ReturnsValue], dump).tips(&[RandomOutput]),
+    grow("restore", -4, ONE, Builds, &[], restore)
+        .uses(&[OW_UPDATE]).propagates(WholeValue).pushes(Push::Many { key: 1 })
+        .categories(&[Category::Dangerous]),
 ];
 
 fn dump(db: &mut Db<'_>, args: Args<'_>) -> CommandResult {

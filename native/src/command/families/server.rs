@@ -1,30 +1,32 @@
 //! Commands for the whole keyspace, and `PING`, `ECHO` and `TIME`.
 
-use crate::command::Cost::{PerArgument, Plain};
 use crate::command::args::is_option;
-use crate::command::{Args, CommandResult, Keys, Spec, read, write};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Database, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    read("ping", -1, Keys::None, Plain, ping).with("@connection fast all_shards/all_succeeded"),
-    read("echo", 2, Keys::None, Plain, echo).with("@connection loading stale fast"),
-    read("time", 1, Keys::None, Plain, time).with("loading stale fast random"),
-    read("dbsize", 1, Keys::All, Plain, dbsize).with("fast @keyspace all_shards/agg_sum"),
+    read("ping", -1, Keys::None, Plain, &[Fast], ping)
+        .categories(&[Category::Connection]).tips(&[AllShards, AllSucceeded]),
+    read("echo", 2, Keys::None, Plain, &[Loading, Stale, Fast], echo).categories(&[Category::Connection]),
+    read("time", 1, Keys::None, Plain, &[Loading, Stale, Fast], time).tips(&[RandomOutput]),
+    read("dbsize", 1, Keys::All, Plain, &[Fast, PerNode], dbsize)
+        .categories(&[Category::Keyspace]).tips(&[AllShards, AggSum]),
     // The replicated part of `CONFIG SET`.
-    write("holdfast.config", -3, Keys::All, Plain, |db, argv| {
-        db.configure(&argv[1..]).map(|()| Reply::OK)
-    }),
-    write("flushall", -1, Keys::All, PerArgument(20_000), |db, argv| {
-        flush(db, argv, None)
-    })
-    .with("@keyspace @dangerous all_shards/all_succeeded"),
-    write("flushdb", -1, Keys::All, PerArgument(2_000), |db, argv| {
-        flush(db, argv, Some(db.database()))
-    })
-    .with("@keyspace @dangerous all_shards/all_succeeded"),
+    write("holdfast.config", -3, Keys::All, Plain, &[],
+        |db, argv| db.configure(&argv[1..]).map(|()| Reply::OK))
+        .propagates(Never),
+    write("flushall", -1, Keys::All, PerArgument(20_000), &[PerNode], |db, argv| flush(db, argv, None))
+        .propagates(ByHandler).categories(&[Category::Keyspace, Category::Dangerous])
+        .tips(&[AllShards, AllSucceeded]),
+    write("flushdb", -1, Keys::All, PerArgument(2_000), &[PerNode],
+        |db, argv| flush(db, argv, Some(db.database())))
+        .propagates(ByHandler).categories(&[Category::Keyspace, Category::Dangerous])
+        .tips(&[AllShards, AllSucceeded]),
 ];
 
 fn ping(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

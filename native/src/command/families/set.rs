@@ -1,35 +1,41 @@
 //! Set commands.
 
-use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::numkeys::{self, Miscount};
+use crate::command::row::*;
 use crate::command::scan::{self, ScanOptions};
-use crate::command::{
-    Args, CommandResult, Keys, ONE, REST, Spec, TWO, grow, index_range, read, sample, write,
-};
+use crate::command::{Args, CommandResult, index_range, sample};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::{Collection, Element, SetValue};
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("sadd", -3, ONE, Plain, sadd).with("fast RW+insert"),
-    write("srem", -3, ONE, Plain, srem).with("fast RW+delete"),
-    read("sismember", 3, ONE, Plain, sismember).with("fast RO"),
-    read("smismember", -3, ONE, Plain, smismember).with("fast"),
-    read("smembers", 2, ONE, Plain, smembers).with("unordered"),
-    read("scard", 2, ONE, Plain, scard).with("fast RO"),
-    write("smove", 4, TWO, Plain, smove).with("fast RW+access+delete RW+insert"),
-    write("spop", -2, ONE, Plain, spop).with("fast random RW+access+delete"),
-    read("srandmember", -2, ONE, Reports, srandmember).with("random"),
-    read("sunion", -2, REST, Reports, sunion).with("unordered"),
-    read("sinter", -2, REST, Reports, sinter).with("unordered"),
-    read("sdiff", -2, REST, Reports, sdiff).with("unordered"),
-    read("sintercard", -3, Keys::Counted { at: 1 }, Reports, sintercard),
-    grow("sunionstore", -3, REST, Builds, sunionstore).with("OW+update RO+access"),
-    grow("sinterstore", -3, REST, Builds, sinterstore).with("OW+update RO+access"),
-    grow("sdiffstore", -3, REST, Builds, sdiffstore).with("OW+update RO+access"),
-    read("sscan", -3, ONE, Reports, sscan).with("random"),
+    grow("sadd", -3, ONE, Plain, &[Fast, Inline], sadd)
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    write("srem", -3, ONE, Plain, &[Fast, Inline], srem)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    read("sismember", 3, ONE, Plain, &[Fast], sismember).uses(&[RO]),
+    read("smismember", -3, ONE, Plain, &[Fast], smismember),
+    read("smembers", 2, ONE, Plain, &[ReturnsValue], smembers).tips(&[RandomOrder]),
+    read("scard", 2, ONE, Plain, &[Fast], scard).uses(&[RO]),
+    write("smove", 4, TWO, Plain, &[Fast], smove)
+        .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Verbatim),
+    write("spop", -2, ONE, Plain, &[Fast], spop)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::popped_members)).tips(&[RandomOutput]),
+    read("srandmember", -2, ONE, Reports, &[], srandmember).tips(&[RandomOutput]),
+    read("sunion", -2, REST, Reports, &[], sunion).tips(&[RandomOrder]),
+    read("sinter", -2, REST, Reports, &[], sinter).tips(&[RandomOrder]),
+    read("sdiff", -2, REST, Reports, &[], sdiff).tips(&[RandomOrder]),
+    read("sintercard", -3, Keys::Counted { at: 1 }, Reports, &[], sintercard),
+    grow("sunionstore", -3, REST, Builds, &[], sunionstore)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Verbatim),
+    grow("sinterstore", -3, REST, Builds, &[], sinterstore)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Verbatim),
+    grow("sdiffstore", -3, REST, Builds, &[], sdiffstore)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Verbatim),
+    read("sscan", -3, ONE, Reports, &[], sscan).tips(&[RandomOutput]),
 ];
 
 fn sadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -3,8 +3,8 @@
 //! Elements are ordered by their weight, and those of equal weight by their bytes, so that the order is the same on every
 //! peer. A pattern with a `*` reads keys that the request does not name: the whole keyspace is locked then.
 
-use crate::command::Cost::{Builds, Reports};
-use crate::command::{Args, CommandResult, FoundKeys, KeyList, Keys, Spec, args, grow, index_range, read};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, FoundKeys, KeyList, args, index_range};
 use crate::keyspace::slot::hash_tag;
 use crate::keyspace::{Class, Db, EntryView, PACKED_BYTES, READ_BYTES_PER_STEP, WRITTEN_BYTES_PER_STEP};
 use crate::reply::Reply;
@@ -14,23 +14,16 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow(
-        "sort",
-        -2,
-        Keys::Found(|argv| keys(argv, true)),
-        Builds,
-        |db, argv| sort(db, argv, true),
-    )
-    .with("@set @sortedset @list @dangerous RO+access=1 OW+update=STORE:2"),
-    read(
-        "sort_ro",
-        -2,
-        Keys::Found(|argv| keys(argv, false)),
-        Reports,
-        |db, argv| sort(db, argv, false),
-    )
-    .with("@set @sortedset @list @dangerous RO+access=1"),
+    grow("sort", -2, Keys::Found(|argv| keys(argv, true)), Builds, &[], |db, argv| sort(db, argv, true))
+        .uses(&[RO_ACCESS.found(At(1)), OW_UPDATE.found(After("STORE", 2))])
+        .propagates(Effect(propagate_stored)).pushes(Push::Stored)
+        .categories(&[Category::Set, Category::SortedSet, Category::List, Category::Dangerous]),
+    read("sort_ro", -2, Keys::Found(|argv| keys(argv, false)), Reports, &[],
+        |db, argv| sort(db, argv, false))
+        .uses(&[RO_ACCESS.found(At(1))])
+        .categories(&[Category::Set, Category::SortedSet, Category::List, Category::Dangerous]),
 ];
 
 const NOT_A_WEIGHT: Status = Status::Text("ERR One or more scores can't be converted into double");
@@ -98,9 +91,11 @@ fn has_star(pattern: &[u8]) -> bool {
     pattern.contains(&b'*')
 }
 
-/// Returns the key after `STORE`.
-pub fn destination(argv: Args<'_>) -> Option<&[u8]> {
-    Some(argv[Options::parse(argv, true).ok()?.store?])
+/// Sends the list that `STORE` has written to the Redis replicas.
+fn propagate_stored(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    if let Some(at) = Options::parse(argv, true).ok().and_then(|options| options.store) {
+        propagate::value(db, argv[at]);
+    }
 }
 
 fn keys(argv: Args<'_>, store_allowed: bool) -> FoundKeys {

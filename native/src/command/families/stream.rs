@@ -9,15 +9,15 @@ mod claim;
 mod group;
 mod info;
 mod pending;
-pub(in crate::command) mod propagate;
+mod propagate;
 mod read;
 #[cfg(test)]
 mod tests;
 
-use crate::command::Cost::{Builds, PerArgument, Plain, Reports};
 use crate::command::args::{int, is_option};
+use crate::command::row::*;
 use crate::command::subcommand::{self, dispatch};
-use crate::command::{Args, CommandResult, Grows, Keys, ONE, SECOND, Spec, grow, read, write};
+use crate::command::{Args, CommandResult, Grows};
 use crate::keyspace::{Class, Db};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
@@ -29,39 +29,36 @@ use group::XGROUP;
 use info::XINFO;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("xadd", -5, ONE, Plain, xadd).with("fast random"),
-    read("xlen", 2, ONE, Plain, xlen).with("fast RO"),
-    read("xrange", -4, ONE, Plain, |db, argv| {
-        range(db, argv, argv[2], argv[3], false)
-    }),
-    read("xrevrange", -4, ONE, Plain, |db, argv| {
-        range(db, argv, argv[3], argv[2], true)
-    }),
-    write("xdel", -3, ONE, PerArgument(32), xdel).with("fast RW+delete"),
-    write("xtrim", -4, ONE, Plain, xtrim).with("random RW+delete"),
-    grow("xsetid", -3, ONE, Plain, xsetid).with("fast"),
-    read("xread", -4, Keys::Found(read::keys), Reports, read::xread).with("blocking RO+access=STREAMS:1"),
-    write(
-        "xreadgroup",
-        -7,
-        Keys::Found(read::keys),
-        Builds,
-        read::xreadgroup,
-    )
-    .with("blocking RO+access=STREAMS:4"),
+    grow("xadd", -5, ONE, Plain, &[Fast, Inline], xadd)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::xadd)).tips(&[RandomOutput]),
+    read("xlen", 2, ONE, Plain, &[Fast], xlen).uses(&[RO]),
+    read("xrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[2], argv[3], false)),
+    read("xrevrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[3], argv[2], true)),
+    write("xdel", -3, ONE, PerArgument(32), &[Fast], xdel)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    write("xtrim", -4, ONE, Plain, &[], xtrim)
+        .uses(&[RW_DELETE]).propagates(Effect(propagate::xtrim)).tips(&[RandomOutput]),
+    grow("xsetid", -3, ONE, Plain, &[Fast], xsetid)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    read("xread", -4, Keys::Found(read::keys), Reports, &[Blocking], read::xread)
+        .uses(&[RO_ACCESS.found(After("STREAMS", 1))]),
+    write("xreadgroup", -7, Keys::Found(read::keys), Builds, &[Blocking], read::xreadgroup)
+        .uses(&[RO_ACCESS.found(After("STREAMS", 4))]).propagates(Effect(propagate::xreadgroup)),
     Spec {
         grows: Grows::Some(|argv| subcommand::grows(argv, XGROUP)),
-        ..write("xgroup", -2, SECOND, Builds, |db, argv| {
-            dispatch(db, argv, XGROUP)
-        })
-        .subcommands(XGROUP)
+        ..write("xgroup", -2, SECOND, Builds, &[], |db, argv| dispatch(db, argv, XGROUP))
+            .uses(&[RW_UPDATE]).propagates(Verbatim).subcommands(XGROUP)
     },
-    write("xack", -4, ONE, Plain, group::xack).with("fast"),
-    read("xpending", -3, ONE, Reports, pending::xpending).with("random"),
-    write("xclaim", -6, ONE, Builds, claim::xclaim).with("fast random"),
-    write("xautoclaim", -6, ONE, Builds, claim::xautoclaim).with("fast random RW+delete"),
-    read("xinfo", -2, SECOND, Reports, |db, argv| dispatch(db, argv, XINFO)).subcommands(XINFO),
+    write("xack", -4, ONE, Plain, &[Fast], group::xack)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    read("xpending", -3, ONE, Reports, &[], pending::xpending).tips(&[RandomOutput]),
+    write("xclaim", -6, ONE, Builds, &[Fast], claim::xclaim)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::xclaim)).tips(&[RandomOutput]),
+    write("xautoclaim", -6, ONE, Builds, &[Fast], claim::xautoclaim)
+        .uses(&[RW_DELETE]).propagates(Effect(propagate::xautoclaim)).tips(&[RandomOutput]),
+    read("xinfo", -2, SECOND, Reports, &[], |db, argv| dispatch(db, argv, XINFO)).subcommands(XINFO),
 ];
 
 /// Maximum size of the fields and values of an entry.

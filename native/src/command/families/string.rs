@@ -1,10 +1,8 @@
 //! String commands.
 
-use crate::command::Cost::{Builds, Plain, Reports};
-use crate::command::args::{int, is_option};
-use crate::command::{
-    Args, CommandResult, Keys, ONE, REST, Spec, TWO, expiry, families::lcs, grow, read, write,
-};
+use crate::command::args::{has_option, int, is_option};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, expiry, families::lcs};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
@@ -19,35 +17,55 @@ const PAIRS: Keys = Keys::Range {
 };
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    read("get", 2, ONE, Plain, get).with("fast"),
-    grow("set", -3, ONE, Plain, set).with("RW+access+update+variable_flags"),
-    grow("setnx", 3, ONE, Plain, setnx).with("fast OW+insert"),
-    grow("setex", 4, ONE, Plain, setex).with("OW+update"),
-    grow("psetex", 4, ONE, Plain, psetex).with("OW+update"),
-    grow("getset", 3, ONE, Plain, getset).with("fast RW+access+update"),
-    write("getdel", 2, ONE, Plain, getdel).with("fast RW+access+delete"),
-    write("delifeq", 3, ONE, Plain, delifeq).with("fast RM+delete"),
-    write("getex", -2, ONE, Plain, getex).with("fast RW+access+update"),
-    read("mget", -2, REST, Reports, mget).with("fast multi_shard/"),
-    grow("mset", -3, PAIRS, Plain, mset).with("OW+update multi_shard/all_succeeded"),
-    grow("msetnx", -3, PAIRS, Plain, msetnx).with("OW+insert multi_shard/agg_min"),
-    grow("append", 3, ONE, Plain, append).with("fast RW+insert"),
-    read("strlen", 2, ONE, Plain, strlen).with("fast RO"),
-    read("getrange", 4, ONE, Plain, getrange),
-    read("substr", 4, ONE, Plain, getrange),
-    read("lcs", -3, TWO, Reports, lcs::lcs).with("RO+access RO+access"),
-    grow("setrange", 4, ONE, Builds, setrange),
-    grow("incr", 2, ONE, Plain, incr).with("fast RW+access+update"),
-    grow("decr", 2, ONE, Plain, decr).with("fast RW+access+update"),
-    grow("incrby", 3, ONE, Plain, incrby).with("fast RW+access+update"),
-    grow("decrby", 3, ONE, Plain, decrby).with("fast RW+access+update"),
-    grow("incrbyfloat", 3, ONE, Reports, incrbyfloat).with("fast RW+access+update"),
+    read("get", 2, ONE, Plain, &[Fast, ReturnsValue], get),
+    grow("set", -3, ONE, Plain, &[Inline], set)
+        .uses(&[RW_ACCESS_UPDATE.varies(use_of_set)]).propagates(WholeValue),
+    grow("setnx", 3, ONE, Plain, &[Fast, Inline], setnx)
+        .uses(&[OW_INSERT]).propagates(WholeValue),
+    grow("setex", 4, ONE, Plain, &[Inline], setex)
+        .uses(&[OW_UPDATE]).propagates(WholeValue),
+    grow("psetex", 4, ONE, Plain, &[Inline], psetex)
+        .uses(&[OW_UPDATE]).propagates(WholeValue),
+    grow("getset", 3, ONE, Plain, &[Fast], getset)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(WholeValue),
+    write("getdel", 2, ONE, Plain, &[Fast, Inline], getdel)
+        .uses(&[RW_ACCESS_DELETE]).propagates(WholeValue),
+    write("delifeq", 3, ONE, Plain, &[Fast], delifeq)
+        .uses(&[RM_DELETE]).propagates(WholeValue),
+    write("getex", -2, ONE, Plain, &[Fast, Inline], getex)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::expiry)),
+    read("mget", -2, REST, Reports, &[Fast, ReturnsValue], mget).tips(&[MultiShard]),
+    grow("mset", -3, PAIRS, Plain, &[], mset)
+        .uses(&[OW_UPDATE]).propagates(Verbatim).tips(&[MultiShard, AllSucceeded]),
+    grow("msetnx", -3, PAIRS, Plain, &[], msetnx)
+        .uses(&[OW_INSERT]).propagates(Verbatim).tips(&[MultiShard, AggMin]),
+    grow("append", 3, ONE, Plain, &[Fast], append)
+        .uses(&[RW_INSERT]).propagates(Verbatim),
+    read("strlen", 2, ONE, Plain, &[Fast], strlen).uses(&[RO]),
+    read("getrange", 4, ONE, Plain, &[ReturnsRange], getrange),
+    read("substr", 4, ONE, Plain, &[], getrange),
+    read("lcs", -3, TWO, Reports, &[], lcs::lcs).uses(&[RO_ACCESS, RO_ACCESS]),
+    grow("setrange", 4, ONE, Builds, &[], setrange)
+        .uses(&[RW_UPDATE]).propagates(Verbatim),
+    grow("incr", 2, ONE, Plain, &[Fast, Inline], incr)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
+    grow("decr", 2, ONE, Plain, &[Fast, Inline], decr)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
+    grow("incrby", 3, ONE, Plain, &[Fast, Inline], incrby)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
+    grow("decrby", 3, ONE, Plain, &[Fast, Inline], decrby)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
+    grow("incrbyfloat", 3, ONE, Reports, &[Fast], incrbyfloat)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(WholeValue),
     #[cfg(feature = "next-version")]
-    grow("nextset", 3, ONE, Plain, set).since(2),
+    grow("nextset", 3, ONE, Plain, &[], set)
+        .uses(&[RW_UPDATE]).propagates(WholeValue).since(2),
     // A deliberate defect that the tests of two releases must find: the row lacks `since`.
     #[cfg(feature = "next-version")]
-    grow("brokenset", 3, ONE, Plain, set),
+    grow("brokenset", 3, ONE, Plain, &[], set)
+        .uses(&[RW_UPDATE]).propagates(WholeValue),
 ];
 
 /// The string as a reply, null if the key does not exist.
@@ -348,3 +366,11 @@ fn incrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 #[cfg(test)]
 #[path = "tests/string.rs"]
 mod tests;
+
+/// `SET` reveals the old value only with `GET` or `IFEQ`.
+fn use_of_set(argv: Args<'_>) -> KeyUse {
+    match has_option(&argv[3..], &["GET", "IFEQ"]) {
+        true => RW_ACCESS_UPDATE,
+        false => OW_UPDATE,
+    }
+}

@@ -9,11 +9,9 @@ mod range;
 #[cfg(test)]
 mod tests;
 
-use crate::command::Cost::{Builds, Plain, Reports};
 use crate::command::numkeys::Pop;
-use crate::command::{
-    Args, CommandResult, Keys, ONE, Spec, TWO, args, grow, index_range, read, sample, scan, write,
-};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, args, index_range, sample, scan};
 use crate::keyspace::{Class, Db};
 use crate::number::format_double;
 use crate::reply::Reply;
@@ -30,51 +28,56 @@ const POP_EVENTS: [&str; 2] = ["zpopmin", "zpopmax"];
 const STORE_KEYS: Keys = Keys::Found(combine::keys_after_destination);
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("zadd", -4, ONE, Plain, zadd).with("fast"),
-    grow("zincrby", 4, ONE, Plain, zincrby).with("fast RW+access+update"),
-    write("zrem", -3, ONE, Plain, zrem).with("fast RW+delete"),
-    read("zscore", 3, ONE, Plain, zscore).with("fast"),
-    read("zmscore", -3, ONE, Plain, zmscore).with("fast"),
-    read("zcard", 2, ONE, Plain, zcard).with("fast RO"),
-    read("zrank", -3, ONE, Plain, |db, argv| rank(db, argv, "zrank", false)).with("fast"),
-    read("zrevrank", -3, ONE, Plain, |db, argv| {
-        rank(db, argv, "zrevrank", true)
-    })
-    .with("fast"),
-    write("zpopmin", -2, ONE, Plain, |db, argv| pop(db, argv, false)).with("fast RW+access+delete"),
-    write("zpopmax", -2, ONE, Plain, |db, argv| pop(db, argv, true)).with("fast RW+access+delete"),
-    write("zmpop", -4, NUMKEYS, Plain, zmpop).with("RW+access+delete"),
-    read("zrandmember", -2, ONE, Reports, zrandmember).with("random"),
-    read("zscan", -3, ONE, Reports, zscan).with("random"),
-    read("zcount", 4, ONE, Plain, range::zcount).with("fast"),
-    read("zlexcount", 4, ONE, Plain, range::zlexcount).with("fast"),
-    read("zrange", -4, ONE, Plain, range::zrange),
-    read("zrangebyscore", -4, ONE, Plain, range::zrangebyscore),
-    read("zrevrange", -4, ONE, Plain, range::zrevrange),
-    read("zrevrangebyscore", -4, ONE, Plain, range::zrevrangebyscore),
-    read("zrangebylex", -4, ONE, Plain, range::zrangebylex),
-    read("zrevrangebylex", -4, ONE, Plain, range::zrevrangebylex),
-    grow("zrangestore", -5, TWO, Builds, range::zrangestore).with("OW+update RO+access"),
-    read("zunion", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Union)),
-    read("zinter", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Inter)),
-    read("zdiff", -3, NUMKEYS, Reports, |db, argv| reply(db, argv, Diff)),
-    read("zintercard", -3, NUMKEYS, Reports, combine::zintercard),
-    grow("zunionstore", -4, STORE_KEYS, Builds, |db, argv| {
-        store(db, argv, Union)
-    })
-    .with("OW+update=1 RO+access=#2"),
-    grow("zinterstore", -4, STORE_KEYS, Builds, |db, argv| {
-        store(db, argv, Inter)
-    })
-    .with("OW+update=1 RO+access=#2"),
-    grow("zdiffstore", -4, STORE_KEYS, Builds, |db, argv| {
-        store(db, argv, Diff)
-    })
-    .with("OW+update=1 RO+access=#2"),
-    write("zremrangebyrank", 4, ONE, Plain, range::zremrangebyrank).with("RW+delete"),
-    write("zremrangebyscore", 4, ONE, Plain, range::zremrangebyscore).with("RW+delete"),
-    write("zremrangebylex", 4, ONE, Plain, range::zremrangebylex).with("RW+delete"),
+    grow("zadd", -4, ONE, Plain, &[Fast, Inline], zadd)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::scores::<2>)).pushes(Push::Arguments { step: 2 }),
+    grow("zincrby", 4, ONE, Plain, &[Fast, Inline], zincrby)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::scores::<2>)).pushes(Push::One { key: 1 }),
+    write("zrem", -3, ONE, Plain, &[Fast, Inline], zrem)
+        .uses(&[RW_DELETE]).propagates(Verbatim),
+    read("zscore", 3, ONE, Plain, &[Fast], zscore),
+    read("zmscore", -3, ONE, Plain, &[Fast], zmscore),
+    read("zcard", 2, ONE, Plain, &[Fast], zcard).uses(&[RO]),
+    read("zrank", -3, ONE, Plain, &[Fast], |db, argv| rank(db, argv, "zrank", false)),
+    read("zrevrank", -3, ONE, Plain, &[Fast], |db, argv| rank(db, argv, "zrevrank", true)),
+    write("zpopmin", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, false))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    write("zpopmax", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, true))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    write("zmpop", -4, NUMKEYS, Plain, &[], zmpop)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    read("zrandmember", -2, ONE, Reports, &[], zrandmember).tips(&[RandomOutput]),
+    read("zscan", -3, ONE, Reports, &[], zscan).tips(&[RandomOutput]),
+    read("zcount", 4, ONE, Plain, &[Fast], range::zcount),
+    read("zlexcount", 4, ONE, Plain, &[Fast], range::zlexcount),
+    read("zrange", -4, ONE, Plain, &[ReturnsRange], range::zrange),
+    read("zrangebyscore", -4, ONE, Plain, &[], range::zrangebyscore),
+    read("zrevrange", -4, ONE, Plain, &[ReturnsRange], range::zrevrange),
+    read("zrevrangebyscore", -4, ONE, Plain, &[], range::zrevrangebyscore),
+    read("zrangebylex", -4, ONE, Plain, &[], range::zrangebylex),
+    read("zrevrangebylex", -4, ONE, Plain, &[], range::zrevrangebylex),
+    grow("zrangestore", -5, TWO, Builds, &[], range::zrangestore)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(WholeValue).pushes(Push::Many { key: 1 }),
+    read("zunion", -3, NUMKEYS, Reports, &[], |db, argv| reply(db, argv, Union)),
+    read("zinter", -3, NUMKEYS, Reports, &[], |db, argv| reply(db, argv, Inter)),
+    read("zdiff", -3, NUMKEYS, Reports, &[], |db, argv| reply(db, argv, Diff)),
+    read("zintercard", -3, NUMKEYS, Reports, &[], combine::zintercard),
+    grow("zunionstore", -4, STORE_KEYS, Builds, &[], |db, argv| store(db, argv, Union))
+        .uses(&[OW_UPDATE.found(At(1)), RO_ACCESS.found(CountedAt(2))]).propagates(WholeValue)
+        .pushes(Push::Many { key: 1 }),
+    grow("zinterstore", -4, STORE_KEYS, Builds, &[], |db, argv| store(db, argv, Inter))
+        .uses(&[OW_UPDATE.found(At(1)), RO_ACCESS.found(CountedAt(2))]).propagates(WholeValue)
+        .pushes(Push::Many { key: 1 }),
+    grow("zdiffstore", -4, STORE_KEYS, Builds, &[], |db, argv| store(db, argv, Diff))
+        .uses(&[OW_UPDATE.found(At(1)), RO_ACCESS.found(CountedAt(2))]).propagates(Verbatim)
+        .pushes(Push::Many { key: 1 }),
+    write("zremrangebyrank", 4, ONE, Plain, &[], range::zremrangebyrank)
+        .uses(&[RW_DELETE]).propagates(ByHandler),
+    write("zremrangebyscore", 4, ONE, Plain, &[], range::zremrangebyscore)
+        .uses(&[RW_DELETE]).propagates(ByHandler),
+    write("zremrangebylex", 4, ONE, Plain, &[], range::zremrangebylex)
+        .uses(&[RW_DELETE]).propagates(ByHandler),
 ];
 
 const NOT_A_NUMBER: Status = Status::Text("ERR resulting score is not a number (NaN)");

@@ -3,10 +3,10 @@
 use super::caller::Caller;
 use super::host::{self, Access};
 use super::{is_flush_mode, split_arguments};
-use crate::command::Cost::Plain;
 use crate::command::args::{self, is_option};
-use crate::command::subcommand::{help, misused};
-use crate::command::{Args, CommandResult, Keys, Spec, grow, read, write};
+use crate::command::row::*;
+use crate::command::subcommand::{self, help, misused};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::Db;
 use crate::rdb::scripts::{dump_libraries, parse_libraries};
 use crate::reply::Reply;
@@ -50,16 +50,22 @@ pub fn fcall(db: &mut Db<'_>, argv: Args<'_>, access: Access, caller: Caller<'_>
 }
 
 /// The subcommands of `FUNCTION`.
+#[rustfmt::skip]
 pub const FUNCTION: &[Spec] = &[
-    grow("load", -3, Keys::None, Plain, load).with("write all_shards/all_succeeded"),
-    write("delete", 3, Keys::None, Plain, delete).with("write all_shards/all_succeeded"),
-    write("flush", -2, Keys::None, Plain, flush).with("write all_shards/all_succeeded"),
-    read("list", -2, Keys::None, Plain, list).with("unordered"),
-    read("stats", 2, Keys::None, Plain, stats).with("allow_busy random all_shards/special"),
-    read("dump", 2, Keys::None, Plain, dump),
-    grow("restore", -3, Keys::None, Plain, restore).with("write all_shards/all_succeeded"),
-    read("kill", 2, Keys::None, Plain, host::kill).with("allow_busy all_shards/one_succeeded"),
-    read("help", 2, Keys::None, Plain, |_, _| help(HELP)),
+    grow("load", -3, Keys::None, Plain, &[Flag::Write], load)
+        .propagates(ByParent).tips(&[AllShards, AllSucceeded]),
+    write("delete", 3, Keys::None, Plain, &[Flag::Write], delete)
+        .propagates(ByParent).tips(&[AllShards, AllSucceeded]),
+    write("flush", -2, Keys::None, Plain, &[Flag::Write], flush)
+        .propagates(ByParent).tips(&[AllShards, AllSucceeded]),
+    read("list", -2, Keys::None, Plain, &[], list).tips(&[RandomOrder]),
+    read("stats", 2, Keys::None, Plain, &[AllowBusy], stats)
+        .tips(&[RandomOutput, AllShards, SpecialResponse]),
+    read("dump", 2, Keys::None, Plain, &[], dump),
+    grow("restore", -3, Keys::None, Plain, &[Flag::Write], restore)
+        .propagates(ByParent).tips(&[AllShards, AllSucceeded]),
+    read("kill", 2, Keys::None, Plain, &[AllowBusy], host::kill).tips(&[AllShards, OneSucceeded]),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(HELP)),
 ];
 
 fn delete(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -223,4 +229,16 @@ fn stats(db: &mut Db<'_>, _: Args<'_>) -> CommandResult {
         ("running_script", Reply::Null),
         ("engines", map([("LUA", counts)])),
     ]))
+}
+
+/// Sends all libraries of the first shard to the Redis replicas, because their snapshot may already contain the
+/// change. The lock of the catalog orders the changes of several threads.
+pub fn propagate_libraries(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    let changes = subcommand::find(argv, FUNCTION).is_some_and(|row| row.write);
+    if changes && db.scripts().shard.get().is_none_or(|&(shard, _)| shard == 0) {
+        db.scripts().edit(|catalog| {
+            let payload = dump_libraries(&catalog.libraries);
+            db.backlog().send(&[b"FUNCTION", b"RESTORE", &payload, b"FLUSH"]);
+        });
+    }
 }

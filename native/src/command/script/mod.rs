@@ -13,10 +13,10 @@ pub use caller::wrap_for_client;
 pub use host::kill_script;
 pub use observed::observe;
 
-use super::Cost::{self, Plain};
 use super::args::{self, is_option};
+use super::row::*;
 use super::subcommand::{self, dispatch, help};
-use super::{Args, CommandResult, Grows, Handler, Keys, Locks, Spec, read, write};
+use super::{Args, CommandResult, Grows, Handler, Locks};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::script::{Call, Script, sha_of};
@@ -27,23 +27,14 @@ use host::Access::{self, Read, Write};
 use std::sync::Arc;
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
     runs_script("eval", Write, |db, argv| eval(db, argv, Write, Caller::default())),
-    runs_script("eval_ro", Read, |db, argv| {
-        eval(db, argv, Read, Caller::default())
-    }),
-    runs_script("evalsha", Write, |db, argv| {
-        evalsha(db, argv, Write, Caller::default())
-    }),
-    runs_script("evalsha_ro", Read, |db, argv| {
-        evalsha(db, argv, Read, Caller::default())
-    }),
-    runs_script("fcall", Write, |db, argv| {
-        function::fcall(db, argv, Write, Caller::default())
-    }),
-    runs_script("fcall_ro", Read, |db, argv| {
-        function::fcall(db, argv, Read, Caller::default())
-    }),
+    runs_script("eval_ro", Read, |db, argv| eval(db, argv, Read, Caller::default())),
+    runs_script("evalsha", Write, |db, argv| evalsha(db, argv, Write, Caller::default())),
+    runs_script("evalsha_ro", Read, |db, argv| evalsha(db, argv, Read, Caller::default())),
+    runs_script("fcall", Write, |db, argv| function::fcall(db, argv, Write, Caller::default())),
+    runs_script("fcall_ro", Read, |db, argv| function::fcall(db, argv, Read, Caller::default())),
     Spec {
         arity: -7,
         keys: Keys::Counted { at: 6 },
@@ -54,34 +45,34 @@ pub const COMMANDS: &[Spec] = &[
         keys: Keys::Counted { at: 6 },
         ..runs_script("holdfast.as_ro", Read, |db, argv| run_as(db, argv, Read))
     },
-    manages_scripts("script", |db, argv| dispatch(db, argv, SCRIPT))
-        .with("noscript")
-        .subcommands(SCRIPT),
+    // These two run on every shard, because each shard has its own catalog.
     Spec {
+        locks: Locks::Nothing,
+        ..write("script", -2, Keys::All, Cost::Script, &[NoScript], |db, argv| dispatch(db, argv, SCRIPT))
+            .propagates(Never).subcommands(SCRIPT)
+    },
+    Spec {
+        locks: Locks::Nothing,
         grows: Grows::Some(|argv| subcommand::grows(argv, FUNCTION)),
-        ..manages_scripts("function", |db, argv| dispatch(db, argv, FUNCTION))
-            .with("noscript")
-            .subcommands(FUNCTION)
+        ..write("function", -2, Keys::All, Cost::Script, &[NoScript, PerNode],
+            |db, argv| dispatch(db, argv, FUNCTION))
+            .propagates(Always(function::propagate_libraries)).subcommands(FUNCTION)
     },
 ];
 
 const fn runs_script(name: &'static str, access: Access, handler: Handler) -> Spec {
+    const WRITING: &[Flag] = &[NoScript, Stale, SkipMonitor, NoMandatoryKeys];
+    const READING: &[Flag] = &[ReadOnly, NoScript, Stale, SkipMonitor, NoMandatoryKeys];
+    let keys = Keys::Counted { at: 2 };
+    let row = match access {
+        Read => read(name, -3, keys, Cost::Script, READING, handler),
+        Write => write(name, -3, keys, Cost::Script, WRITING, handler)
+            .uses(&[RW_ACCESS_UPDATE])
+            .propagates(ByHandler),
+    };
     Spec {
-        write: matches!(access, Write),
         locks: Locks::OnDemand,
-        traits: match access {
-            Read => "readonly noscript stale skip_monitor no_mandatory_keys",
-            Write => "noscript stale skip_monitor no_mandatory_keys RW+access+update",
-        },
-        ..read(name, -3, Keys::Counted { at: 2 }, Cost::Script, handler)
-    }
-}
-
-/// The command runs on every shard, because each one has its own catalog.
-const fn manages_scripts(name: &'static str, handler: Handler) -> Spec {
-    Spec {
-        locks: Locks::Nothing,
-        ..write(name, -2, Keys::All, Cost::Script, handler)
+        ..row
     }
 }
 
@@ -170,16 +161,16 @@ const SCRIPT_HELP: &[&str] = &[
     "    Print this text.",
 ];
 
+#[rustfmt::skip]
 const SCRIPT: &[Spec] = &[
-    write("load", 3, Keys::None, Plain, |db, argv| {
-        Ok(Reply::bulk(&load(db, argv[2], Write)?.sha))
-    })
-    .with("stale all_nodes/all_succeeded"),
-    read("exists", -3, Keys::None, Plain, exists).with("all_shards/agg_logical_and"),
-    write("flush", -2, Keys::None, Plain, flush).with("all_nodes/all_succeeded"),
-    read("kill", 2, Keys::None, Plain, host::kill).with("allow_busy all_shards/one_succeeded"),
-    read("debug", 3, Keys::None, Plain, debug),
-    read("help", 2, Keys::None, Plain, |_, _| help(SCRIPT_HELP)),
+    write("load", 3, Keys::None, Plain, &[Stale], |db, argv| Ok(Reply::bulk(&load(db, argv[2], Write)?.sha)))
+        .propagates(ByParent).tips(&[AllNodes, AllSucceeded]),
+    read("exists", -3, Keys::None, Plain, &[], exists).tips(&[AllShards, AggLogicalAnd]),
+    write("flush", -2, Keys::None, Plain, &[], flush)
+        .propagates(ByParent).tips(&[AllNodes, AllSucceeded]),
+    read("kill", 2, Keys::None, Plain, &[AllowBusy], host::kill).tips(&[AllShards, OneSucceeded]),
+    read("debug", 3, Keys::None, Plain, &[], debug),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(SCRIPT_HELP)),
 ];
 
 fn exists(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

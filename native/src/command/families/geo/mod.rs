@@ -7,8 +7,8 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-use crate::command::Cost::{Builds, PerArgument, Plain, Reports};
-use crate::command::{Args, CommandResult, FoundKeys, Keys, ONE, Spec, TWO, args, grow, read};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult, FoundKeys, args, known};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -20,31 +20,22 @@ use smallvec::smallvec;
 const STORING: Keys = Keys::Found(storing_keys);
 
 /// The family's rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("geoadd", -5, ONE, Plain, geoadd),
-    read("geopos", -2, ONE, PerArgument(32), geopos),
-    read("geodist", -4, ONE, Plain, geodist),
-    read("geohash", -2, ONE, PerArgument(16), geohash),
-    read("geosearch", -7, ONE, Reports, search::geosearch),
-    grow("geosearchstore", -8, TWO, Builds, search::geosearchstore).with("OW+update RO+access"),
-    grow("georadius", -6, STORING, Builds, search::georadius)
-        .with("RO+access=1 OW+update=STORE:6 OW+update=STOREDIST:6"),
-    read("georadius_ro", -6, ONE, Reports, search::georadius_ro),
-    grow(
-        "georadiusbymember",
-        -5,
-        STORING,
-        Builds,
-        search::georadiusbymember,
-    )
-    .with("RO+access=1 OW+update=STORE:5 OW+update=STOREDIST:5"),
-    read(
-        "georadiusbymember_ro",
-        -5,
-        ONE,
-        Reports,
-        search::georadiusbymember_ro,
-    ),
+    grow("geoadd", -5, ONE, Plain, &[], geoadd)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::scores::<3>)).pushes(Push::Arguments { step: 3 }),
+    read("geopos", -2, ONE, PerArgument(32), &[], geopos),
+    read("geodist", -4, ONE, Plain, &[], geodist),
+    read("geohash", -2, ONE, PerArgument(16), &[], geohash),
+    read("geosearch", -7, ONE, Reports, &[], search::geosearch),
+    grow("geosearchstore", -8, TWO, Builds, &[], search::geosearchstore)
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(WholeValue).pushes(Push::Many { key: 1 }),
+    grow("georadius", -6, STORING, Builds, &[], search::georadius)
+        .uses(&storing_uses(6)).propagates(Effect(propagate_stored)).pushes(Push::Stored),
+    read("georadius_ro", -6, ONE, Reports, &[], search::georadius_ro),
+    grow("georadiusbymember", -5, STORING, Builds, &[], search::georadiusbymember)
+        .uses(&storing_uses(5)).propagates(Effect(propagate_stored)).pushes(Push::Stored),
+    read("georadiusbymember_ro", -5, ONE, Reports, &[], search::georadiusbymember_ro),
 ];
 
 /// If there are several destinations, the last one applies.
@@ -173,4 +164,20 @@ fn geodist(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         (Some(a), Some(b)) => distance_reply(geohash::distance(a, b) / meters),
         _ => Reply::Null,
     })
+}
+
+/// The uses of the keys of `GEORADIUS` and `GEORADIUSBYMEMBER`. `options` is the position of the first option.
+const fn storing_uses(options: usize) -> [KeyUse; 3] {
+    [
+        RO_ACCESS.found(At(1)),
+        OW_UPDATE.found(After("STORE", options)),
+        OW_UPDATE.found(After("STOREDIST", options)),
+    ]
+}
+
+/// Sends the sorted set that `STORE` or `STOREDIST` has written to the Redis replicas.
+fn propagate_stored(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    for key in &known("georadius").keys_of(argv)[1..] {
+        propagate::value(db, key);
+    }
 }

@@ -3,27 +3,33 @@
 //! An expired field is invisible to all commands at once, and so is a hash that has only expired fields. In
 //! Redis, `HLEN`, `DBSIZE` and `EXISTS` may count them until they are freed.
 
-use crate::command::Cost::Plain;
 use crate::command::args::{int, is_option};
 use crate::command::expiry::{self, Unit};
 use crate::command::families::key::remaining_ms;
-use crate::command::{Args, CommandResult, ONE, Spec, grow, read, write};
+use crate::command::row::*;
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Class, Db};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::HashValue;
 
 /// The rows.
+#[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    grow("hexpire", -6, ONE, Plain, hexpire).with("fast"),
-    grow("hpexpire", -6, ONE, Plain, hpexpire).with("fast"),
-    grow("hexpireat", -6, ONE, Plain, hexpireat).with("fast"),
-    grow("hpexpireat", -6, ONE, Plain, hpexpireat).with("fast"),
-    read("httl", -5, ONE, Plain, httl).with("fast random"),
-    read("hpttl", -5, ONE, Plain, hpttl).with("fast random"),
-    read("hexpiretime", -5, ONE, Plain, hexpiretime).with("fast"),
-    read("hpexpiretime", -5, ONE, Plain, hpexpiretime).with("fast"),
-    write("hpersist", -5, ONE, Plain, hpersist).with("fast"),
+    grow("hexpire", -6, ONE, Plain, &[Fast], hexpire)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
+    grow("hpexpire", -6, ONE, Plain, &[Fast], hpexpire)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
+    grow("hexpireat", -6, ONE, Plain, &[Fast], hexpireat)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
+    grow("hpexpireat", -6, ONE, Plain, &[Fast], hpexpireat)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
+    read("httl", -5, ONE, Plain, &[Fast], httl).tips(&[RandomOutput]),
+    read("hpttl", -5, ONE, Plain, &[Fast], hpttl).tips(&[RandomOutput]),
+    read("hexpiretime", -5, ONE, Plain, &[Fast], hexpiretime),
+    read("hpexpiretime", -5, ONE, Plain, &[Fast], hpexpiretime),
+    write("hpersist", -5, ONE, Plain, &[Fast], hpersist)
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::field_expiries)),
 ];
 
 /// The latest expiry of a field. Redis stores it in 46 bits.

@@ -1,10 +1,10 @@
 //! `XGROUP` and `XACK`.
 
 use super::args::{id, id_or_end, ids, no_group};
-use crate::command::Cost::{Builds, Plain};
 use crate::command::args::{int, is_option};
+use crate::command::row::*;
 use crate::command::subcommand::{help, misused};
-use crate::command::{Args, CommandResult, Keys, SECOND, Spec, grow, read, write};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Class, Db, GROUP_BYTES, SLOT_BYTES};
 use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
@@ -29,13 +29,19 @@ const HELP: [&str; 13] = [
 ];
 
 /// The subcommands of `XGROUP`.
+#[rustfmt::skip]
 pub const XGROUP: &[Spec] = &[
-    grow("create", -5, SECOND, Builds, create).with("RW+insert"),
-    write("setid", -5, SECOND, Plain, set_id),
-    write("destroy", 4, SECOND, Plain, destroy).with("RW+delete"),
-    grow("createconsumer", 5, SECOND, Builds, create_consumer).with("RW+insert"),
-    write("delconsumer", 5, SECOND, Plain, delete_consumer).with("RW+delete"),
-    read("help", 2, Keys::None, Plain, |_, _| help(&HELP)),
+    grow("create", -5, SECOND, Builds, &[], create)
+        .uses(&[RW_INSERT]).propagates(ByParent),
+    write("setid", -5, SECOND, Plain, &[], set_id)
+        .uses(&[RW_UPDATE]).propagates(ByParent),
+    write("destroy", 4, SECOND, Plain, &[], destroy)
+        .uses(&[RW_DELETE]).propagates(ByParent),
+    grow("createconsumer", 5, SECOND, Builds, &[], create_consumer)
+        .uses(&[RW_INSERT]).propagates(ByParent),
+    write("delconsumer", 5, SECOND, Plain, &[], delete_consumer)
+        .uses(&[RW_DELETE]).propagates(ByParent),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(&HELP)),
 ];
 
 const KEY_MISSING: Status = Status::Text(

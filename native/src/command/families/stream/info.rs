@@ -1,10 +1,10 @@
 //! `XINFO`.
 
 use super::args::{elapsed_ms, entry_reply, id_reply, no_group};
-use crate::command::Cost::{Plain, Reports};
 use crate::command::args::{int, is_option};
+use crate::command::row::*;
 use crate::command::subcommand::{help, misused};
-use crate::command::{Args, CommandResult, Keys, SECOND, Spec, read};
+use crate::command::{Args, CommandResult};
 use crate::keyspace::{Db, WallOffset};
 use crate::reply::Reply;
 use crate::status::Status;
@@ -41,11 +41,12 @@ fn optional(n: Option<i64>) -> Reply {
 }
 
 /// The subcommands of `XINFO`.
+#[rustfmt::skip]
 pub const XINFO: &[Spec] = &[
-    read("stream", -3, SECOND, Reports, stream),
-    read("groups", 3, SECOND, Plain, groups),
-    read("consumers", 4, SECOND, Plain, consumers).with("random"),
-    read("help", 2, Keys::None, Plain, |_, _| help(&HELP)),
+    read("stream", -3, SECOND, Reports, &[], stream),
+    read("groups", 3, SECOND, Plain, &[], groups),
+    read("consumers", 4, SECOND, Plain, &[], consumers).tips(&[RandomOutput]),
+    read("help", 2, Keys::None, Plain, &[], |_, _| help(&HELP)),
 ];
 
 fn find<'db>(db: &'db Db<'_>, key: &[u8]) -> Result<&'db StreamValue, Status> {

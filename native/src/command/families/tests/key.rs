@@ -1,5 +1,6 @@
+use crate::command::row::{Plain, RW_UPDATE, Verbatim, grow, read};
 use crate::command::testing::{TestDb, flatten};
-use crate::command::{Args, FoundKeys, Grows, Keys, execute_transaction, find, grow, resolve};
+use crate::command::{Args, FoundKeys, Grows, Keys, execute_transaction, find, resolve};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
@@ -295,11 +296,9 @@ fn requests_are_checked_before_they_run() {
 
 #[test]
 fn a_row_belongs_to_a_range_of_cluster_versions() {
-    let row = grow("x", 1, Keys::None, crate::command::Cost::Plain, |_, _| {
-        Ok(Reply::Null)
-    })
-    .since(2)
-    .until(3);
+    let row = read("x", 1, Keys::None, Plain, &[], |_, _| Ok(Reply::Null))
+        .since(2)
+        .until(3);
     assert_eq!(
         [1, 2, 3, 4].map(|version| row.is_in(version)),
         [false, true, true, false]
@@ -314,13 +313,9 @@ fn keys_may_depend_on_other_arguments() {
         Some(arg) if arg.contains(&b'*') => FoundKeys::All,
         _ => FoundKeys::At((1..argv.len() + 1).step_by(2).collect()),
     };
-    let spec = grow(
-        "found",
-        -1,
-        Keys::Found(find),
-        crate::command::Cost::Plain,
-        |_, _| Ok(Reply::OK),
-    );
+    let spec = grow("found", -1, Keys::Found(find), Plain, &[], |_, _| Ok(Reply::OK))
+        .uses(&[RW_UPDATE])
+        .propagates(Verbatim);
     let argv: Args<'_> = &[b"found", b"a", b"1", b"b"];
     assert_eq!(spec.keys_of(argv).as_slice(), [b"a", b"b"]);
     assert!(!spec.needs_all(argv) && spec.needs_all(&[b"found", b"x*"]));

@@ -1,0 +1,54 @@
+import type { Entries } from '../entry.js';
+
+/** The commands that send and receive messages. */
+export const PUBSUB: Entries = {
+  'PSUBSCRIBE pattern...': {
+    since: '2.0.0',
+    summary: 'Receives the messages of all matching channels.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    dispatch: ['ordered'],
+  },
+  'PUBLISH channel message': { since: '2.0.0', summary: 'Sends a message to the subscribers on all peers.' },
+  PUBSUB: { since: '2.8.0', helpSince: '6.2.0', summary: 'Shows subscriptions.' },
+  'PUBSUB|CHANNELS [pattern]': { summary: 'Lists the channels with subscribers.' },
+  'PUBSUB|NUMPAT': { summary: 'Counts the patterns with subscribers.' },
+  'PUBSUB|NUMSUB [channel...]': { summary: 'Counts the subscribers of each channel.' },
+  'PUBSUB|SHARDCHANNELS [pattern]': { since: '7.0.0', summary: 'Lists the shard channels with subscribers.' },
+  'PUBSUB|SHARDNUMSUB [channel...]': {
+    since: '7.0.0',
+    summary: 'Counts the subscribers of each shard channel.',
+  },
+  'PUNSUBSCRIBE [pattern...]': {
+    since: '2.0.0',
+    summary: 'Ends some or all subscriptions of patterns.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    dispatch: ['ordered', 'endsSubscriptions'],
+  },
+  'SPUBLISH shard-channel message': { since: '7.0.0', summary: 'Like PUBLISH, for a shard channel.' },
+  'SSUBSCRIBE shard-channel...': {
+    since: '7.0.0',
+    summary: 'Receives the messages of shard channels.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    keyFlags: ['not_key'],
+    dispatch: ['ordered'],
+  },
+  'SUBSCRIBE channel...': {
+    since: '2.0.0',
+    summary: 'Receives the messages of channels.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    dispatch: ['ordered'],
+  },
+  'SUNSUBSCRIBE [shard-channel...]': {
+    since: '7.0.0',
+    summary: 'Ends some or all subscriptions of shard channels.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    keyFlags: ['not_key'],
+    dispatch: ['ordered', 'endsSubscriptions'],
+  },
+  'UNSUBSCRIBE [channel...]': {
+    since: '2.0.0',
+    summary: 'Ends some or all subscriptions of channels.',
+    flags: ['pubsub', 'noscript', 'loading', 'stale'],
+    dispatch: ['ordered', 'endsSubscriptions'],
+  },
+};

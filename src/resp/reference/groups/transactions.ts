@@ -1,0 +1,31 @@
+import type { Entries } from '../entry.js';
+
+/** The commands that control transactions. */
+export const TRANSACTIONS: Entries = {
+  DISCARD: {
+    since: '2.0.0',
+    summary: 'Ends a transaction without running it.',
+    flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+  },
+  EXEC: {
+    since: '1.2.0',
+    summary: 'Runs the queued commands in one step.',
+    flags: ['noscript', 'loading', 'stale'],
+  },
+  MULTI: {
+    since: '1.2.0',
+    summary: 'Queues the following commands until EXEC.',
+    flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+  },
+  UNWATCH: {
+    since: '2.2.0',
+    summary: 'Ends the effect of WATCH.',
+    flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+  },
+  'WATCH key...': {
+    since: '2.2.0',
+    summary: 'Lets the next EXEC fail if one of the keys changes.',
+    flags: ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+    keyFlags: ['RO'],
+  },
+};
