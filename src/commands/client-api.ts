@@ -70,17 +70,21 @@ export function argvOf(name: Bytes, args: readonly Argument[]): Argument[] {
   return argv;
 }
 
-/** Looks up the command and returns the request. An unknown command throws the same error as in Redis. */
+/** `call('CONFIG', ...)` is a natural first attempt, and the error of Redis alone suggests that there is no `CONFIG`. */
+const PORT_ADVICE =
+  'commands of connections and of the server, such as CONFIG, INFO and CLIENT, exist only on the port for Redis clients';
+
+/** Looks up the command and returns the request. The error for an unknown command starts like that of Redis. */
 export function requestOf(argv: readonly Argument[]): Request {
   const [name = '', ...args] = argv;
   const command = factOf(name);
   if (command !== undefined) return { argv, command };
   // Redis prints strings up to the first zero byte.
   const quoted = (text: Argument): string => String(text).slice(0, 128).split('\0', 1)[0] ?? '';
-  const seen = takesPassword(quoted(name)) ? REDACTED : args.map((arg) => `'${quoted(arg)}' `).join('');
+  const seen = takesPassword(quoted(name)) ? `${REDACTED} ` : args.map((arg) => `'${quoted(arg)}' `).join('');
   throw new HoldfastError(
     'ERR',
-    `ERR unknown command '${quoted(name)}', with args beginning with: ${seen.slice(0, 128)}`,
+    `ERR unknown command '${quoted(name)}', with args beginning with: ${seen.slice(0, 128)}(${PORT_ADVICE})`,
   );
 }
 

@@ -1,7 +1,7 @@
 /** The command suites on a keyspace of this process, and on each kind of store without peers. */
 import { join } from 'node:path';
 import { Keyspace, type OpenOptions, open } from 'holdfast';
-import { describe } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import { describeBlocking } from './suite/blocking.js';
 import { describeCommands } from './suite/index.js';
@@ -64,4 +64,11 @@ describe('Light client', () => {
 describe('Store with a log', () => {
   describeCommands(openLogged);
   describeBlocking(openLogged);
+});
+
+test('call of a store points to the port for a command of the server', async () => {
+  await using store = await open();
+  await expect(store.call('CONFIG', 'GET', 'maxmemory')).rejects.toThrow(
+    'exist only on the port for Redis clients',
+  );
 });
