@@ -3,9 +3,11 @@
  * pages, which stand between `<!-- generated: NAME -->` and `<!-- end -->`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { describe, expect, test } from 'vitest';
-import { flagValuesOf } from '../src/cli/flags.js';
+import { Command } from 'commander';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { flagValuesOf, withFlags } from '../src/cli/flags.js';
 import { program } from '../src/cli/program.js';
+import { checkConnectOptions } from '../src/light-client/options.js';
 import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
 import { FLAGS, optionsOf, rowsByPath } from '../src/options/flags.js';
 import { checkOpenOptions, workerSettingsOf } from '../src/options/open.js';
@@ -145,12 +147,54 @@ describe('the table', () => {
   );
 });
 
+describe('null', () => {
+  const fromJson = (text: string) => JSON.parse(text);
+
+  test('selects a default value', () => {
+    const options = fromJson(`{
+      "name": null, "shards": null, "fsync": null, "timeoutMs": null, "maxMemorySamples": null, "username": null,
+      "timers": { "leaseMs": null }, "limits": { "luaTimeLimit": null }, "resp": { "path": "socket", "host": null }
+    }`);
+    expect(checkOpenOptions(options)).toEqual(checkOpenOptions({ resp: { path: 'socket' } }));
+    const client = fromJson('{ "connect": "a:1", "name": null, "username": null, "timeoutMs": null }');
+    expect(checkConnectOptions(client)).toEqual(checkConnectOptions({ connect: 'a:1' }));
+  });
+
+  test.each(['dir', 'peers', 'secret', 'tls', 'maxMemory', 'backup'])('does not turn off %s', (name) => {
+    expect(() => checkOpenOptions({ [name]: null })).toThrow(`${name} must be`);
+  });
+});
+
 describe('the flags of serve', () => {
   function optionsFor(line: string) {
     const serve = program(() => {}).commands.find((command) => command.name() === 'serve') ?? expect.fail();
     serve.parseOptions(line.split(' '));
     return optionsOf(flagValuesOf(serve));
   }
+
+  /** Also reads the environment, which commander only does when it runs a command. */
+  function optionsWith(variable: string, value: string, ...args: string[]) {
+    vi.stubEnv(variable, value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const serve = withFlags(new Command(), FLAGS).parse(args, { from: 'user' });
+    return optionsOf(flagValuesOf(serve));
+  }
+
+  test.each(['false', 'False', 'no', 'off', '0', ''])('are off if their variable is %j', (value) => {
+    expect(optionsWith('HOLDFAST_FAIL_FAST', value)).toEqual({});
+    expect(optionsWith('HOLDFAST_FAIL_FAST', value, '--fail-fast')).toEqual({ failFast: true });
+    expect(optionsWith('HOLDFAST_RESP_CLUSTER', value)).toEqual({ resp: { cluster: false } });
+  });
+
+  test.each(['true', 'yes', 'ON', '1'])('are on if their variable is %j', (value) => {
+    expect(optionsWith('HOLDFAST_FAIL_FAST', value)).toEqual({ failFast: true });
+  });
+
+  test('refuse a variable that is neither on nor off', () => {
+    expect(() => optionsWith('HOLDFAST_FAIL_FAST', 'never')).toThrow(
+      "'never' of HOLDFAST_FAIL_FAST is invalid",
+    );
+  });
 
   test('set only their own options', () => {
     expect(optionsFor('--shards 3')).toEqual({ shards: 3 });

@@ -1,7 +1,10 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
+import { messageOf } from '../kinds.js';
 import { FLAGS, type Flag, variableOf } from '../options/flags.js';
+import { yesOrNo } from '../options/syntax.js';
 import { parserOf } from './arguments.js';
+import { UsageError } from './failure.js';
 
 /** Returns an option with an environment variable that is named after its flag. */
 export function withVariable(flags: string, description: string): Option {
@@ -26,10 +29,22 @@ export function flagValuesOf(command: Command): Map<Flag, unknown> {
   const values = new Map<Flag, unknown>();
   for (const flag of FLAGS) {
     const key = commanderOptionOf(flag).attributeName();
+    const source = command.getOptionValueSource(key) ?? 'default';
     // Commander makes `true` the default of a flag such as `--no-protected-mode`. That must not replace the default of
     // the option, which can depend on other options.
-    const isSet = (command.getOptionValueSource(key) ?? 'default') !== 'default';
-    if (isSet) values.set(flag, command.getOptionValue(key));
+    if (source === 'default' || (source === 'env' && isSwitchedOff(flag))) continue;
+    values.set(flag, command.getOptionValue(key));
   }
   return values;
+}
+
+/** Commander sets a switch as soon as its variable exists, so `HOLDFAST_FAIL_FAST=false` would enable the option. */
+function isSwitchedOff({ syntax, variable }: Flag): boolean {
+  if (syntax !== undefined || variable === undefined) return false;
+  const text = process.env[variable] ?? '';
+  try {
+    return !yesOrNo.parse(text);
+  } catch (error) {
+    throw new UsageError(`the value '${text}' of ${variable} is invalid. ${messageOf(error)}`);
+  }
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /** Entry point of the command line. */
 import { CommanderError } from 'commander';
+import { meansNo } from '../options/syntax.js';
 import { ignoreServiceLinks } from './arguments.js';
 import { describeFailure, EXIT, exitCodeOf } from './failure.js';
 import { Interrupted } from './interrupt.js';
@@ -11,7 +12,7 @@ import { program } from './program.js';
 const FLUSH_MS = 500;
 
 function isVerbose(): boolean {
-  return process.argv.includes('--verbose') || (process.env.HOLDFAST_DEBUG ?? '') !== '';
+  return process.argv.includes('--verbose') || !meansNo(process.env.HOLDFAST_DEBUG ?? '');
 }
 
 function fail(error: unknown): void {

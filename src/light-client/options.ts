@@ -3,7 +3,7 @@
 import type { TlsSource } from '../net/tls-files.js';
 import { text } from '../option-checks.js';
 import type { OpenOptions } from '../options/open.js';
-import { type Checked, checkValues, refusedNames } from '../options/rows.js';
+import { type Checked, checkValues, isSet, refusedNames } from '../options/rows.js';
 import { OPTIONS } from '../options/table.js';
 import { checkClientTls } from '../options/tls.js';
 
@@ -22,7 +22,7 @@ export interface ConnectOptions extends Omit<Values, 'connect' | 'redis' | 'user
 /** Checks the options and adds the defaults. Throws a `TypeError` or `RangeError` with the name of the option. */
 export function checkConnectOptions(options: OpenOptions): ConnectOptions {
   const kind = options.redis === undefined ? 'connect' : 'redis';
-  const hasCredentials = options.username !== undefined || options.password !== undefined;
+  const hasCredentials = isSet(options.username) || options.password !== undefined;
   if (kind === 'redis' && hasCredentials)
     throw new TypeError('with redis, the address contains the user and the password');
   const refused = refusedNames(OPTIONS, options, kind);

@@ -57,6 +57,8 @@ export interface FoundingRecord {
 export interface IdentityOptions {
   /** The name of the peer in the list of peers. */
   readonly name: string;
+  /** Whether `name` is only a default, because the user has not set one. Default: false. */
+  readonly isUnnamed?: boolean;
   /** Rule W5: a witness and a copy refuse each other's directories. Default: false. */
   readonly isWitness?: boolean;
   /** The configuration of this process. A directory of a cluster with another one is refused. */
@@ -505,7 +507,10 @@ function isSingleStore({ members, incarnation }: IdentityRecord): boolean {
 function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOptions): void {
   const { name, isWitness, founding } = record;
   if (name !== options.name && !isSingleStore(record)) {
-    throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, not to ${options.name}`);
+    const reason = options.isUnnamed
+      ? `but the option name is missing; set name (--name) to ${name}`
+      : `not to ${options.name}`;
+    throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
   }
   if (founding !== null && isWitness !== (options.isWitness ?? false)) {
     const reason = isWitness

@@ -82,7 +82,7 @@ export function greatestLimit(redisName: string): number | undefined {
 
 function checkLimit(name: Name, given: unknown): number {
   const { byDefault, min, max } = LIMIT_RANGES[name];
-  if (given === undefined) return byDefault;
+  if (given === undefined || given === null) return byDefault;
   if (name === 'listMaxListpackSize' && given === 0)
     throw new RangeError(`limits.${name} must be an integer from ${min} to ${max}, and not 0, not 0`);
   return whole(given, `limits.${name}`, min, max);

@@ -1,6 +1,6 @@
 /** The options that a `Keyspace` and a store have in common. */
 import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
-import type { Checked } from './rows.js';
+import { type Checked, isSet } from './rows.js';
 import type { OPTIONS } from './table.js';
 
 /** Limits the memory of keys and values. */
@@ -64,7 +64,7 @@ export function memoryLimitOf(
   given: MemoryOptions,
   checked: Checked<typeof OPTIONS, 'keyspace'>,
 ): NativeMemoryLimit | undefined {
-  if ((given.maxMemory ?? given.maxMemoryPolicy ?? given.maxMemorySamples) === undefined) return undefined;
+  if (!isSet(given.maxMemory ?? given.maxMemoryPolicy ?? given.maxMemorySamples)) return undefined;
   return {
     bytes: checked.maxMemory ?? 0,
     policy: checked.maxMemoryPolicy,

@@ -14,7 +14,7 @@ import { object, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
 import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
-import { type Checked, checkValues, refusedNames } from './rows.js';
+import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
@@ -153,6 +153,8 @@ type Values = Checked<typeof OPTIONS, 'data'>;
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
 export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'tls' | 'resp'> {
   readonly self: LinkPeer;
+  /** Whether the name of `self` is a default, because the option `name` is not set. */
+  readonly isUnnamed: boolean;
   /** The peers that found the cluster, or through which this process finds it. Ordered by name. */
   readonly peers: readonly LinkPeer[];
   /** Whether the store has a log. */
@@ -192,19 +194,18 @@ export function checkOpenOptions(options: OpenOptions): CheckedOptions {
   const self = checkSelf(values, peers);
   const listen = values.listen ?? (self.address === '' ? undefined : self.address);
   const replicated = values.peers !== undefined || values.dir !== undefined;
-  if (options.fsync !== undefined && values.dir === undefined) throw new TypeError('fsync needs dir');
+  if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
   checkTimers(values.timers);
   return {
     ...values,
     self,
+    isUnnamed: values.name === undefined,
     peers: peers.length === 0 ? [self] : peers,
     replicated,
     listen,
     tls: checkSecurity(values, replicated ? listen : undefined),
-    givenTimers: Object.fromEntries(
-      Object.entries(options.timers ?? {}).filter(([, ms]) => ms !== undefined),
-    ),
+    givenTimers: Object.fromEntries(Object.entries(options.timers ?? {}).filter(([, ms]) => isSet(ms))),
     memoryLimit: memoryLimitOf(options, values),
     resp:
       values.resp && checkResp(values.resp, options.resp ?? {}, { self, peers, insecure: values.insecure }),
@@ -214,7 +215,7 @@ export function checkOpenOptions(options: OpenOptions): CheckedOptions {
 /** Refuses unknown names, and the options of other kinds of store. */
 function checkNames(options: OpenOptions): void {
   unknownNames(object(options, 'options'), Object.keys(OPTIONS));
-  if ((options.username ?? options.password) !== undefined)
+  if (isSet(options.username ?? options.password))
     throw new TypeError('username and password need connect; for Redis clients, set resp.password');
   const [foreign] = refusedNames(OPTIONS, options, 'data');
   if (foreign !== undefined) throw new TypeError(`${foreign} needs connect or redis`);

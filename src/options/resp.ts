@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
 import type { LinkPeer } from '../net/link.js';
 import { TlsSource } from '../net/tls-files.js';
-import type { Checked } from './rows.js';
+import { type Checked, isSet } from './rows.js';
 import type { RESP_OPTIONS } from './table.js';
 import type { RespTlsOptions } from './tls.js';
 
@@ -100,7 +100,7 @@ interface Surroundings {
 /** Checks that the parts of `resp` fit together, or throws a `TypeError`. `given` is the option without defaults. */
 export function checkResp(resp: RespValues, given: RespOptions, store: Surroundings): CheckedRespOptions {
   const { port, host, path, tls } = resp;
-  if (port === undefined && (path === undefined || given.host !== undefined))
+  if (port === undefined && (path === undefined || isSet(given.host)))
     throw new TypeError('resp needs a port or a path, and resp.host needs a port');
   const needsPort = (['tls', 'announceHost', 'announcePort', 'cluster'] as const).find((name) => resp[name]);
   if (port === undefined && needsPort !== undefined) throw new TypeError(`resp.${needsPort} needs a port`);

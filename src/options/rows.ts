@@ -32,8 +32,8 @@ export interface FlagDetails<T> {
   /** The flag takes no value. It sets its option to true, or to false if its name starts with `--no-`. */
   readonly isSwitch?: true;
   /**
-   * False for a switch that lowers the security. The variable of a switch counts as set whatever it contains, so
-   * `HOLDFAST_INSECURE=false` would open the port.
+   * False for a switch that lowers the security. A process can inherit a variable from an image or a shell. It would
+   * then open its port without any sign of that in its command line.
    */
   readonly hasVariable?: false;
   /**
@@ -47,8 +47,11 @@ export interface FlagDetails<T> {
 type Fallback<T> =
   /** A fixed value. Help and reference show `defaultText` instead of it, if there is one. */
   | { readonly default: T; readonly defaultText?: string }
-  /** The checked option is `undefined`. The text describes what that means, such as `no limit`. */
-  | { readonly defaultText: string }
+  /**
+   * The checked option is `undefined`. The text describes what that means, such as `no limit`. With `isDerived`, the
+   * option has a default value all the same, which the caller computes from other options.
+   */
+  | { readonly defaultText: string; readonly isDerived?: true }
   /** Leaving the option out is an error. */
   | { readonly required: true };
 
@@ -93,9 +96,21 @@ export function namesFor(rows: Rows, store: StoreKind): string[] {
 /** Returns the properties of `given` that have a value, but that this kind of store does not accept. */
 export function refusedNames(rows: Rows, given: object, store: StoreKind): string[] {
   const accepted = namesFor(rows, store);
-  return Object.keys(given).filter(
-    (name) => !accepted.includes(name) && Reflect.get(given, name) !== undefined,
-  );
+  return Object.keys(given).filter((name) => !accepted.includes(name) && isSet(Reflect.get(given, name)));
+}
+
+/** Whether the application has given a value. JSON has no `undefined`, so files of configuration contain `null` instead. */
+export function isSet(value: unknown): boolean {
+  return value !== undefined && value !== null;
+}
+
+/**
+ * Whether `value` selects the fallback of its row. `null` only does if the option has a default value. A failed lookup
+ * also returns `null`, and as `dir`, `secret` or `tls` it would silently start a store without a disk or without protection.
+ */
+function selectsFallback(row: Row<unknown>, value: unknown): boolean {
+  if ('default' in row || 'isDerived' in row) return !isSet(value);
+  return value === undefined && !('required' in row);
 }
 
 /**
@@ -112,8 +127,8 @@ export function checkValues<R extends Rows, Store extends StoreKind>(
   const accepted = namesFor(rows, store);
   for (const [name, row] of Object.entries(rows).filter(([name]) => accepted.includes(name))) {
     const value: unknown = Reflect.get(given, name);
-    if (value !== undefined || 'required' in row) checked[name] = row.kind.check(value, prefix + name, store);
-    else checked[name] = 'default' in row ? row.default : undefined;
+    if (selectsFallback(row, value)) checked[name] = 'default' in row ? row.default : undefined;
+    else checked[name] = row.kind.check(value, prefix + name, store);
   }
   return checked as Checked<R, Store>;
 }

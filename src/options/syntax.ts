@@ -78,12 +78,18 @@ export function word<const T extends string>(placeholder: string, choices: reado
   return { placeholder, choices, parse };
 }
 
-/** `yes` or `no`, as in `redis.conf`. */
+/** Whether a text means no. Templates of deployments write an empty text for a value that is not set. */
+export function meansNo(text: string): boolean {
+  return /^(no|false|off|0|)$/i.test(text);
+}
+
+/** `yes` or `no`, as in `redis.conf`. The other words that are usual in environment variables mean the same. */
 export const yesOrNo: Syntax<boolean> = {
   placeholder: 'yes|no',
   parse(text) {
-    if (text !== 'yes' && text !== 'no') throw new TypeError('It must be yes or no.');
-    return text === 'yes';
+    if (meansNo(text)) return false;
+    if (/^(yes|true|on|1)$/i.test(text)) return true;
+    throw new TypeError('It must be yes or no.');
   },
   format: (value) => (value ? 'yes' : 'no'),
 };

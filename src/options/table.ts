@@ -155,6 +155,7 @@ export const RESP_OPTIONS = {
   protectedMode: {
     kind: kind.boolean,
     defaultText: '`true`, unless `insecure` or `resp.tls.caFile` is set',
+    isDerived: true,
     flag: {
       name: '--no-protected-mode',
       isSwitch: true,
@@ -251,6 +252,7 @@ export const OPTIONS = {
   name: {
     kind: kind.text('name'),
     defaultText: `\`'${DEFAULT_NAME}'\``,
+    isDerived: true,
     stores: ALL_STORES,
     flag: '--name',
     help: 'name of this peer, one of those in `peers`',

@@ -14,7 +14,7 @@ const tight: Partial<CollectionLimits> = {
 describe('limits', () => {
   test.each<[unknown, RegExp]>([
     ['none', /limits must be an object/],
-    [null, /limits must be an object/],
+    [5, /limits must be an object/],
     [{ hashMaxEntries: 1 }, /unknown limit 'hashMaxEntries'; known: hashMaxListpackEntries, /],
     [{ hashMaxListpackEntries: '1' }, /limits.hashMaxListpackEntries must be a number/],
     [{ hashMaxListpackEntries: -1 }, /limits.hashMaxListpackEntries must be an integer from 0 to 32767/],

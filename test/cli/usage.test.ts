@@ -151,7 +151,7 @@ describe('a secret', () => {
 describe('a failure', () => {
   it('is a single line, with --verbose also the stack', async () => {
     const args = ['demo', '--rdb', join(dir, 'missing.rdb'), '--json'];
-    const plain = await run(args);
+    const plain = await run(args, { HOLDFAST_DEBUG: '0' });
     expect(plain).toMatchObject({ exitCode: 1, stdout: '' });
     expect(plain.stderr).toMatch(/^holdfast: IO: .*missing\.rdb cannot be read: ENOENT.*\n$/);
     for (const verbose of [run([...args, '--verbose']), run(args, { HOLDFAST_DEBUG: '1' })]) {

@@ -167,6 +167,7 @@ describe('a single store', () => {
     await b.close();
     await expectWorking(a);
     await expect(open({ name: 'x', dir })).rejects.toThrow('belongs to peer b');
+    await expect(open({ dir })).rejects.toThrow('the option name is missing; set name (--name) to b');
   });
 
   /** Returns a cluster of three that began with a, after a has closed. */

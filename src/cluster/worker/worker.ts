@@ -247,10 +247,10 @@ function connected(worker: ShardWorker, { id, name }: ConnectedPeer, up: boolean
 
 /** Returns undefined without a directory, and after a fault. */
 function openIdentity(limits: FoundingLimits): Identity | undefined {
-  const { self, dir, shards } = settings;
+  const { self, isUnnamed, dir, shards } = settings;
   if (dir === undefined) return undefined;
   try {
-    return Identity.open(dir, { name: self.name, isWitness, expected: { shards, limits } });
+    return Identity.open(dir, { name: self.name, isUnnamed, isWitness, expected: { shards, limits } });
   } catch (error) {
     post({ type: 'fault', failure: failureOf(error) });
     return undefined;
