@@ -25,9 +25,10 @@ const inline = readPages()
   );
 const commandLines = blocks
   .filter(({ language }) => language === 'sh')
-  .flatMap(({ text }) => text.split('\n').flatMap((line) => line.split('&&')))
+  .flatMap(({ text }) => text.replaceAll('\\\n', ' ').split(/\n|&&/))
   .concat(inline)
-  .map((line) => line.trim())
+  // Variables may precede a command.
+  .map((line) => line.trim().replace(/^(?:[A-Z_]+=(?:\$\([^)]*\)|\S+) )+/, ''))
   .filter((line) => line !== '' && !line.startsWith('#'));
 
 const project = makeProject();

@@ -16,7 +16,7 @@ type Run<K, V> = Vec<(K, V)>;
 /// A map that keeps its entries in the order of their keys, in runs. No run is empty.
 ///
 /// Each run contains up to [`RUN_ENTRIES_MAX`] entries. Runs are full after ascending insertions, and at
-/// least half full otherwise. A search is O(log n), and access to both ends is O(1). An insertion or removal
+/// least a quarter full otherwise. A search is O(log n), and access to both ends is O(1). An insertion or removal
 /// moves at most one run of entries, and sometimes the pointers to all runs. Frozen copies share the runs.
 #[derive(Debug)]
 pub struct OrderedMap<K, V> {
