@@ -75,10 +75,12 @@ function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: stri
     return [reason, `start the other peers. If they have lost their data, too, ${GUIDE}`];
   }
   const previous = namesOf(peers.filter(({ isMember, up, isEmpty }) => isMember && up && !isEmpty));
+  // This state also occurs for a moment in a normal first start. Another peer has just founded the cluster,
+  // and this process has not joined it yet. So the advice to discard data must name its conditions.
   if (previous !== '')
     return [
-      `no cluster can be founded while ${previous} still belongs to an earlier one`,
-      `restart ${previous} without data`,
+      `this peer has not joined the cluster of ${previous} yet, and cannot found another one`,
+      `if this lasts, and that is an earlier cluster whose data you do not need, restart ${previous} without data`,
     ];
   if (missing === '')
     return [
