@@ -47,7 +47,9 @@ export interface UpgradeOptions {
 }
 
 /**
- * A store. Each command is a method with the name of the Redis command in lower case, and returns a promise.
+ * The data that {@link open} returns: in memory, and depending on the options also on disk and on other peers.
+ *
+ * Each command is a method with the name of the Redis command in lower case, and returns a promise.
  * {@link call} runs the commands without a method, such as `DUMP`.
  *
  * A write is acknowledged when a majority of the peers has it and it is applied in this process. A read sees

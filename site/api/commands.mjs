@@ -65,8 +65,8 @@ function entryOf(command) {
     `## ${symbol.name}`,
     `\`\`\`ts\n${calls.join('\n')}\n\`\`\``,
     textOf(symbol.getDocumentationComment(checker)),
-    ...resultsOf(command),
     ...argumentsOf(command),
+    ...resultsOf(command),
     ...resultFieldsOf(command),
     ...tags,
   ];

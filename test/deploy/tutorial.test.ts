@@ -25,7 +25,7 @@ class Tutorial extends Guide {
       }
       for (const peer of this.peers.values())
         await expect.poll(() => peer.output, WAIT).toContain('is ready');
-      if (line.startsWith('# Kill')) await this.#kill(line.match(/\b[abc]\b/g) ?? []);
+      if (line.startsWith('kill -9')) await this.#kill(line.match(/\b[abc]\b/g) ?? []);
       else await this.run(line);
     }
   }

@@ -62,7 +62,7 @@ export interface ZrangestoreOptions {
    * `'-'`, `'+'`.
    */
   by?: 'score' | 'lex' | undefined;
-  /** Return the highest scores first. `start` is then the higher bound. */
+  /** Return the highest scores first. With `by`, `start` is then the higher bound. */
   rev?: boolean | undefined;
   /**
    * Skip `offset` members of the range, then return up to `count`; a negative `count` means all. Needs `by`.
@@ -185,10 +185,13 @@ export interface SortedSetReads<F extends Variant> {
   ): Reply<F, RandomMembers<Chosen<How[1], 'withScores'>, How[0], F['bulk']>>;
   /**
    * Returns the members of a range, ordered by score. Members with equal scores are in lexicographical order.
-   * Without `by`, `start` and `stop` are ranks, both inclusive, and negative ranks count from the end.
+   * By default, `start` and `stop` are ranks from 0, both inclusive, and negative ranks count from the end.
    *
    * Redis: `ZRANGE`. O(log n + returned members).
    * @throws HoldfastError `ERR` for invalid bounds, or `limit` without `by`.
+   * @example
+   * const bestTen = await store.zrange('scores', 0, 9, { rev: true, withScores: true });
+   * const above100 = await store.zrange('scores', '(100', '+inf', { by: 'score' });
    */
   zrange<Scores extends Flag = false>(
     key: Bytes,
