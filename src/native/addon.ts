@@ -8,7 +8,7 @@ import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
-import type { CommandFact } from './addon-commands.js';
+import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -367,6 +367,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   slotsOf(argv: readonly Argument[]): number[] | null;
   /** Like {@link slotsOf}, but returns the keys. */
   keysOf(argv: readonly Argument[]): Buffer[] | null;
+  /** The flags of each item of `keyUses` for this request, because options such as `GET` of `SET` can change them. */
+  keyFlagsOf(argv: readonly Argument[]): KeyFlag[][];
   /** Converts a reply of the log to RESP. */
   transcodeReply(reply: Uint8Array, encoding: ReplyEncoding): Encoded;
   /**

@@ -57,6 +57,12 @@ test('exactly the rows with the flag for blocking have a parser for their wait',
   expect(rows.filter(mayBlock)).toEqual(rows.filter(({ flags }) => flags.includes('blocking')));
 });
 
+test('GETKEYSANDFLAGS reports that SET reads its key for IFEQ, as the ACL check assumes', async () => {
+  const flagsOf = (request: string) => ask(ours, `COMMAND GETKEYSANDFLAGS ${request}`);
+  expect(await flagsOf('SET k v')).toEqual([['k', ['OW', 'update']]]);
+  expect(await flagsOf('SET k v IFEQ old')).toEqual([['k', ['RW', 'access', 'update']]]);
+});
+
 test('each described command exists', async () => {
   const requests = [...CATALOG.values()].filter(({ name }) => !/subscribe|quit|shutdown|monitor/.test(name));
   const checks = requests.map(async ({ name, arity, subcommands }) => {

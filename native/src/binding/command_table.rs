@@ -1,10 +1,11 @@
 //! Converts the command table to the objects that `CommandFact` in `src/native/addon-commands.ts` describes.
 
+use super::runtime::argument::Requests;
 use super::runtime::env::text;
 use super::runtime::failure::Outcome;
 use super::runtime::js::{array, boolean, null, number, object};
 use crate::command::row::{Category, Flag, KeyPosition, KeyUse, Push};
-use crate::command::{Grows, Keys, Spec, categorized};
+use crate::command::{Grows, Keys, Spec, categorized, resolve};
 use crate::version::LOCAL;
 use napi_sys::{napi_env, napi_value};
 
@@ -12,6 +13,16 @@ use napi_sys::{napi_env, napi_value};
 pub fn command_table(env: napi_env, []: [napi_value; 0]) -> Outcome {
     let specs: Vec<_> = categorized(LOCAL).collect();
     array(env, &specs, |&(category, spec)| fact(env, category, spec))
+}
+
+/// Returns the flags of each [`Spec::uses`] of a request, as its options determine them.
+pub fn key_flags(env: napi_env, [args]: [napi_value; 1]) -> Outcome {
+    let mut requests = Requests::default();
+    requests.read(env, args, "argv")?;
+    let argv = requests.all_args();
+    array(env, resolve(&argv, LOCAL)?.uses, |key_use| {
+        texts(env, key_use.flags_for(&argv).iter().map(|flag| flag.name()))
+    })
 }
 
 fn fact(env: napi_env, of_family: Option<Category>, spec: &Spec) -> Outcome {

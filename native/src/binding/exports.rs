@@ -1,7 +1,7 @@
 //! The addon's exports.
 
 use super::calls::handle::{Handle, Mode, registered};
-use super::command_table::command_table;
+use super::command_table::{command_table, key_flags};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
 use super::runtime::env::{make, remember, text, throw};
 use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
@@ -271,6 +271,7 @@ pub fn add_all(env: napi_env, exports: napi_value) -> Result<(), Failure> {
         c"slotOf" slot;
         c"slotsOf" slots;
         c"keysOf" request_keys;
+        c"keyFlagsOf" key_flags;
         c"transcodeReply" resp_reply::transcode;
         c"openWakeUpSocket" blocked_clients::open_wakeup_socket;
         c"readyWaiters" blocked_clients::ready_waiters;

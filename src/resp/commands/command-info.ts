@@ -115,13 +115,9 @@ function list(argv: readonly Buffer[]): string {
   );
 }
 
-/** The options of `SET` and `BITFIELD` determine how they use their key. */
-function keyFlagsOf({ flags }: KeySpec, argv: readonly Buffer[]): readonly string[] {
-  if (!flags.includes('variable_flags')) return flags;
-  const [name, , ...rest] = argv.map(nameOf);
-  if (name === 'SET' && !rest.includes('GET', 1)) return ['OW', 'update'];
-  if (name === 'BITFIELD' && !rest.includes('SET') && !rest.includes('INCRBY')) return ['RO', 'access'];
-  return flags.filter((flag) => flag !== 'variable_flags');
+/** Returns the flags of the key specification at the position `at`, as the ACL check finds them for this request. */
+function keyFlagsOf({ flags }: KeySpec, at: number, argv: readonly Buffer[]): readonly string[] {
+  return flags.includes('variable_flags') ? (native.keyFlagsOf(argv)[at] ?? flags) : flags;
 }
 
 function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client): string {
@@ -132,8 +128,8 @@ function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client):
   if (!fitsArity(command.arity, argv.length))
     return error('ERR Invalid number of arguments specified for command');
   const withFlags = nameOf(subcommand) === 'GETKEYSANDFLAGS';
-  const found = specs.flatMap((spec) => {
-    const flags = set(keyFlagsOf(spec, argv).map(status), protocol);
+  const found = specs.flatMap((spec, at) => {
+    const flags = set(keyFlagsOf(spec, at, argv).map(status), protocol);
     return findKeys(spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
   });
   if (found.length > 0 && found.every((key) => key !== undefined)) return array(found);
