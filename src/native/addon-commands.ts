@@ -1,24 +1,31 @@
-/** The types of the native command table. `native/src/command/flags.rs` and `key_use.rs` explain each name. */
+/**
+ * The types of the native command table. `native/src/command/flags.rs` and `key_use.rs` explain each name. The names
+ * are also values, so that `test/api/table.test.ts` can find one that only Rust knows.
+ */
+
+/** The flags of Redis that a row or an entry can have. */
+export const COMMAND_FLAGS = [
+  'admin',
+  'allow_busy',
+  'blocking',
+  'denyoom',
+  'fast',
+  'loading',
+  'movablekeys',
+  'no_async_loading',
+  'no_auth',
+  'no_mandatory_keys',
+  'no_multi',
+  'noscript',
+  'pubsub',
+  'readonly',
+  'skip_monitor',
+  'stale',
+  'write',
+] as const;
 
 /** A flag of Redis, as `COMMAND INFO` reports it. */
-export type CommandFlag =
-  | 'admin'
-  | 'allow_busy'
-  | 'blocking'
-  | 'denyoom'
-  | 'fast'
-  | 'loading'
-  | 'movablekeys'
-  | 'no_async_loading'
-  | 'no_auth'
-  | 'no_mandatory_keys'
-  | 'no_multi'
-  | 'noscript'
-  | 'pubsub'
-  | 'readonly'
-  | 'skip_monitor'
-  | 'stale'
-  | 'write';
+export type CommandFlag = (typeof COMMAND_FLAGS)[number];
 
 /** The ACL categories without their `@`, in the order of Redis. */
 export const CATEGORIES = [
@@ -48,25 +55,41 @@ export const CATEGORIES = [
 /** An ACL category without its `@`. */
 export type Category = (typeof CATEGORIES)[number];
 
+/** The command tips of Redis that a row or an entry can have. */
+export const COMMAND_TIPS = [
+  'nondeterministic_output',
+  'nondeterministic_output_order',
+  'request_policy:all_nodes',
+  'request_policy:all_shards',
+  'request_policy:multi_shard',
+  'request_policy:special',
+  'response_policy:all_succeeded',
+  'response_policy:one_succeeded',
+  'response_policy:agg_logical_and',
+  'response_policy:agg_min',
+  'response_policy:agg_sum',
+  'response_policy:special',
+] as const;
+
 /** A hint for clients: whether the reply can vary, and how a client of Redis Cluster combines several nodes. */
-export type CommandTip =
-  | 'nondeterministic_output'
-  | 'nondeterministic_output_order'
-  | `request_policy:${'all_nodes' | 'all_shards' | 'multi_shard' | 'special'}`
-  | `response_policy:${'all_succeeded' | 'one_succeeded' | 'agg_logical_and' | 'agg_min' | 'agg_sum' | 'special'}`;
+export type CommandTip = (typeof COMMAND_TIPS)[number];
+
+/** The flags that a {@link KeyUse} can have. */
+export const KEY_FLAGS = [
+  'RO',
+  'RW',
+  'OW',
+  'RM',
+  'access',
+  'insert',
+  'update',
+  'delete',
+  'not_key',
+  'variable_flags',
+] as const;
 
 /** A flag of a key specification of Redis. */
-export type KeyFlag =
-  | 'RO'
-  | 'RW'
-  | 'OW'
-  | 'RM'
-  | 'access'
-  | 'insert'
-  | 'update'
-  | 'delete'
-  | 'not_key'
-  | 'variable_flags';
+export type KeyFlag = (typeof KEY_FLAGS)[number];
 
 /** How a command uses one of its keys. Only the keys of a row with `keys: 'found'` have a position here. */
 export interface KeyUse {

@@ -5,7 +5,9 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Keyspace, ReadOnlyCommands, SyncCommands } from 'holdfast';
 import { describe, expect, test } from 'vitest';
+import { RUNS_SCRIPT } from '../../dist/commands/script-caller.js';
 import { native } from '../../dist/native/addon.js';
+import { CATEGORIES, COMMAND_FLAGS, COMMAND_TIPS, KEY_FLAGS } from '../../dist/native/addon-commands.js';
 import { CATALOG } from '../../dist/resp/reference/catalog.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -84,6 +86,25 @@ describe('the command table', () => {
     const typed = new Set([...reading, ...writing].map((name) => name.replace(/Ro$/, '_ro')));
     const missing = [...facts.keys()].filter((name) => !typed.has(name) && !name.startsWith('holdfast.'));
     expect(missing.sort()).toEqual(UNTYPED.flatMap(([commands]) => commands.split(' ')).sort());
+  });
+
+  test('has only flags, categories and tips that TypeScript knows', () => {
+    for (const row of [...facts.values()].flatMap((fact) => [fact, ...fact.subcommands])) {
+      const keyFlags = row.keyUses.flatMap(({ flags }) => flags);
+      expect.soft(COMMAND_FLAGS, row.name).toEqual(expect.arrayContaining([...row.flags]));
+      expect.soft(CATEGORIES, row.name).toEqual(expect.arrayContaining([...row.categories]));
+      expect.soft(COMMAND_TIPS, row.name).toEqual(expect.arrayContaining([...row.tips]));
+      expect.soft(KEY_FLAGS, row.name).toEqual(expect.arrayContaining(keyFlags));
+    }
+  });
+
+  // A script that RUNS_SCRIPT misses would run without the permissions of its user.
+  test('has the scripts that RUNS_SCRIPT matches, and no others', () => {
+    const rows = [...facts.values()].filter(({ name }) => !name.startsWith('holdfast.'));
+    const scripts = rows.filter(
+      (row) => row.categories.includes('scripting') && row.subcommands.length === 0,
+    );
+    expect(rows.filter(({ name }) => RUNS_SCRIPT.test(name))).toEqual(scripts);
   });
 
   test('names commands in lower case, once', () => {

@@ -2,6 +2,7 @@
 import { open } from 'holdfast';
 import type { Redis } from 'ioredis';
 import { describe, expect, test } from 'vitest';
+import { native } from '../../dist/native/addon.js';
 import type { Family, Request } from '../differential/families/family.js';
 import { FAMILIES } from '../differential/families/index.js';
 import { Generator } from '../differential/generate.js';
@@ -40,6 +41,25 @@ const unpredictable = (fieldLives: readonly string[]): Family => ({
       (w) => ['FCALL', 'f', '1', w.key()],
     ] satisfies Family['rows']
   ).map((make) => ({ make, fixed: true })),
+});
+
+/** The writes that the random requests lack. Any other write must be among them, or its propagation is untested. */
+const NOT_GENERATED = [
+  // They have the rule of HPEXPIRE.
+  ...['hexpire', 'hexpireat', 'hpexpireat'],
+  // Only the commands that a script calls are propagated, and `sendBatch` covers those.
+  ...['eval', 'evalsha', 'script'],
+  // Messages change no key, and PFDEBUG changes only the encoding of a value.
+  ...['publish', 'spublish', 'pfdebug'],
+];
+
+test('the random requests contain each write', () => {
+  const generator = new Generator(new SeededRandom(1), [...FAMILIES, unpredictable(['1'])]);
+  const sent = new Set(Array.from({ length: 30_000 }, () => String(generator.next()[0]).toLowerCase()));
+  const writes = native.commandTable().filter(({ name, write }) => write && !name.startsWith('holdfast.'));
+  const missing = writes.map(({ name }) => name).filter((name) => !sent.has(name));
+  const advice = 'add a request to test/differential/families or, if Redis 7.0 lacks it, to `unpredictable`';
+  expect(missing.sort(), advice).toEqual(NOT_GENERATED.toSorted());
 });
 
 /** Redis 8 lowers an `entries-read` that exceeds the `entries-added` of its stream. */
