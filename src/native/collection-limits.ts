@@ -84,7 +84,7 @@ function checkLimit(name: Name, given: unknown): number {
   const { byDefault, min, max } = LIMIT_RANGES[name];
   if (given === undefined || given === null) return byDefault;
   if (name === 'listMaxListpackSize' && given === 0)
-    throw new RangeError(`limits.${name} must be an integer from ${min} to ${max}, and not 0, not 0`);
+    throw new RangeError(`limits.${name} must be an integer from ${min} to ${max}, except 0`);
   return whole(given, `limits.${name}`, min, max);
 }
 

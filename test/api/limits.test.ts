@@ -19,7 +19,7 @@ describe('limits', () => {
     [{ hashMaxListpackEntries: '1' }, /limits.hashMaxListpackEntries must be a number/],
     [{ hashMaxListpackEntries: -1 }, /limits.hashMaxListpackEntries must be an integer from 0 to 32767/],
     [{ setMaxListpackValue: 1.5 }, /limits.setMaxListpackValue must be an integer/],
-    [{ listMaxListpackSize: 0 }, /limits.listMaxListpackSize .* and not 0, not 0/],
+    [{ listMaxListpackSize: 0 }, /limits.listMaxListpackSize .* except 0/],
     [{ listMaxListpackSize: -6 }, /from -5 to 32767/],
     [{ hllSparseMaxBytes: 20_000 }, /from 0 to 16000/],
   ])('%j are refused', async (limits, message) => {

@@ -97,7 +97,7 @@ describe('wrong usage', () => {
     [
       'a limit out of bounds',
       ['serve', '--limits', 'hll-sparse-max-bytes=1,list-max-listpack-size=0'],
-      'list-max-listpack-size must be an integer from -5 to 32767, and not 0, not 0.',
+      'list-max-listpack-size must be an integer from -5 to 32767, except 0.',
     ],
     ['no second of backups', ['serve', '--backup-every', '0'], 'It must be an integer from 1 to 2147483.'],
     ['nobody to ask', ['status'], "required option '--peer <host:port,...>' not specified"],

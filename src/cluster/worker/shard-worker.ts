@@ -253,7 +253,7 @@ export class ShardWorker {
     const busy = () =>
       !over() && hosts.some((host) => host.hasPending || (host.leads && heirOf(host.raft) !== undefined));
     while (busy()) {
-      for (const host of hosts) if (host.leads) host.transfer(undefined);
+      for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
       await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));
     }
   }
