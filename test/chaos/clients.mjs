@@ -45,7 +45,7 @@ export function startClients(store, { keys, tag, width, openedFromMs }, tell) {
   // A store that has just been opened contains every write that was acknowledged before.
   for (const key of keys) {
     const value = Number(store.local.get(`${key}count`));
-    record({ kind: 'read', key, id: '', beganMs: openedFromMs, endedMs: nowMs(), value });
+    record({ kind: 'read', key, id: '', beganMs: openedFromMs, endedMs: nowMs(), value, includesOpen: true });
   }
   const lane = async (n) => {
     for (let i = 0; !stopped; i++) {

@@ -23,8 +23,9 @@ export const DEPLOYMENT_KINDS: readonly DeploymentKind[] = [false, true].flatMap
 /** Result of a run. */
 export interface DeploymentResult {
   readonly calls: number;
-  /** The longest time that a call or a `close()` took. */
+  /** The longest time that a call, an `open()` or a `close()` took. */
   readonly longestCallMs: number;
+  readonly longestOpenMs: number;
   readonly longestCloseMs: number;
   /** Empty if all is well. */
   readonly violations: readonly string[];
@@ -82,6 +83,10 @@ class Platform implements AsyncDisposable {
   }
 }
 
+function longestMs(calls: readonly Seen[]): number {
+  return Math.round(calls.reduce((most, call) => Math.max(most, call.endedMs - call.beganMs), 0));
+}
+
 /** Replaces all three members `deployments` times, one after the other. */
 export async function runDeployments(kind: DeploymentKind, deployments: number): Promise<DeploymentResult> {
   await using platform = new Platform(kind, await freePeers(NAMES));
@@ -94,10 +99,10 @@ export async function runDeployments(kind: DeploymentKind, deployments: number):
   const { history, longestCloseMs } = platform;
   const lists = await listsOf(running[0] as PeerProcess, 'call');
   const failed = history.failed.map(({ kind, id, code }) => `the call ${id} failed with ${code} (${kind})`);
-  const longestCallMs = history.seen.reduce((most, call) => Math.max(most, call.endedMs - call.beganMs), 0);
   return {
     calls: history.seen.length,
-    longestCallMs: Math.round(longestCallMs),
+    longestCallMs: longestMs(history.seen.filter((call) => !call.includesOpen)),
+    longestOpenMs: longestMs(history.seen.filter((call) => call.includesOpen)),
     longestCloseMs,
     violations: [...platform.violations, ...failed, ...history.violations(lists)],
   };

@@ -14,6 +14,8 @@ export interface Seen {
   readonly id: string;
   readonly beganMs: number;
   readonly endedMs: number;
+  /** The first read of a process begins with its `open()`, which promises all earlier writes. */
+  readonly includesOpen?: true;
   readonly value: number;
 }
 
