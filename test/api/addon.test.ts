@@ -41,7 +41,7 @@ test.runIf(platform === 'linux')('an error contains the reason why the addon doe
 test('a keyspace loads no code of clusters, clients and thread pools', () => {
   symlinkSync(join(ROOT, 'build'), join(folder, 'build'));
   // There is no `node_modules` either.
-  for (const file of ['cluster/peer.js', 'resp/server.js', 'rdb-tools/index.js']) {
+  for (const file of ['cluster/app/peer.js', 'resp/server/server.js', 'rdb-tools/index.js']) {
     rmSync(join(folder, 'dist', file));
   }
   const program = "import { Keyspace } from './dist/index.js'; console.log(new Keyspace().dbsize());";

@@ -106,8 +106,9 @@ describe.each(DEPLOYMENTS)('%s', { timeout: 60_000 }, (_, deploy) => {
         const waiting = async () => (await connected()).filter((found) => found.includes('flags=b')).length;
         await expect.poll(waiting).toBe(blocked.length);
       }
-      // The log has executed the first attempts of all clients before this.
-      await store.set('k', 'v');
+      // The thread of the port receives the outcomes of the first attempts before the reply to this write.
+      send('SET k v');
+      await receive('+OK\r\n');
     };
     const receiveEach = async (...replies: string[]): Promise<void> => {
       for (const [i, reply] of replies.entries()) expect(await blocked[i]?.bytes(reply.length)).toBe(reply);

@@ -14,21 +14,21 @@ const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.js', 'EVERY_ENTRIES = 1
 
 /** One change of each kind in docs/operations/upgrades.md. The cargo feature `next-version` adds the commands. */
 const NEXT_RELEASE: readonly Patch[] = [
-  ['native/collection-limits.js', 'const RANGES = {', '$& nextLimit: entries(2),'],
-  ['cluster/membership.js', 'versions: this.#deps.versions,', '$& nextField: 1,'],
-  ['cluster/founding.js', 'logId: clusterId,', '$& nextField: 1,'],
-  ['cluster/snapshot-store.js', "'holdfast-exact',", "$& 'holdfast-next',"],
+  ['native/collection-limits.js', 'const LIMIT_RANGES = {', '$& nextLimit: entries(2),'],
+  ['cluster/members/membership.js', 'versions: this.#deps.versions,', '$& nextField: 1,'],
+  ['cluster/members/founding.js', 'logId: clusterId,', '$& nextField: 1,'],
+  ['cluster/snapshot/snapshot-store.js', "'holdfast-exact',", "$& 'holdfast-next',"],
   [
-    'cluster/snapshot-store.js',
+    'cluster/snapshot/snapshot-store.js',
     "['holdfast-cluster',",
     "...(state.version >= 2 ? [['holdfast-next', '1']] : []), $&",
   ],
   [
-    'net/message-codec.js',
+    'net/codec/message-codec.js',
     'const typeCodes = {',
     "layouts.nextAppend = { ...layouts.append, nextField: 'count' }; $& nextAppend: 200,",
   ],
-  ['net/message-codec.js', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
+  ['net/codec/message-codec.js', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
   [
     'cluster/transport.js',
     'const connection = URGENT',
