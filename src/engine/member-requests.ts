@@ -1,5 +1,6 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
 import type { Departure } from '../raft/configuration.js';
+import type { MemberId } from '../raft/types.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest = MemberChange | LeaveRequest | RecoverRequest | UpgradeRequest | TransferRequest;
@@ -7,6 +8,8 @@ export type MemberRequest = MemberChange | LeaveRequest | RecoverRequest | Upgra
 /** Asks whether a process that closes may end now, and starts to pass its vote on (rule C12). */
 export interface LeaveRequest extends Departure {
   readonly action: 'leave';
+  /** The processes to which the closing one is connected. One of them may be its successor. */
+  readonly connected: readonly MemberId[];
 }
 
 /** Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader. */

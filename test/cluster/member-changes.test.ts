@@ -83,13 +83,27 @@ describe('a departure (C12)', () => {
     const cluster = new Cluster();
     const { changes, run, connected } = lead(cluster, [2, 3]);
     connected.set(4, { ...(connected.get(2) ?? expect.fail('not connected')), id: 4 });
-    const leave = (id: MemberId) => changes.request({ action: 'leave', id, runId: 'run', isDurable: true });
+    const leave = (id: MemberId) =>
+      changes.request({ action: 'leave', id, runId: 'run', isDurable: true, connected: [] });
     for (const id of [2, 3]) {
       leave(id);
       run();
     }
     const waits = { done: false, reason: 'the new process of p2 still copies the data' };
     expect([leave(2), leave(3)]).toEqual([waits, waits]);
+  });
+
+  it('of a needed voter waits until the leader knows each process that could be its successor', () => {
+    const { changes, run } = lead(new Cluster({ peers: 2 }), [2]);
+    const leave = (connected: MemberId[]) =>
+      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected });
+    leave([1, 4]);
+    run();
+    expect(leave([1, 4])).toEqual({
+      done: false,
+      reason: 'the leader is not connected to all processes yet',
+    });
+    expect(leave([1]).done).toBe(true);
   });
 
   it('is followed by a shard that the successor still copies, but an older decision is not', () => {

@@ -82,13 +82,14 @@ export async function leave(
 }
 
 function askUntil(
-  { clock, ask }: LifeCycleDeps,
+  { clock, ask, peers }: LifeCycleDeps,
   self: Departure,
   deadlineMs: Milliseconds,
 ): Promise<MemberReply> {
   return new Promise((resolve, reject) => {
     const cancel = clock.after(deadlineMs - clock.now(), () => resolve(NO_REPLY));
-    ask({ action: 'leave', ...self })
+    const connected = peers().flatMap(({ id, up }) => (up && id !== self.id ? [id] : []));
+    ask({ action: 'leave', ...self, connected })
       .then(resolve, reject)
       .finally(cancel);
   });

@@ -132,7 +132,7 @@ export class MemberChanges {
    * C12: records the departure, after which {@link tick} passes the vote on. A process without a vote is recorded as well.
    * Otherwise it could catch up and receive a vote in the moment in which it ends.
    */
-  #leave(configuration: Configuration, { id, runId, isDurable }: LeaveRequest): MemberReply {
+  #leave(configuration: Configuration, { id, runId, isDurable, connected }: LeaveRequest): MemberReply {
     const succession = this.#succession(configuration);
     const { members } = configuration;
     if (succession.departureOf(id)?.runId !== runId) {
@@ -150,6 +150,10 @@ export class MemberChanges {
     const voters = votersOf(configuration);
     const staying = members.filter((member) => !succession.isVacant(member));
     if (isDurable && staying.length >= majority(voters.length)) return DONE;
+    // A new process is open as soon as the leader has given it the data. If that leader closes next, the following
+    // one may not be connected to the new process yet. It would find no successor, and let the needed vote go.
+    if (!connected.every((other) => succession.isRunning(other)))
+      return waiting('the leader is not connected to all processes yet');
     const [successor] = members
       .filter((member) => succession.isVacant(member))
       .flatMap((member) => succession.successorsOf(member))
