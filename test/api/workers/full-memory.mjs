@@ -74,7 +74,7 @@ function log() {
     const run = encodeRun({ session: 7, firstSeq: 1 + 100 * n, lowestUnacked: 1 + 100 * n, count: 100 }, [
       writer.take(),
     ]);
-    return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7), run]);
+    return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), run]);
   };
   const apply = (n) => {
     if (native.replicaApply(replica, n + 1, entryOf(n), 0, WAIT_MS) === false) throw new Error('too slow');

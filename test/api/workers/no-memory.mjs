@@ -20,7 +20,7 @@ const entryOf = (...words) => {
   const writer = new RequestWriter();
   writer.write(words);
   const run = encodeRun({ session: 7, firstSeq: 1, lowestUnacked: 1, count: 1 }, [writer.take()]);
-  return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7), run]);
+  return encodePayload(1, TIME, [0, 0], [encodeControl('HOLDFAST.SESSION', 'OPEN', 7, 0), run]);
 };
 
 const keyspace = new Keyspace();
