@@ -62,7 +62,8 @@ describe('threads that share a keyspace', { timeout: 60_000 }, () => {
       const [first, second] = keyspace.mget(['pair:1', 'pair:2']);
       expect(first).toBe(second);
       expect(Number(first)).toBeGreaterThan(0);
-      expect(keyspace.llen('queue')).toBeLessThanOrEqual(103);
+      // Both workers can end between their push of three elements and their trim to 100.
+      expect(keyspace.llen('queue')).toBeLessThanOrEqual(106);
     }
     keyspace.flushall();
     expect(keyspace.memory()).toMatchObject({ keys: 0, expires: 0 });

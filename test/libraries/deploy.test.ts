@@ -9,7 +9,7 @@ import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { peerList } from '../../src/cli/arguments.js';
+import { peerList } from '../../src/options/syntax.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -88,7 +88,7 @@ test('the pods of the StatefulSet start together, and can find each other before
   const env: { name: string; value: string }[] = spec.template.spec.containers[0].env;
   const peers = env.find(({ name }) => name === 'HOLDFAST_PEERS')?.value ?? '';
   const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-  expect(peerList(peers.replaceAll('$(NAMESPACE)', 'shop'))).toEqual(
+  expect(peerList.parse(peers.replaceAll('$(NAMESPACE)', 'shop'))).toEqual(
     Object.fromEntries(pods.map((pod) => [pod, `${pod}.${spec.serviceName}.shop.svc:7600`])),
   );
 });
