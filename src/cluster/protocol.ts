@@ -77,6 +77,7 @@ export type Standing = 'voter' | 'spare' | 'joining';
 export interface HostStatus extends RaftStatus {
   readonly shard: ShardId;
   readonly leased: boolean;
+  readonly hasReadLease: boolean;
   readonly ready: boolean;
   readonly standing: Standing;
   /** The revision of the committed members (rule C7), or 0 while they change. A follower also learns it from reports. */

@@ -61,6 +61,9 @@ const URGENT: ReadonlySet<Message['type']> = new Set([
   'timeoutNow',
   'readIndex',
   'readIndexReply',
+  'leaseGrant',
+  'leaseRecall',
+  'leaseReturn',
 ]);
 
 /** Queued bytes above which no snapshot chunk is sent. So an entry waits for two chunks at most. */

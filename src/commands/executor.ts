@@ -94,7 +94,7 @@ export interface Executor extends RequestRunner {
  * How to run a read of a Redis client. Clients with pipelining expect replies that reflect their earlier
  * requests, so a read must not overtake them.
  *
- * - `quickest`: from memory if this process holds the lease. Safe if the connection has no pending requests.
+ * - `quickest`: from memory if a lease of this process allows it. Safe if the connection has no pending requests.
  * - `barrier`: from memory after a read barrier, and so after earlier reads that wait for a barrier.
  * - `log`: through the log, and so after earlier writes. Not for commands that can read all keys.
  */
@@ -119,6 +119,8 @@ export interface EncodedExecutor {
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
+  /** With a log: waits for a read barrier of a shard. Resolves to a handle for the reads that arrived before this call. */
+  barrier?(shard: number): Promise<NativeHandle>;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(
     requests: readonly Request[],

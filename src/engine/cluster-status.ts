@@ -1,6 +1,7 @@
 /** What a store with a log reports about its shards and its cluster. */
 import type { PeerStatus } from '../events.js';
 import type { Histogram } from '../histogram.js';
+import type { ReadCounts } from '../native/addon-read-lease.js';
 import type { ShardStatus } from './engine.js';
 
 /** The cluster version as one peer sees it. See docs/operations/upgrades.md. */
@@ -31,6 +32,8 @@ export interface SnapshotCounts {
 export interface ShardMetrics extends ShardStatus {
   /** Number of elections with a winner that this peer has seen after its first leader, including transfers. */
   readonly elections: number;
+  /** The linearizable reads of this process. Those with `barrier` have waited for the network, the others have not. */
+  readonly reads: ReadCounts;
   /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
   readonly lag: Readonly<Record<string, number>>;
 }

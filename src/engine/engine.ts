@@ -36,6 +36,8 @@ export interface ShardStatus {
   readonly lastIndex: number;
   /** Whether this peer leads the shard and holds a valid lease, so that it may serve reads from memory. */
   readonly leased: boolean;
+  /** Whether this peer follows and holds a read lease, so that its reads need not ask the leader. */
+  readonly hasReadLease: boolean;
   /** Whether this peer has caught up since it started. */
   readonly ready: boolean;
   /** Milliseconds since the last message from the leader. 0 on the leader. */

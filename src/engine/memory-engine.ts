@@ -119,6 +119,7 @@ function shardOf(name: string): ShardStatus {
     applied: 0,
     lastIndex: 0,
     leased: true,
+    hasReadLease: false,
     ready: true,
     silentMs: 0,
     logBytes: 0,

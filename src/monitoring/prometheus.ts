@@ -148,6 +148,12 @@ function addShard(shard: ShardMetrics, add: Add): void {
   add('shard_uncommitted_entries', 'Log entries that wait for a majority.', lastIndex - commit);
   add('shard_unapplied_entries', 'Committed log entries that wait to be applied.', commit - applied);
   add('shard_log_bytes', 'Size of the log after the last snapshot.', shard.logBytes);
+  add('shard_read_lease', 'Whether this follower holds a read lease.', shard.hasReadLease);
+  const { leaderLease, readLease, barrier } = shard.reads;
+  for (const [by, reads] of Object.entries({ leader_lease: leaderLease, read_lease: readLease, barrier }))
+    add('shard_reads_total', 'Linearizable reads. Only those after a barrier have used the network.', reads, {
+      by,
+    });
   for (const [remote, entries] of Object.entries(shard.lag))
     add('shard_lag_entries', 'Log entries of this leader that a follower lacks.', entries, { remote });
 }

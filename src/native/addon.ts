@@ -23,6 +23,7 @@ import type {
   NativeRdbRequestOptions,
   NativeRdbRequests,
 } from './addon-rdb.js';
+import type { NativeReadLease } from './addon-read-lease.js';
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
@@ -70,8 +71,10 @@ export type Encoded = string | Buffer;
  * - `local`: reads a replica that may be out of date. Its functions return `undefined` until the replica is
  *   ready.
  * - `leased`: reads a replica on the leader. Its functions return `undefined` without a valid lease.
+ * - `linearizable`: like `leased`, but also reads what the read lease of a follower allows.
+ * - `afterBarrier`: like `local`, for callers that have waited for a read barrier. The metrics count these reads.
  */
-export type HandleMode = 'plain' | 'local' | 'leased';
+export type HandleMode = 'plain' | 'local' | 'leased' | 'linearizable' | 'afterBarrier';
 
 /**
  * What a blocked client waits for: an element of a list, a member of a sorted set, a new entry of a stream, or a
@@ -329,7 +332,7 @@ export interface NativeNewFile {
 }
 
 /** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers {
+export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
   backlogSnapshot(ids: readonly number[]): NativeSnapshot | null;
   /**
@@ -396,8 +399,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
   /** Returns the number of blocked clients of a keyspace, in all threads. */
   waiterCount(id: number): number;
   /**
-   * Creates a keyspace that only {@link Native.replicaApply} changes. `attach` accepts its id with the modes
-   * `local` and `leased`. Replicas with the same `sibling` share its memory limit.
+   * Creates a keyspace that only {@link Native.replicaApply} changes. `attach` accepts its id with all modes
+   * but `plain`. Replicas with the same `sibling` share its memory limit.
    */
   replicaCreate(limit?: NativeMemoryLimit, sibling?: number, collections?: CollectionLimits): number;
   /**

@@ -7,20 +7,24 @@ export const PipelineState = {
   start: 0,
   database: 1,
   protocol: 2,
+  /** Argument: 1 if a read needs the lease of the leader, because a follower has to redirect the client. */
+  needsLeader: 3,
   /** Results: the position after the pipeline, and the number of its requests, which can be 0. */
-  end: 3,
-  count: 4,
+  end: 4,
+  count: 5,
   /** Results: the row in the command table and the shard of the last request. */
-  lastRow: 5,
-  shard: 6,
+  lastRow: 6,
+  shard: 7,
   /** Arguments from here on: for each row of the command table, 1 if a pipeline may contain the command. */
-  allowed: 7,
+  allowed: 8,
 } as const;
 
 /** Functions of a handle. `client` is the address and the name of the client, for the slow log. */
 export interface PipelineFunctions {
   /** Runs the requests that the handle allows now, and returns their replies. */
   runPipeline(input: Buffer, state: Int32Array, client: string): Encoded;
+  /** Finds the reads of one shard at the start of the input, and runs none of them. */
+  measureReads(input: Buffer, state: Int32Array): void;
   /**
    * Returns requests for one shard as a request chunk. Unless the client has `pending` requests in the log, the first
    * request is a write.

@@ -102,6 +102,12 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   failFast?: boolean | undefined;
   /**
+   * Whether this process serves linearizable reads from its own memory while it is not the leader. It then holds a read
+   * lease while it reads, and each write waits for it. If it crashes, writes pause once for about 0.1 s. With `false`, each
+   * read asks the leader first. Default: true, but false for a replica.
+   */
+  readLeases?: boolean | undefined;
+  /**
    * Time in milliseconds after which `open` rejects with `NO_QUORUM` if the other peers cannot be reached.
    * Default: 60,000.
    */
@@ -159,6 +165,7 @@ export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'tls' | 
   readonly peers: readonly LinkPeer[];
   /** Whether the store has a log. */
   readonly replicated: boolean;
+  readonly readLeases: boolean;
   readonly tls: TlsSource | undefined;
   /** Where to listen for other peers, or undefined if this process accepts no connections. */
   readonly listen: string | undefined;
@@ -200,6 +207,7 @@ export function checkOpenOptions(options: OpenOptions): CheckedOptions {
   return {
     ...values,
     self,
+    readLeases: values.readLeases ?? values.role === 'member',
     isUnnamed: values.name === undefined,
     peers: peers.length === 0 ? [self] : peers,
     replicated,

@@ -416,6 +416,14 @@ export const OPTIONS = {
     help: 'reject calls with `NO_QUORUM` at once while this peer reaches neither a leader nor a majority',
     details: 'See [Isolated peers](../operations/failures.md#isolated-peers)',
   },
+  readLeases: {
+    kind: kind.boolean,
+    defaultText: 'true; false for a replica',
+    stores: DATA,
+    flag: '--read-leases',
+    help: 'whether this process reads from its own memory while it follows; writes then wait for it',
+    details: 'See [Read leases](../guides/reads.md)',
+  },
   openTimeoutMs: {
     kind: kind.milliseconds(1),
     default: 60_000,

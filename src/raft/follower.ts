@@ -1,8 +1,10 @@
 import type { Configuration } from './configuration.js';
 import type { Core } from './core.js';
+import { ReadLease } from './read-lease.js';
 import type {
   Append,
   Heartbeat,
+  LeaseGrant,
   LogIndex,
   MemberId,
   Milliseconds,
@@ -13,6 +15,7 @@ import type {
 /** Handles the messages of the leader of the current term (R1, R7, S3). */
 export class Follower {
   readonly #core: Core;
+  readonly readLease: ReadLease;
   /** The highest index known to match the leader's log in this term. */
   #matched: LogIndex = 0;
   /** `sentAt` of the newest message from this term's leader. */
@@ -29,6 +32,7 @@ export class Follower {
 
   constructor(core: Core) {
     this.#core = core;
+    this.readLease = new ReadLease(core);
   }
 
   get freshAt(): Milliseconds {
@@ -49,6 +53,7 @@ export class Follower {
     this.#leaderSentAt = 0;
     this.#echo = undefined;
     this.#confirmedCommit = undefined;
+    this.readLease.reset();
   }
 
   /**
@@ -129,7 +134,12 @@ export class Follower {
       sentAt: message.sentAt,
       readRound: message.readRound,
       repliedAt: now,
+      wantsLease: this.readLease.request(),
     });
+  }
+
+  onLeaseGrant(message: LeaseGrant): void {
+    this.readLease.onGrant(message, this.#matched);
   }
 
   /**
@@ -218,6 +228,7 @@ export class Follower {
       sentAt: 0,
       readRound: 0,
       repliedAt: 0,
+      wantsLease: false,
     });
   }
 }

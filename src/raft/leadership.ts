@@ -1,10 +1,24 @@
 import { type Configuration, checkChange, copiesOf, encodeConfiguration } from './configuration.js';
 import type { Core } from './core.js';
-import { Lease } from './lease.js';
+import { Grants } from './grants.js';
+import { Lease, type Promises } from './lease.js';
 import { LATE_MS, MIN_BYTES_PER_MS } from './limits.js';
 import type { Reads } from './reads.js';
 import { Replication } from './replication.js';
-import type { Entry, LogIndex, MemberId, Milliseconds, ProposalRefusal } from './types.js';
+import type {
+  AppendReply,
+  Entry,
+  HeartbeatReply,
+  LeaseReturn,
+  LogIndex,
+  MemberId,
+  Milliseconds,
+  ProposalRefusal,
+  SnapshotReply,
+} from './types.js';
+
+/** A message of a follower to its leader. */
+export type FollowerReply = HeartbeatReply | AppendReply | SnapshotReply | LeaseReturn;
 
 /**
  * What `Raft` does after a tick: remain the leader, step down (E10), or campaign after a failed transfer
@@ -18,6 +32,7 @@ export class Leadership {
   readonly #reads: Reads;
   readonly lease: Lease;
   readonly replication: Replication;
+  readonly #grants: Grants;
   /** R8: bytes of uncommitted entries. */
   #uncommittedBytes = 0;
   /** When the commit index last changed, or when no entry was waiting for a commit. */
@@ -31,7 +46,7 @@ export class Leadership {
    * E7: appends the no-op entry of the term and replicates at once. Nothing commits before the commit
    * barrier.
    */
-  constructor(core: Core, reads: Reads, barrierUntil: Milliseconds) {
+  constructor(core: Core, reads: Reads, promises: Promises, barrierUntil: Milliseconds) {
     this.#core = core;
     this.#reads = reads;
     this.#commitMovedAt = Math.max(core.now, barrierUntil);
@@ -41,6 +56,7 @@ export class Leadership {
     }
     this.lease = new Lease(core, core.log.lastIndex + 1, barrierUntil);
     this.replication = new Replication(core, this.lease);
+    this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
     // W2: without an entry of its term, a witness commits nothing, has no lease and changes no members.
     if (core.isWitness) return;
@@ -120,10 +136,10 @@ export class Leadership {
     return !votes && commit >= log.configurations.newest.index;
   }
 
-  /** R5: raises the commit index to the highest index that a quorum has on disk. */
+  /** Raises the commit index to the highest index that a quorum (rule R5) and all holders of read leases (F2) have. */
   commit(): void {
     const core = this.#core;
-    const index = this.replication.quorumIndex;
+    const index = Math.min(this.replication.quorumIndex, this.#grants.heldIndex);
     if (index <= core.commit) return;
     if (!core.rules.mayCommit(core.log.term(index) ?? 0, core.term, this.lease.barrierUntil, core.now))
       return;
@@ -145,7 +161,13 @@ export class Leadership {
     const { barrierUntil } = this.lease;
     // When the barrier ends, the waiting entries can commit, but no message arrives to trigger that.
     const barrierAt = barrierUntil > this.#tickedAt ? barrierUntil : Number.POSITIVE_INFINITY;
-    return Math.min(this.#heartbeatAt, barrierAt, this.replication.wakeAt, this.#transferEndsAt);
+    return Math.min(
+      this.#heartbeatAt,
+      barrierAt,
+      this.replication.wakeAt,
+      this.#grants.wakeAt,
+      this.#transferEndsAt,
+    );
   }
 
   get #transferEndsAt(): Milliseconds {
@@ -158,6 +180,7 @@ export class Leadership {
     const { now, log, commit, delay } = this.#core;
     this.#notePause();
     this.#tickedAt = now;
+    this.#grants.expire();
     this.extendLease();
     this.#abortChange();
     this.commit();
@@ -222,6 +245,7 @@ export class Leadership {
     this.#notePause();
     this.#reads.startRound(this.#canServeReads);
     this.#heartbeatAt = this.#nextHeartbeat();
+    this.#grants.onHeartbeat();
     const leased = this.lease.until > now;
     const time = this.#core.time();
     for (const progress of this.replication.all) {
@@ -271,13 +295,14 @@ export class Leadership {
     if (!copiesOf(configuration).includes(to) || !connected.has(to)) return false;
     const stepMs = 2 * delay.timeoutFor(this.replication.progress(to)?.roundTripMs ?? 0);
     this.#transfer = { to, since: now, stepMs };
+    this.#grants.recall();
     this.#tickTransfer();
     return true;
   }
 
   /**
    * Advances a transfer (rule E9): waits until the target has the whole log, ends the lease, and sends
-   * `timeoutNow`.
+   * `timeoutNow`. The target will commit without a barrier, so all read leases must have ended before (rule F6).
    *
    * Before `timeoutNow` is sent, a transfer that takes too long is simply dropped. Afterwards the lease must
    * not resume in this term. The message may only be delayed, and its receiver would then commit without a
@@ -291,7 +316,7 @@ export class Leadership {
     const late = now >= this.#transferEndsAt;
     if (late && this.#core.isWitness) return 'stepDown';
     if (this.lease.relinquished) return late ? 'reelect' : 'lead';
-    if (this.replication.progress(transfer.to)?.match === log.lastIndex) {
+    if (this.replication.progress(transfer.to)?.match === log.lastIndex && this.#grants.isEmpty) {
       this.lease.relinquished = true;
       transfer.since = now;
       output.send({ type: 'timeoutNow', from: id, to: transfer.to, term });
@@ -302,14 +327,26 @@ export class Leadership {
   /** An unreachable target cannot take over, so the next tick ends the transfer. */
   peerDown(id: MemberId): void {
     this.replication.peerDown(id);
+    this.#grants.peerDown(id);
     if (this.#transfer?.to === id) this.#transfer.since = Number.NEGATIVE_INFINITY;
   }
 
-  /** Called after each acknowledgement. A transfer may have waited for it. */
-  onAcknowledged(): void {
+  /** Handles a message of a follower in this term. A commit, a grant or a transfer may have waited for it. */
+  onReply(message: FollowerReply): void {
+    const { replication } = this;
+    const progress = replication.progress(message.from);
+    if (message.type === 'leaseReturn') this.#grants.onReturn(message);
+    else if (progress === undefined) return;
+    else if (message.type === 'appendReply') replication.onAppendReply(progress, message);
+    else if (message.type === 'snapshotReply') replication.onSnapshotReply(progress, message);
+    else {
+      replication.onHeartbeatReply(progress, message);
+      this.#grants.onHeartbeatReply(message);
+    }
     this.extendLease();
     this.commit();
     if (this.#core.isWitness) this.#transferToCopy();
-    this.#tickTransfer();
+    if (this.#transfer === undefined) this.#grants.grant();
+    else this.#tickTransfer();
   }
 }

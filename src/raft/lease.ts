@@ -26,6 +26,15 @@ export class Promises {
     this.#until = Math.max(this.#until, this.#core.now + this.#core.timers.leaseMs);
   }
 
+  /**
+   * F5: this peer has granted a read lease as the leader. Its own lease ends when it adopts a new term, but that one
+   * does not. Suppose that its vote is the only one that the quorums of the old and the new leader share. If the vote
+   * reported no promise, the new leader would commit while the holder still reads.
+   */
+  cover(until: Milliseconds): void {
+    this.#until = Math.max(this.#until, until);
+  }
+
   /** E5: how long the promise still lasts. */
   get remaining(): Milliseconds {
     return this.#core.rules.promiseRemaining(this.#until, this.#forgottenUntil, this.#core.now);
@@ -80,6 +89,11 @@ export class Lease {
    */
   paused(ms: Milliseconds): void {
     this.#waitingSince = Math.min(this.#core.now, this.#waitingSince + ms);
+  }
+
+  /** A majority has acknowledged messages that were sent at this time or later. */
+  get startsAt(): Milliseconds {
+    return this.#base;
   }
 
   /** When the support of a majority ends. Reads also need the other conditions of {@link until}. */

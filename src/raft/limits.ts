@@ -47,6 +47,12 @@ export const LATE_MS = 10;
 /** R10: how long a commit index waits for the next entry, if the previous commit was at most this long ago. */
 export const COMMIT_DELAY_MS = 2;
 
+/**
+ * F7: how long a follower gets no read lease after it has delayed a write. The time doubles if this happens again within
+ * `forgotten` after the pause. So a follower that stalls again and again delays writes for a small part of the time.
+ */
+export const GRANT_PAUSE_MS = { first: 1_000, max: 32_000, forgotten: 5_000 } as const;
+
 /** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
 export const RECOVERY_TIMEOUTS = { vote: 10, campaign: 20 } as const;
 

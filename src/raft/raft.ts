@@ -4,7 +4,7 @@ import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
 import { invariant } from './invariant.js';
-import { Leadership } from './leadership.js';
+import { type FollowerReply, Leadership } from './leadership.js';
 import { Promises } from './lease.js';
 import { checkTimers } from './limits.js';
 import { Reads } from './reads.js';
@@ -13,6 +13,8 @@ import { Rules } from './rules.js';
 import type {
   Entry,
   FollowerStatus,
+  LeaseGrant,
+  LeaseRecall,
   LogIndex,
   MemberId,
   Message,
@@ -25,6 +27,8 @@ import type {
   SnapshotMark,
   SnapshotVerdict,
   Term,
+  TimeoutNow,
+  VoteReply,
 } from './types.js';
 
 /**
@@ -38,10 +42,10 @@ function adoptsTerm(message: Message): boolean {
 /**
  * One member of a Raft group, with leader leases as specified in docs/consensus.md.
  *
- * Its parts are `Election` (votes), `Leadership` (one term as leader, with `Lease` and `Replication`),
- * `Follower`, `Promises` (the voter's side of the lease) and `Reads`. They share the state in `Core` and
- * write to `Output`. `Rules` contains the decisions that safety depends on. Only this class changes roles and
- * terms.
+ * Its parts are `Election` (votes), `Leadership` (one term as leader, with `Lease`, `Replication` and `Grants`),
+ * `Follower` (with `ReadLease`), `Promises` (the voter's side of the lease) and `Reads`. They share the state in
+ * `Core` and write to `Output`. `Rules` contains the decisions that safety depends on. Only this class changes roles
+ * and terms.
  *
  * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
  * calls `ready()` until it returns undefined. Several `Persist` may be in progress at the same time.
@@ -180,6 +184,12 @@ export class Raft {
   readIndex(now: Milliseconds, id: number): void {
     this.#advance(now);
     this.#reads.request(id, this.#leased);
+  }
+
+  /** F7: whether this peer requests read leases while it follows. `false` returns the present one. */
+  wantReadLease(now: Milliseconds, isWanted: boolean): void {
+    this.#advance(now);
+    this.#follower.readLease.want(isWanted);
   }
 
   /**
@@ -362,6 +372,7 @@ export class Raft {
     this.#leadership?.flush();
     const { output, reads } = this.#core;
     const leaseUntil = this.#leaseChange();
+    const readLease = this.#follower.readLease.takeChange();
     const persist = output.takePersist(this.#core.now);
     const messages = output.takeMessages();
     const committed = this.#takeCommitted();
@@ -370,11 +381,12 @@ export class Raft {
     const status = this.#statusChange();
     const idle =
       leaseUntil === undefined &&
+      readLease === undefined &&
       persist === undefined &&
       messages.length + committed.length + readStates.length + snapshots.length === 0 &&
       status === undefined;
     if (idle) return undefined;
-    return { leaseUntil, messages, persist, committed, reads: [...readStates], snapshots, status };
+    return { leaseUntil, readLease, messages, persist, committed, reads: [...readStates], snapshots, status };
   }
 
   #advance(now: Milliseconds): void {
@@ -409,7 +421,7 @@ export class Raft {
       default:
         // A reply from an earlier term describes a log or a vote that may have changed since, so it is
         // dropped.
-        if (message.term === this.#core.term) this.#onReply(message);
+        if (message.term === this.#core.term) this.#inTerm(message);
     }
   }
 
@@ -430,27 +442,13 @@ export class Raft {
     else this.#follower.onSnapshotChunk(message.sentAt);
   }
 
-  #onReply(
-    message: Extract<
-      Message,
-      { type: 'voteReply' | 'heartbeatReply' | 'appendReply' | 'snapshotReply' | 'timeoutNow' }
-    >,
-  ): void {
+  /** Handles a message that counts only in its own term. */
+  #inTerm(message: FollowerReply | VoteReply | TimeoutNow | LeaseGrant | LeaseRecall): void {
     if (message.type === 'voteReply') this.#onVoteResult(this.#election.onVoteReply(message));
     else if (message.type === 'timeoutNow') this.#onTimeoutNow(message.from);
-    else this.#acknowledge(message);
-  }
-
-  #acknowledge(
-    message: Extract<Message, { type: 'heartbeatReply' | 'appendReply' | 'snapshotReply' }>,
-  ): void {
-    const leadership = this.#leadership;
-    const progress = leadership?.replication.progress(message.from);
-    if (leadership === undefined || progress === undefined) return;
-    if (message.type === 'heartbeatReply') leadership.replication.onHeartbeatReply(progress, message);
-    else if (message.type === 'appendReply') leadership.replication.onAppendReply(progress, message);
-    else leadership.replication.onSnapshotReply(progress, message);
-    leadership.onAcknowledged();
+    else if (message.type === 'leaseGrant') this.#follower.onLeaseGrant(message);
+    else if (message.type === 'leaseRecall') this.#follower.readLease.giveBack();
+    else this.#leadership?.onReply(message);
   }
 
   /** E9: the leader transfers leadership to this peer, for exactly the next term. */
@@ -526,7 +524,7 @@ export class Raft {
     core.role = 'leader';
     core.leader = core.id;
     core.contacts.clear();
-    this.#leadership = new Leadership(core, this.#reads, this.#election.barrierUntil);
+    this.#leadership = new Leadership(core, this.#reads, this.#promises, this.#election.barrierUntil);
     this.#leadership.extendLease();
   }
 

@@ -76,6 +76,24 @@ export class Rules {
     return now >= barrierUntil;
   }
 
+  /**
+   * F1: the duration of a read lease, if the leader's own lease lasts for `restMs`. The holder's clock may run slow while
+   * that of the leader runs fast, and the read lease must still end first.
+   */
+  grantDuration(restMs: Milliseconds, timers: Timers): Milliseconds {
+    return (restMs * (1 - timers.drift)) / (1 + timers.drift);
+  }
+
+  /** F1: the end of a read lease. It counts from the request, which was certainly before the grant. */
+  readLeaseEnd(repliedAt: Milliseconds, durationMs: Milliseconds, _arrivedAt: Milliseconds): Milliseconds {
+    return repliedAt + durationMs;
+  }
+
+  /** F4: the index up to which entries may be committed although the holder has not marked their keys. */
+  readLeaseBound(grantIndex: LogIndex, lastIndex: LogIndex): LogIndex {
+    return Math.max(grantIndex, lastIndex);
+  }
+
   /** The commit index that applies to a log which matches the leader's log up to `matched`. */
   knownCommit(commit: LogIndex, matched: LogIndex, _last: LogIndex): LogIndex {
     return Math.min(commit, matched);

@@ -111,6 +111,8 @@ export interface HeartbeatReply extends Envelope {
   readonly readRound: number;
   /** The follower's clock when it replied. The leader returns it as `echoAt`. */
   readonly repliedAt: Milliseconds;
+  /** F1: whether the follower requests a read lease. */
+  readonly wantsLease: boolean;
 }
 /**
  * Entries of the leader's log. The follower accepts them only if its log has `prevTerm` at `prevIndex`
@@ -168,6 +170,29 @@ export interface ReadIndexReply extends Envelope {
   readonly index: LogIndex;
 }
 
+/** F1: grants or renews a read lease. */
+export interface LeaseGrant extends Envelope {
+  readonly type: 'leaseGrant';
+  /** The follower's clock in the heartbeat reply with the request. The lease counts from this time. */
+  readonly repliedAt: Milliseconds;
+  readonly durationMs: Milliseconds;
+  /**
+   * F4: the highest index that has committed, or can commit, without a further acknowledgement of the follower.
+   * The leader may not have applied it yet, so it must not be taken for a commit index (rule R6).
+   */
+  readonly index: LogIndex;
+}
+/** F6: asks the holder of a read lease to return it. */
+export interface LeaseRecall extends Envelope {
+  readonly type: 'leaseRecall';
+}
+/** F6: the sender has ended its read lease, and ignores the grants for all earlier requests. */
+export interface LeaseReturn extends Envelope {
+  readonly type: 'leaseReturn';
+  /** The follower's clock. */
+  readonly returnedAt: Milliseconds;
+}
+
 /** Any message between the Raft cores of two peers. */
 export type Message =
   | PreVote
@@ -182,7 +207,10 @@ export type Message =
   | SnapshotReply
   | TimeoutNow
   | ReadIndex
-  | ReadIndexReply;
+  | ReadIndexReply
+  | LeaseGrant
+  | LeaseRecall
+  | LeaseReturn;
 
 /**
  * The role of a peer in a shard. `leader`: accepts the writes of the shard. `follower`: applies the log of
@@ -281,6 +309,14 @@ export interface ReadState {
   readonly index: LogIndex;
 }
 
+/** A change of the read lease of this peer. */
+export interface ReadLeaseChange {
+  /** The end of the lease, or 0. Unless it is 0, the host marks the keys of all entries in `Ready.persist` (rule F3). */
+  readonly until: Milliseconds;
+  /** F4: if it is set, all keys count as marked up to this index, and the marks of later entries are dropped. */
+  readonly boundIndex: LogIndex | undefined;
+}
+
 /**
  * The work that results from one or more inputs, returned by `ready()`. The host does it in the order of the
  * fields.
@@ -288,6 +324,8 @@ export interface ReadState {
 export interface Ready {
   /** The end of the lease, to publish before any other step. 0 if there is none, undefined if unchanged. */
   readonly leaseUntil: Milliseconds | undefined;
+  /** Set if the read lease changed. The host publishes it and the marks before it sends any message. */
+  readonly readLease: ReadLeaseChange | undefined;
   /** Set if role, leader or term changed. */
   readonly status: RaftStatus | undefined;
   /** Messages to send at once. */

@@ -82,7 +82,9 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
         b"plain" => Mode::Plain,
         b"local" => Mode::Local,
         b"leased" => Mode::Leased,
-        _ => return Err(Failure::Type("mode must be 'plain', 'local' or 'leased'".into())),
+        b"linearizable" => Mode::Linearizable,
+        b"afterBarrier" => Mode::AfterBarrier,
+        _ => return Err(Failure::Type("mode must be the name of a mode of handles".into())),
     };
     let buffers = flag(env, as_buffer, "bytes")?;
     let handle = Rc::new(Handle::new(shards, mode, buffers));

@@ -15,6 +15,7 @@ mod files;
 mod memory_limit;
 mod peer_socket;
 mod permissions;
+mod read_lease;
 mod replica;
 mod runtime;
 mod subscriber;

@@ -26,7 +26,7 @@ const CORRUPT: &str = "CORRUPT";
 const FAULTED: &str = "FAULTED";
 const IO: &str = "IO";
 pub(super) const VERSION: &str = "VERSION";
-const NS_PER_MS: f64 = 1_000_000.0;
+pub(super) const NS_PER_MS: f64 = 1_000_000.0;
 
 /// A replica, and the thread that executes its long entries.
 struct Shard {
@@ -42,7 +42,7 @@ fn shard(id: u32) -> Result<Arc<Shard>, Refused> {
 }
 
 /// Finds the keyspace without the lock of the replica. So the lease can end while an entry is applied.
-fn registered(id: u32) -> Result<Arc<Registered>, Refused> {
+pub(super) fn registered(id: u32) -> Result<Arc<Registered>, Refused> {
     registry::get(id).ok_or_else(|| Refused::new(CLOSED, "the replica was closed".to_string()))
 }
 

@@ -137,6 +137,11 @@ impl Spec {
         }
     }
 
+    /// Like [`Spec::keys_of`], but `None` if the request can use further keys. A script can use any key.
+    pub fn all_keys<'a>(&self, argv: Args<'a>) -> Option<KeyList<'a>> {
+        (self.locks != Locks::OnDemand && !self.needs_all(argv)).then(|| self.keys_of(argv))
+    }
+
     /// Whether this request may need memory.
     #[inline]
     pub fn grows(&self, argv: Args<'_>) -> bool {

@@ -12,7 +12,7 @@
 //!
 //! - `entry`: a key and its value in one allocation; `hasher`, `segment`: the hash table; `stripe`: databases.
 //! - `db`, `strings`: the interface for commands; `scan`, `digest`: operations on all keys.
-//! - `registry`, `replica_state`: how threads find a keyspace, and whether they may read it.
+//! - `registry`, `replica_state`, `marks`: how threads find a keyspace, and whether they may read it.
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
@@ -25,6 +25,7 @@ mod cron;
 mod db;
 mod digest;
 mod duplicate;
+mod marks;
 mod memory;
 pub mod registry;
 mod replica_state;
@@ -43,6 +44,7 @@ pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
 pub use db::{Db, Expiry};
+pub use marks::Marks;
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use memory::eviction::OUT_OF_MEMORY;
 pub use memory::meter::{
@@ -51,7 +53,7 @@ pub use memory::meter::{
 };
 pub use memory::size::{Footprint, GROUP_BYTES, PACKED_BYTES, SLOT_BYTES, size_within};
 pub use memory::usage::{NO_TOUCH, Usage};
-pub use replica_state::ReplicaState;
+pub use replica_state::{ReadProof, ReplicaState};
 pub use scan::SCAN_CURSOR_BITS;
 pub use scripts::Scripts;
 pub use settings::{SettingTexts, check_settings};

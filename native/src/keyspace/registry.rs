@@ -14,7 +14,7 @@ use std::sync::{Arc, LazyLock, Weak};
 pub struct Registered {
     /// The keyspace.
     pub keyspace: Keyspace,
-    /// Decides whether `local` and `leased` handles may read.
+    /// Decides whether the handles of a replica may read.
     pub replica: ReplicaState,
     /// The statistics of Redis clients. All shards of a store have the same ones.
     pub activity: Arc<Activity>,

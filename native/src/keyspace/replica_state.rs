@@ -1,12 +1,38 @@
 //! Whether the keyspace of a replica can be read at the moment.
 
+use super::{Keyspace, Marks};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// Set by the replica, and checked by each read of a `local` or `leased` handle.
+/// The reason why a read from the memory of a replica is linearizable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadProof {
+    /// This process leads the shard and holds its lease (rule E8).
+    LeaderLease,
+    /// This process follows and holds a read lease (rule F4).
+    ReadLease,
+    /// The caller has waited for a read barrier.
+    Barrier,
+}
+
+/// Has its own cache lines, so that counting a read does not slow down other threads that load the lease.
+#[derive(Debug, Default)]
+#[repr(align(128))]
+struct ReadCounts([AtomicU64; 3]);
+
+/// Set by the replica, and checked by each read of a handle.
 #[derive(Debug, Default)]
 pub struct ReplicaState {
     ready: AtomicBool,
     lease_until_ns: AtomicU64,
+    read_lease_until_ns: AtomicU64,
+    /// The last entry that is applied completely.
+    applied: AtomicU64,
+    /// Whether a read has needed a read lease since [`ReplicaState::take_demand`].
+    has_demand: AtomicBool,
+    /// Only a process that has held a read lease needs their memory.
+    marks: OnceLock<Marks>,
+    reads: ReadCounts,
 }
 
 impl ReplicaState {
@@ -29,11 +55,65 @@ impl ReplicaState {
     pub fn set_lease_until(&self, until_ns: u64) {
         self.lease_until_ns.store(until_ns, Ordering::Release);
     }
+
+    /// Sets the end of the read lease on the lease clock. 0 ends it at once. The marks must be complete before.
+    pub fn set_read_lease_until(&self, until_ns: u64) {
+        self.read_lease_until_ns.store(until_ns, Ordering::Release);
+    }
+
+    /// Publishes that the keyspace contains all effects of the entries up to `index`.
+    pub fn set_applied(&self, index: u64) {
+        self.applied.store(index, Ordering::Release);
+    }
+
+    /// The marks of the entries that this follower has received under a read lease.
+    pub fn marks(&self) -> &Marks {
+        self.marks.get_or_init(Marks::default)
+    }
+
+    /// Whether the read lease allows a read at `now_ns` (rule F4). `keys` returns the keys of the read, or `None` if
+    /// they are not all known.
+    ///
+    /// The caller must read the clock before this call, and the keys after it. At `now_ns`, each write that any caller
+    /// has seen was applied or marked here. If the thread pauses afterwards, it only reads a newer state.
+    #[inline]
+    pub fn read_lease_allows<'a, K: AsRef<[&'a [u8]]>>(
+        &self,
+        keyspace: &Keyspace,
+        now_ns: u64,
+        keys: impl FnOnce() -> Option<K>,
+    ) -> bool {
+        // A store in each read would move the cache line between the threads that read.
+        if !self.has_demand.load(Ordering::Relaxed) {
+            self.has_demand.store(true, Ordering::Relaxed);
+        }
+        now_ns < self.read_lease_until_ns.load(Ordering::Acquire)
+            && self.marks.get().is_some_and(|marks| {
+                let applied = self.applied.load(Ordering::Acquire);
+                marks.allow(keyspace, applied, keys().as_ref().map(K::as_ref))
+            })
+    }
+
+    /// Whether a read has needed a read lease since the last call, with or without success (rule F7).
+    pub fn take_demand(&self) -> bool {
+        self.has_demand.swap(false, Ordering::Relaxed)
+    }
+
+    /// Counts a linearizable read for the metrics.
+    #[inline]
+    pub fn count_read(&self, proof: ReadProof) {
+        self.reads.0[proof as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// The number of reads with this proof.
+    pub fn reads(&self, proof: ReadProof) -> u64 {
+        self.reads.0[proof as usize].load(Ordering::Relaxed)
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::ReplicaState;
+    use super::{Keyspace, ReplicaState};
 
     #[test]
     fn a_lease_holds_strictly_before_its_end() {
@@ -43,5 +123,17 @@ mod tests {
         assert!(gate.lease_valid(9) && !gate.lease_valid(10));
         gate.set_lease_until(0);
         assert!(!gate.lease_valid(0));
+    }
+
+    #[test]
+    fn a_read_lease_holds_strictly_before_its_end_and_each_attempt_is_a_demand() {
+        let (gate, keyspace) = (ReplicaState::default(), Keyspace::with_log_clock(0));
+        let allows = |now_ns| gate.read_lease_allows(&keyspace, now_ns, || Some([b"key".as_slice()]));
+        assert!(!gate.take_demand() && !allows(0));
+        assert!(gate.take_demand() && !gate.take_demand());
+        gate.marks().restart(0);
+        gate.set_read_lease_until(10);
+        assert!(allows(9) && !allows(10) && !gate.lease_valid(9));
+        assert!(gate.take_demand());
     }
 }

@@ -7,6 +7,7 @@ mod background;
 mod control;
 mod entry_payload;
 mod growth;
+mod marking;
 mod outcomes;
 mod request;
 mod session;
@@ -17,6 +18,7 @@ mod watches;
 pub use background::Background;
 pub use control::{Control, EVICT, EVICT_EXPIRING};
 pub use entry_payload::{Clocks, EntryPayload, MalformedPayload, SessionRun};
+pub use marking::mark_entry;
 pub use outcomes::Outcomes;
 pub use session::{IDLE_MS, SessionId, Sessions};
 
@@ -153,7 +155,7 @@ impl Replica {
     /// As [`Replica::apply`].
     pub fn skip(&mut self, index: u64) -> Result<(), ApplyError> {
         self.advance_index(index)?;
-        self.history().end_entry(index);
+        self.end_entry();
         Ok(())
     }
 
@@ -180,7 +182,7 @@ impl Replica {
             self.apply_session_run(run, payload, &mut ordinal, outcomes);
         }
         self.end_room();
-        self.history().end_entry(index);
+        self.end_entry();
         Ok(())
     }
 
@@ -231,8 +233,15 @@ impl Replica {
         self.applied = index;
         self.version = version;
         self.set_clocks(clocks);
+        self.registered.replica.set_applied(index);
         self.history().restart(index, clocks.group_ms);
         Ok(())
+    }
+
+    /// Publishes that the present entry is complete, for reads under a read lease and for the change feed.
+    fn end_entry(&self) {
+        self.registered.replica.set_applied(self.applied);
+        self.history().end_entry(self.applied);
     }
 
     /// Records how much of its room the entry has used. The next entry has no limit unless it brings one.

@@ -67,8 +67,8 @@ class AttachedPeer implements AttachedEngine {
     });
     this.executor = new ReplicatedEncodedExecutor({
       clients: this.#clients,
-      local: native.attach(keyspaces, 'local', false),
-      leased: native.attach(keyspaces, 'leased', false),
+      afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
+      linearizable: native.attach(keyspaces, 'linearizable', false),
       blockedClients: new BlockedClients(),
     });
     for (const port of ports) {

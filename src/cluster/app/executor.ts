@@ -1,6 +1,7 @@
 /**
  * Runs the commands of a replicated store, for the client API and for Redis clients. Writes go through the log of their
- * shard. Reads are linearizable: they use the memory of this process if it holds the lease, or after a read barrier.
+ * shard. Reads are linearizable: they use the memory of this process if it holds the leader's lease or a read
+ * lease, and otherwise after a read barrier.
  */
 import type { BlockedClients } from '../../commands/blocking/blocked-clients.js';
 import {
@@ -40,8 +41,10 @@ const SHORT_REPLY_BYTES = 5;
 /** What an executor needs of its store. */
 export interface ExecutorDeps {
   readonly clients: readonly ShardClient[];
-  readonly leased: NativeHandle<Bulk>;
-  readonly local: NativeHandle<Bulk>;
+  /** Reads if a lease allows it. */
+  readonly linearizable: NativeHandle<Bulk>;
+  /** Reads without a lease. */
+  readonly afterBarrier: NativeHandle<Bulk>;
   readonly blockedClients: BlockedClients;
 }
 
@@ -67,7 +70,7 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
     if (first === undefined) throw new RangeError(`there is no shard ${route}`);
     return replies.length === 1 ? first : afterAllShards(replies).then(() => first);
   }
-  const reply = strategy === 'quickest' ? operation.read(deps.leased, requests) : undefined;
+  const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
   return reply ?? readAfterBarrier(deps, operation);
 }
 
@@ -85,7 +88,7 @@ async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }
   // The read runs after the barrier. By then the caller may have changed its Buffers, so the arguments are
   // copied now.
   const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
-  const readMemory = withSameTouch(() => read(deps.local, copies));
+  const readMemory = withSameTouch(() => read(deps.afterBarrier, copies));
   await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
   const reply = readMemory();
   if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
@@ -96,9 +99,10 @@ async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }
  * Returns the arguments of a request for the log. A script that may write can ask for facts of this process, such as
  * the numbers of subscribers. They become part of the request, so that the script has the same replies on all peers.
  */
-function logArgv({ local }: ExecutorDeps, request: Request): readonly Argument[] {
+function logArgv({ afterBarrier }: ExecutorDeps, request: Request): readonly Argument[] {
   const argv = addressedArgv(request);
-  const observed = request.command.write && runsScript(request) ? local.observeForScript(argv) : undefined;
+  const observed =
+    request.command.write && runsScript(request) ? afterBarrier.observeForScript(argv) : undefined;
   return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
 }
 
@@ -129,7 +133,7 @@ export class ReplicatedExecutor implements Executor {
   }
 
   get reads(): NativeHandle<Bulk> {
-    return this.#deps.leased;
+    return this.#deps.linearizable;
   }
 
   /** Rejects all further requests with this error. Pending ones continue. */
@@ -203,11 +207,16 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
   }
 
   get handle(): NativeHandle {
-    return this.#deps.leased;
+    return this.#deps.linearizable;
   }
 
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined {
     return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
+  }
+
+  async barrier(shard: number): Promise<NativeHandle> {
+    await Promise.all(clientsOf(this.#deps, shard).map((client) => client.barrier()));
+    return this.#deps.afterBarrier;
   }
 
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {

@@ -4,6 +4,8 @@ import type { ClusterMetrics, ShardMetrics } from '../../engine/cluster-status.j
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
 import { addDuration, histogramOf, newDurations } from '../../histogram.js';
+import { native } from '../../native/addon.js';
+import type { ReadCounts } from '../../native/addon-read-lease.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import type { HostEvent } from '../protocol.js';
 import type { ShardTimings } from '../timings.js';
@@ -84,7 +86,17 @@ export class PeerMetrics {
     return {
       ...status,
       elections: this.#elections.get(shard)?.count ?? 0,
+      reads: this.#readsOf(shard),
       lag: Object.fromEntries(stored.map(([name, index]) => [name, lastIndex - index])),
     };
+  }
+
+  #readsOf(shard: ShardId): ReadCounts {
+    try {
+      return native.replicaReads(this.#peer.replicas[shard] ?? 0);
+    } catch {
+      // The store was closed after its workers had replied.
+      return { leaderLease: 0, readLease: 0, barrier: 0 };
+    }
   }
 }

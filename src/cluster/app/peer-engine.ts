@@ -125,16 +125,16 @@ export class PeerEngine implements Engine, Cluster {
     return executor;
   }
 
-  /** `leased`: how long its handle is needed. */
-  #executorDeps(leased: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
+  /** `lifetime`: how long the handle for reads without a barrier is needed. */
+  #executorDeps(lifetime: 'application' | 'lasting', bytes: boolean): ExecutorDeps {
     const attach = (mode: HandleMode): NativeHandle<Bulk> =>
       bytes
         ? native.attach(this.#peer.replicas, mode, true)
         : native.attach(this.#peer.replicas, mode, false);
     return {
       clients: this.#peer.clients,
-      local: this.#held('lasting', attach('local')),
-      leased: this.#held(leased, attach('leased')),
+      afterBarrier: this.#held('lasting', attach('afterBarrier')),
+      linearizable: this.#held(lifetime, attach('linearizable')),
       blockedClients: this.#blockedClients,
     };
   }

@@ -33,6 +33,7 @@ import type { GroupClock } from './group-clock.js';
 import { Observer } from './observer.js';
 import { OwnRequests } from './own-requests.js';
 import { Proposals } from './proposals.js';
+import { ReadLeaseHost } from './read-lease-host.js';
 import type { Session } from './session.js';
 import type { ShardLog } from './shard-log.js';
 import type { StateMachine } from './state-machine.js';
@@ -61,6 +62,8 @@ export interface ShardHostDeps {
   readonly timeoutMs: Milliseconds;
   /** Whether calls are rejected at once while this peer is isolated. */
   readonly failFast: boolean;
+  /** Whether this process requests read leases while it reads. */
+  readonly readLeases: boolean;
   /** Called for followers that need a snapshot. */
   readonly sendSnapshot: (to: MemberId) => void;
   /** Runs a callback. An exception faults the store. */
@@ -80,6 +83,7 @@ export class ShardHost {
   readonly #groupClock: GroupClock;
   readonly #proposals = new Proposals();
   readonly #own: OwnRequests;
+  readonly #readLease: ReadLeaseHost;
   readonly #evictions: Evictions;
   readonly #observer: Observer;
   readonly #applier: Applier;
@@ -114,6 +118,7 @@ export class ShardHost {
     this.#startedAtMs = deps.clock.now();
     this.#groupClock = deps.groupClock;
     this.#own = new OwnRequests(deps, this.#proposals);
+    this.#readLease = new ReadLeaseHost(deps);
     this.#evictions = new Evictions(deps.machine);
     this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#applier = new Applier({
@@ -170,6 +175,7 @@ export class ShardHost {
     const now = this.#clock.now();
     this.#observer.tick(now);
     this.#observeLeader(message, now);
+    if (message.type === 'heartbeat') this.#readLease.beforeHeartbeat(now);
     this.raft.step(now, message);
     this.#processReady();
   }
@@ -236,6 +242,12 @@ export class ShardHost {
     const begun = target !== undefined && this.raft.transfer(this.#clock.now(), target);
     this.#processReady();
     return begun;
+  }
+
+  /** Returns the read lease, because this process is about to end. */
+  endReadLeases(): void {
+    this.#readLease.disable(this.#clock.now());
+    this.#processReady();
   }
 
   /** Changes the members, if this peer leads the shard (rule C1). */
@@ -335,6 +347,7 @@ export class ShardHost {
       ...status,
       shard: this.shard,
       leased: this.#leaseUntilMs > now,
+      hasReadLease: this.#readLease.isValid(now),
       ready: this.#caughtUp,
       silentMs: status.role === 'leader' ? 0 : this.#observer.silentMs(now),
       logBytes: this.#deps.log.bytes,
@@ -353,6 +366,7 @@ export class ShardHost {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#deps.machine.publishLease(0);
+    this.#deps.machine.publishReadLease(0);
     this.#deps.machine.publishReady(false);
   }
 
@@ -394,6 +408,7 @@ export class ShardHost {
       this.#deps.machine.publishLease(ready.leaseUntil);
       this.#observeReady();
     }
+    this.#readLease.publish(ready);
     if (ready.status !== undefined) this.#statusChanged(ready.status);
     for (const message of ready.messages) this.#deps.transport.message(message);
     if (ready.persist !== undefined) {

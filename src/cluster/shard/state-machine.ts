@@ -51,6 +51,14 @@ export interface StateMachine {
   compact(index: LogIndex): void;
   /** Publishes the end of the lease, or 0. Leased reads of all threads compare it with their clock. */
   publishLease(untilMs: number): void;
+  /** Publishes the end of the read lease, or 0. The marks must be complete. */
+  publishReadLease(untilMs: number): void;
+  /** F3: refuses reads under the read lease of the keys that `entry` can change, until it is applied. */
+  mark(entry: Entry): void;
+  /** F4: marks all keys up to `index`, and drops the marks of later entries. */
+  restartMarks(index: LogIndex): void;
+  /** F7: returns whether a read has needed a read lease since the last call. */
+  takeDemand(): boolean;
   /** Allows or refuses local reads. */
   publishReady(ready: boolean): void;
   /**
@@ -59,6 +67,11 @@ export interface StateMachine {
   planEviction(): NativeRoom | undefined;
   /** Returns when the next key expires by the group clock, or undefined if none does. */
   nextExpiryMs(): number | undefined;
+}
+
+/** Returns null for an entry that only advances the applied index. The keys do not depend on the members. */
+function payloadOf({ kind, data }: Entry): Uint8Array | null {
+  return kind === 'configuration' || data.length === 0 ? null : data;
 }
 
 /**
@@ -95,9 +108,7 @@ export class Replica implements StateMachine {
   }
 
   apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
-    // The keys do not depend on the members, so a configuration only advances the applied index.
-    const data = entry.kind === 'configuration' || entry.data.length === 0 ? null : entry.data;
-    const outcomes = this.#native.replicaApply(this.id, entry.index, data, own, this.#waitMs);
+    const outcomes = this.#native.replicaApply(this.id, entry.index, payloadOf(entry), own, this.#waitMs);
     if (outcomes === false) {
       this.#executing = entry;
       this.#askLater();
@@ -152,6 +163,23 @@ export class Replica implements StateMachine {
 
   publishLease(untilMs: number): void {
     this.#native.replicaSetLease(this.id, untilMs);
+  }
+
+  publishReadLease(untilMs: number): void {
+    this.#native.replicaSetReadLease(this.id, untilMs);
+  }
+
+  mark(entry: Entry): void {
+    const payload = payloadOf(entry);
+    if (payload !== null) this.#native.replicaMark(this.id, entry.index, payload);
+  }
+
+  restartMarks(index: LogIndex): void {
+    this.#native.replicaRestartMarks(this.id, index);
+  }
+
+  takeDemand(): boolean {
+    return this.#native.replicaTakeDemand(this.id);
   }
 
   publishReady(ready: boolean): void {

@@ -165,6 +165,7 @@ function newHost(
     guard,
     alarm,
     failFast: setup.settings.failFast,
+    readLeases: setup.settings.readLeases,
     freshness: setup.freshness,
     timeoutMs: setup.settings.timeoutMs,
   });

@@ -37,6 +37,9 @@ const SUSPENDED_MS = 500;
 /** How often {@link ShardWorker.drain} checks whether it is done. */
 const DRAIN_POLL_MS = 5;
 
+/** The messages that an idle shard receives all the time. They change nothing for the maintenance. */
+const PERIODIC: ReadonlySet<Message['type']> = new Set(['heartbeat', 'heartbeatReply', 'leaseGrant']);
+
 /** The shards of one worker. */
 export class ShardWorker {
   readonly alarm: Alarm;
@@ -139,7 +142,7 @@ export class ShardWorker {
 
   /** Handles a Raft message. */
   message(shard: ShardId, message: Message): void {
-    if (message.type !== 'heartbeat' && message.type !== 'heartbeatReply') this.alarm.changed();
+    if (!PERIODIC.has(message.type)) this.alarm.changed();
     this.#try(() => this.host(shard)?.message(message));
   }
 
@@ -246,12 +249,16 @@ export class ShardWorker {
     for (const report of reports) if (this.#shards.has(report.shard)) this.#reports.set(report.shard, report);
   }
 
-  /** Transfers the leadership of all shards, and waits for pending requests. The caller sets a time limit. */
+  /**
+   * Returns the read leases, transfers the leadership of all shards, and waits for pending requests. The caller sets a
+   * time limit.
+   */
   async drain(): Promise<void> {
     const hosts = [...this.#shards.values()].map(({ host }) => host);
     const over = () => this.#faulted || this.#stopping;
     const busy = () =>
       !over() && hosts.some((host) => host.hasPending || (host.leads && heirOf(host.raft) !== undefined));
+    for (const host of hosts) this.#try(() => host.endReadLeases());
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
       await new Promise<void>((resolve) => this.#platform.clock.after(DRAIN_POLL_MS, resolve));

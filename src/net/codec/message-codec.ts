@@ -42,7 +42,7 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
     echoAt: 'time',
     time: 'bytes',
   },
-  heartbeatReply: { sentAt: 'time', readRound: 'count', repliedAt: 'time' },
+  heartbeatReply: { sentAt: 'time', readRound: 'count', repliedAt: 'time', wantsLease: 'flag' },
   append: {
     prevIndex: 'count',
     prevTerm: 'count',
@@ -57,6 +57,9 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
   timeoutNow: {},
   readIndex: { id: 'count' },
   readIndexReply: { id: 'count', index: 'countOrNone' },
+  leaseGrant: { repliedAt: 'time', durationMs: 'time', index: 'count' },
+  leaseRecall: {},
+  leaseReturn: { returnedAt: 'time' },
 };
 
 /** Other versions know these numbers, so they are never reused. */
@@ -74,6 +77,9 @@ const typeCodes: { readonly [T in MessageType]: number } = {
   timeoutNow: 11,
   readIndex: 12,
   readIndexReply: 13,
+  leaseGrant: 14,
+  leaseRecall: 15,
+  leaseReturn: 16,
 };
 
 interface WireLayout {

@@ -129,14 +129,18 @@ export class Dispatcher {
 
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
-    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#barrierReads > 0;
+    const isWaiting = this.#blocked !== undefined || this.#exclusive;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
       return undefined;
-    const pipeline = this.#pipelines.start(input, start, this.#logRequests);
+    const pipeline = this.#pipelines.start(input, start, {
+      inLog: this.#logRequests,
+      atBarrier: this.#barrierReads,
+    });
     if (pipeline?.replies instanceof Promise) {
-      this.#logRequests++;
-      void pipeline.replies.then(() => this.#logRequests--);
+      const isLogged = !pipeline.awaitsBarrier;
+      this.#count(isLogged, 1);
+      void pipeline.replies.then(() => this.#count(isLogged, -1));
     }
     return pipeline;
   };
@@ -410,18 +414,19 @@ export class Dispatcher {
   }
 
   async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
-    const by = (n: number): void => {
-      if (logged) this.#logRequests += n;
-      else this.#barrierReads += n;
-    };
-    by(1);
+    this.#count(logged, 1);
     try {
       return await reply;
     } catch (thrown) {
       return encode.failure(thrown);
     } finally {
-      by(-1);
+      this.#count(logged, -1);
     }
+  }
+
+  #count(isLogged: boolean, change: number): void {
+    if (isLogged) this.#logRequests += change;
+    else this.#barrierReads += change;
   }
 }
 

@@ -1,10 +1,12 @@
 /**
- * The fast path for requests of Redis clients. Without a log, one native call parses and runs consecutive
- * requests. With a log, they become one batch with one promise. The dispatcher runs all other requests one by one.
+ * The fast path for requests of Redis clients. One native call parses and runs consecutive requests if they need no log
+ * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier. The
+ * dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor } from '../../commands/executor.js';
-import { type CommandFact, type Encoded, native } from '../../native/addon.js';
+import { HoldfastError } from '../../errors.js';
+import { type CommandFact, type Encoded, type NativeHandle, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
@@ -17,6 +19,14 @@ export interface Pipeline {
   readonly bytes: number;
   /** All replies together, or a promise of each reply. It never rejects. */
   readonly replies: Encoded | Promise<Encoded[]>;
+  /** Whether the promise waits for a read barrier instead of the log. */
+  readonly awaitsBarrier: boolean;
+}
+
+/** The pending requests of a client. At most one of the numbers is above 0. */
+export interface PendingCounts {
+  readonly inLog: number;
+  readonly atBarrier: number;
 }
 
 const COMMANDS = native.commandTable();
@@ -42,6 +52,37 @@ const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push ==
 
 const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x2d;
 
+/** Reads that have waited for a barrier, and the state of their client when they arrived. */
+interface Reads extends Pick<Client, 'database' | 'protocol'> {
+  readonly requests: Buffer;
+  readonly count: number;
+  readonly label: string;
+}
+
+const failures = (count: number, error: unknown): Encoded[] => new Array(count).fill(encode.failure(error));
+
+/** Returns the replies to all reads. One native call ends after a limited size of replies. */
+function runReads(handle: NativeHandle, { requests, count, database, protocol, label }: Reads): Encoded[] {
+  const state = WITH_PUSHES;
+  const replies: Encoded[] = [];
+  let left = count;
+  state[PipelineState.end] = 0;
+  state[PipelineState.database] = database;
+  state[PipelineState.protocol] = protocol;
+  try {
+    while (left > 0) {
+      state[PipelineState.start] = state[PipelineState.end] ?? 0;
+      const ready = handle.runPipeline(requests, state, label);
+      if (ready === '') throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+      replies.push(ready);
+      left -= state[PipelineState.count] ?? 0;
+    }
+    return replies;
+  } catch (error) {
+    return [...replies, ...failures(left, error)];
+  }
+}
+
 /** Starts the pipelines of one client. */
 export class Pipelines {
   readonly #executor: EncodedExecutor;
@@ -57,25 +98,50 @@ export class Pipelines {
 
   /**
    * Starts the requests from the position `start` on. Returns `undefined` if the first one needs the dispatcher.
-   * `pending`: the number of the client's requests in the log.
+   *
+   * No request overtakes a pending one. After requests in the log, reads go through the log, too. After reads that wait
+   * for a barrier, further reads wait for one, and writes are left to the dispatcher.
    */
-  start(input: Buffer, start: number, pending: number): Pipeline | undefined {
+  start(input: Buffer, start: number, { inLog, atBarrier }: PendingCounts): Pipeline | undefined {
     const { handle, blockedClients } = this.#executor;
     const client = this.#client;
     const state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
     state[PipelineState.start] = start;
     state[PipelineState.database] = client.database;
     state[PipelineState.protocol] = client.protocol;
+    state[PipelineState.needsLeader] = Number(client.cluster.isEnabled && !client.cluster.readsAnyShard);
     const label = `${client.address} ${client.name}`;
-    const ready = pending === 0 ? handle.runPipeline(input, state, label) : '';
-    const replies = ready === '' ? this.#send(input, state, label, pending) : ready;
+    const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
+    let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
+    if (atBarrier === 0) replies ??= this.#send(input, state, label, inLog);
+    const awaitsBarrier = replies === undefined && inLog === 0;
+    if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
     if (replies === undefined) return undefined;
     client.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
     return {
       count: state[PipelineState.count] ?? 0,
       bytes: (state[PipelineState.end] ?? 0) - start,
       replies,
+      awaitsBarrier,
     };
+  }
+
+  /** Lets the reads at the start of the input wait for one barrier, if there is a log. */
+  #readAfterBarrier(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
+    const executor = this.#executor;
+    if (executor.barrier === undefined) return undefined;
+    executor.handle.measureReads(input, state);
+    const count = state[PipelineState.count] ?? 0;
+    const shard = state[PipelineState.shard] ?? 0;
+    if (count === 0 || (state[PipelineState.needsLeader] === 1 && !this.#serves(shard))) return undefined;
+    // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
+    const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
+    const { database, protocol } = this.#client;
+    const reads = { requests, count, database, protocol, label };
+    return executor.barrier(shard).then(
+      (handle) => runReads(handle, reads),
+      (error) => failures(count, error),
+    );
   }
 
   /** Sends the requests through the log, if there is one. */
@@ -85,7 +151,6 @@ export class Pipelines {
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    // `runPipeline` needs no such check, because it only reads the shards for which this peer holds a lease.
     if (count === 0 || !this.#serves(shard)) return undefined;
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();

@@ -38,7 +38,7 @@ pub(in crate::binding) fn read<const N: usize, R>(
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,
 ) -> Result<Option<R>, Failure> {
     let shard = call.handle.shard(key)?;
-    if !call.handle.may_read(&shard) {
+    if !call.handle.mode.may_read(&shard, || Some([key])) {
         return Ok(None);
     }
     let mut db = shard.keyspace.db_for(key);

@@ -7,7 +7,7 @@ use crate::binding::runtime::failure::{FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard;
 use crate::binding::runtime::js::{self, check_system};
 use crate::command::route::{Route, execute_over, execute_transaction_over, route, route_transaction};
-use crate::command::{Args, execute_resolved, resolve, split_database};
+use crate::command::{Args, KeyList, execute_resolved, resolve, split_database};
 use crate::keyspace::registry::Registered;
 use crate::reply::Reply;
 use crate::version::LOCAL;
@@ -17,17 +17,19 @@ use std::ptr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// Returns an error if a shard is faulted, and false if the handle must not read one of them now.
-fn check_shards<'s>(
+/// Returns an error if a shard is faulted, and false if the handle must not read one of them now. `keys` returns
+/// the keys of the read, or `None` if they are not all known.
+fn check_shards<'a>(
     handle: &Handle,
-    shards: impl Iterator<Item = &'s Arc<Registered>>,
+    shards: &[Arc<Registered>],
+    keys: impl Fn() -> Option<KeyList<'a>>,
 ) -> Result<bool, Failure> {
     let mut readable = true;
     for shard in shards {
         if shard.keyspace.is_faulted() {
             return Err(FAULTED);
         }
-        readable &= handle.may_read(shard);
+        readable &= handle.mode.may_read(shard, &keys);
     }
     Ok(readable)
 }
@@ -49,7 +51,7 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
     let shards = handle.shards()?;
     let readable = match route(spec, argv, shards.len())? {
         Route::One(shard) => {
-            if !check_shards(handle, shards[shard..=shard].iter())? {
+            if !check_shards(handle, &shards[shard..=shard], || spec.all_keys(argv))? {
                 return Ok(None);
             }
             let reply = execute_resolved(spec, &shards[shard].keyspace, database, argv)?;
@@ -58,8 +60,9 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
             }
             return Ok(Some(reply));
         }
-        Route::Any => true,
-        Route::Every => check_shards(handle, shards.iter())?,
+        // A script without declared keys runs on shard 0, and can read the keys of that shard.
+        Route::Any => spec.all_keys(argv).is_some() || check_shards(handle, &shards[..1], || None)?,
+        Route::Every => check_shards(handle, &shards, || None)?,
     };
     if !readable {
         return Ok(None);
@@ -92,7 +95,7 @@ pub fn transaction_reply_of(
     }
     let shards = handle.shards()?;
     let shard = route_transaction(&requests, shards.len())?;
-    if !check_shards(handle, shards[shard..=shard].iter())? {
+    if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
         return Ok(None);
     }
     let reply = execute_transaction_over(&keyspaces(&shards), &requests)?;
@@ -100,6 +103,16 @@ pub fn transaction_reply_of(
         check_system(reply.engine_bytes())?;
     }
     Ok(Some(reply))
+}
+
+/// Returns the keys of a transaction, or `None` if they are not all known.
+fn all_keys<'a>(requests: &[Args<'a>]) -> Option<KeyList<'a>> {
+    let mut keys = KeyList::new();
+    for request in requests {
+        let (_, argv) = split_database(request);
+        keys.extend(resolve(argv, LOCAL).ok()?.all_keys(argv)?);
+    }
+    Some(keys)
 }
 
 /// Maximum number of arguments without an array.

@@ -6,8 +6,8 @@ use crate::binding::runtime::guard::{Unwound, caught, release};
 use crate::binding::runtime::{argument, js};
 use crate::clock;
 use crate::command::route::shard_of;
-use crate::keyspace::Keyspace;
 use crate::keyspace::registry::{self, Registered};
+use crate::keyspace::{Keyspace, ReadProof};
 use napi_sys::{self as sys, napi_callback_info, napi_env, napi_value};
 use std::cell::{Ref, RefCell};
 use std::ffi::{CStr, c_void};
@@ -30,6 +30,39 @@ pub enum Mode {
     Local,
     /// Reads on a leader with a valid lease.
     Leased,
+    /// As [`Mode::Leased`], and reads that the read lease of a follower allows.
+    Linearizable,
+    /// As [`Mode::Local`], for callers that have waited for a read barrier.
+    AfterBarrier,
+}
+
+impl Mode {
+    /// Whether a read of the shard may run now, and counts it if it is linearizable. `keys` returns the keys of the
+    /// read, or `None` if they are not all known. Only a follower calls it.
+    #[inline]
+    pub fn may_read<'a, K: AsRef<[&'a [u8]]>>(
+        self,
+        shard: &Registered,
+        keys: impl FnOnce() -> Option<K>,
+    ) -> bool {
+        let Registered {
+            replica, keyspace, ..
+        } = shard;
+        let proof = match self {
+            Mode::Plain => return true,
+            _ if !replica.is_ready() => return false,
+            Mode::Local => return true,
+            Mode::AfterBarrier => ReadProof::Barrier,
+            Mode::Leased | Mode::Linearizable => match clock::boottime_ns() {
+                now_ns if replica.lease_valid(now_ns) => ReadProof::LeaderLease,
+                _ if self == Mode::Leased => return false,
+                now_ns if replica.read_lease_allows(keyspace, now_ns, keys) => ReadProof::ReadLease,
+                _ => return false,
+            },
+        };
+        replica.count_read(proof);
+        true
+    }
 }
 
 /// The keyspaces of a store, with the mode in which the functions of this handle access them. Only the thread
@@ -39,7 +72,8 @@ pub enum Mode {
 pub struct Handle {
     /// Empty after `release`.
     shards: RefCell<Vec<Arc<Registered>>>,
-    mode: Mode,
+    /// The operations that the functions allow.
+    pub mode: Mode,
     /// Whether strings in replies are Buffers.
     pub as_buffer: bool,
 }
@@ -81,16 +115,6 @@ impl Handle {
         }
     }
 
-    /// Whether this handle may read the shard now.
-    #[inline]
-    pub fn may_read(&self, shard: &Registered) -> bool {
-        match self.mode {
-            Mode::Plain => true,
-            Mode::Local => shard.replica.is_ready(),
-            Mode::Leased => shard.replica.is_ready() && shard.replica.lease_valid(clock::boottime_ns()),
-        }
-    }
-
     /// Whether the keyspace has no log.
     pub fn may_write(&self) -> bool {
         self.mode == Mode::Plain
@@ -101,7 +125,7 @@ impl Handle {
     pub fn check_write(&self) -> Result<(), Failure> {
         match self.mode {
             Mode::Plain => Ok(()),
-            _ => Err(Failure::Type("a local or leased handle only reads".into())),
+            _ => Err(Failure::Type("the handle of a replica only reads".into())),
         }
     }
 

@@ -3,7 +3,7 @@
 //! A pipeline ends before the first request that is incomplete, invalid or not allowed. TypeScript handles
 //! that request, so all errors of the protocol come from one parser.
 
-use crate::binding::calls::handle::{Call, Handle, add_function};
+use crate::binding::calls::handle::{Call, Handle, Mode, add_function};
 use crate::binding::calls::resp_reply::{bytes, protocol_of};
 use crate::binding::runtime::argument::{Accept, Requests, append, each_element, number};
 use crate::binding::runtime::failure::{Failure, Outcome};
@@ -42,12 +42,13 @@ const OUTPUT_BYTES: usize = 1024;
 const START: usize = 0;
 const DATABASE: usize = 1;
 const PROTOCOL: usize = 2;
-const END: usize = 3;
-const COUNT: usize = 4;
-const LAST_ROW: usize = 5;
-const SHARD: usize = 6;
+const NEEDS_LEADER: usize = 3;
+const END: usize = 4;
+const COUNT: usize = 5;
+const LAST_ROW: usize = 6;
+const SHARD: usize = 7;
 /// For each row of the command table, whether it is allowed.
-const ALLOWED: usize = 7;
+const ALLOWED: usize = 8;
 
 /// The addresses of the commands, ascending, with their rows in the table.
 static ROWS: LazyLock<Vec<(usize, usize)>> = LazyLock::new(|| {
@@ -208,6 +209,10 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
     let mut reader = Reader::new(call)?;
     let protocol = protocol_of(reader.state[PROTOCOL].get().into())?;
     let (handle, shards) = (call.handle, call.handle.shards()?);
+    let mode = match handle.mode {
+        Mode::Linearizable if reader.state[NEEDS_LEADER].get() != 0 => Mode::Leased,
+        mode => mode,
+    };
     let mut out = Vec::with_capacity(OUTPUT_BYTES);
     let mut started_ns = boottime_ns();
     while out.len() < BYTES_MAX
@@ -216,7 +221,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         let shard = &shards[request.shard];
         if (request.spec.write && !handle.may_write())
             || shard.keyspace.is_faulted()
-            || !handle.may_read(shard)
+            || !mode.may_read(shard, || request.spec.all_keys(&request.argv))
         {
             break;
         }
@@ -328,6 +333,22 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
+/// Finds the reads of one shard at the start of the input, without running them. They can share a read barrier.
+fn measure_reads(call: &Call<'_, 2>) -> Outcome {
+    let mut reader = Reader::new(call)?;
+    while let Some(request) = reader.peek() {
+        let is_same_shard = reader.count() == 0 || request.shard as i32 == reader.state[SHARD].get();
+        let shard = &call.handle.shards()?[request.shard];
+        // These reads will run even if the client reads no replies, so their replies must be small.
+        let is_large = || value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
+        if request.spec.write || !is_same_shard || is_large() {
+            break;
+        }
+        reader.consume(&request);
+    }
+    js::undefined(call.env)
+}
+
 /// Records requests that the log has run. The last arguments are their number, their time and their errors.
 fn record_pipeline(call: &Call<'_, 6>) -> Outcome {
     let count = number(call.env, call.args[3], "count")? as usize;
@@ -357,6 +378,7 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
+    add_function(env, object, c"measureReads", measure_reads, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)
 }

@@ -1,0 +1,233 @@
+//! Finds the keys that a log entry can change, without executing it (rule F3 in `docs/consensus.md`).
+
+use super::request::Request;
+use super::{Control, EntryPayload};
+use crate::command::{Args, resolve, split_database};
+use crate::keyspace::WallOffset;
+use crate::keyspace::registry::Registered;
+
+/// Marks the keys of the entry at `index`. The replica may apply an earlier entry on another thread meanwhile.
+pub fn mark_entry(registered: &Registered, index: u64, payload: &[u8]) {
+    let (keyspace, marks) = (&registered.keyspace, registered.replica.marks());
+    // Applying this entry will fault the store. Until then, its effect on the other peers is unknown.
+    let Ok(payload) = EntryPayload::parse(payload) else {
+        return marks.mark_all(index);
+    };
+    let clocks = payload.clocks;
+    marks.mark_entry(
+        index,
+        clocks.group_ms,
+        WallOffset::between(clocks.group_ms, clocks.wall_ms),
+    );
+    let mark_keys = |keys: &[&[u8]]| keys.iter().for_each(|key| marks.mark_key(keyspace, index, key));
+    let mark_command = |request: Args<'_>| {
+        let (_, argv) = split_database(request);
+        // A request that the version of the entry does not know as a write changes nothing (rule V3).
+        let Some(spec) = resolve(argv, payload.version).ok().filter(|spec| spec.write) else {
+            return;
+        };
+        match spec.all_keys(argv) {
+            Some(keys) => mark_keys(&keys),
+            None => marks.mark_all(index),
+        }
+    };
+    for run in &payload.runs {
+        for request in &run.requests {
+            match request {
+                Request::Command(argv) => mark_command(argv),
+                Request::Transaction(requests) => requests.iter().for_each(|argv| mark_command(argv)),
+                // The last part executes the whole request, and its keys are in an earlier entry.
+                Request::Part(part) if part.is_last() => marks.mark_all(index),
+                Request::Part(_) => {}
+            }
+        }
+        for control in &run.control {
+            match control {
+                Control::Evict { keys, .. } => mark_keys(keys),
+                Control::Open { .. } | Control::Touch(_) | Control::Room { .. } => {}
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::entry_payload::encode;
+    use super::super::{Clocks, Outcomes, Replica};
+    use super::*;
+    use crate::keyspace::{KeyHasher, Keyspace};
+    use crate::resp::encode_request;
+    use std::sync::Arc;
+
+    /// A follower with a read lease. It has applied `setup` at the time 1,000.
+    struct Holder {
+        registered: Arc<Registered>,
+        replica: Replica,
+        received: Vec<Vec<u8>>,
+        next_seq: u64,
+    }
+
+    fn encoded(commands: &str) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for command in commands.split(';') {
+            let argv: Vec<_> = command.split_whitespace().map(str::as_bytes).collect();
+            encode_request(&argv, &mut bytes);
+        }
+        bytes
+    }
+
+    fn at(group_ms: i64) -> Clocks {
+        Clocks {
+            group_ms,
+            wall_ms: group_ms,
+            ..Clocks::default()
+        }
+    }
+
+    impl Holder {
+        fn new(setup: &[&str]) -> Holder {
+            let registered = Arc::new(Registered {
+                keyspace: Keyspace::with_log_clock(0),
+                ..Registered::default()
+            });
+            // With a random hash function, two of the keys would share a slot in some runs.
+            registered.keyspace.set_hasher(KeyHasher::shared(b"secret"));
+            registered.replica.marks().restart(0);
+            registered.replica.set_read_lease_until(1);
+            let mut holder = Holder {
+                replica: Replica::new(registered.clone()),
+                registered,
+                received: Vec::new(),
+                next_seq: 1,
+            };
+            holder.receive_control(&[b"HOLDFAST.SESSION", b"OPEN", b"7", b"0"]);
+            setup
+                .iter()
+                .for_each(|request| holder.receive(at(1_000), request));
+            holder.apply_all();
+            holder
+        }
+
+        fn receive_payload(&mut self, payload: Vec<u8>) {
+            let index = self.replica.applied() + self.received.len() as u64 + 1;
+            mark_entry(&self.registered, index, &payload);
+            self.received.push(payload);
+        }
+
+        fn receive(&mut self, clocks: Clocks, request: &str) {
+            let seq = self.next_seq;
+            self.next_seq += 1;
+            self.receive_payload(encode(clocks, 0, &[(7, seq, seq, &[&encoded(request)])]));
+        }
+
+        fn receive_control(&mut self, argv: Args<'_>) {
+            let mut request = Vec::new();
+            encode_request(argv, &mut request);
+            self.receive_payload(encode(at(1_000), 0, &[(0, 0, 0, &[&request])]));
+        }
+
+        fn apply_all(&mut self) {
+            for payload in std::mem::take(&mut self.received) {
+                let (index, parsed) = (self.replica.applied() + 1, EntryPayload::parse(&payload).unwrap());
+                self.replica
+                    .apply(index, &parsed, 0, &mut Outcomes::default())
+                    .unwrap();
+            }
+        }
+
+        fn allows(&self, keys: Option<&[&[u8]]>) -> bool {
+            let Registered {
+                keyspace, replica, ..
+            } = &*self.registered;
+            replica.read_lease_allows(keyspace, 0, || keys)
+        }
+
+        /// Returns the keys among `a`, `b` and `c` that cannot be read.
+        fn marked(&self) -> String {
+            let is_marked = |key: &&str| !self.allows(Some(&[key.as_bytes()]));
+            ["a", "b", "c"].into_iter().filter(is_marked).collect()
+        }
+    }
+
+    #[test]
+    fn a_write_marks_its_keys_until_it_is_applied() {
+        for (request, marked) in [
+            ("SET a 1", "a"),
+            ("MSET a b c 1", "ac"),
+            ("RENAME a b", "ab"),
+            ("HOLDFAST.DB 3 DEL b", "b"),
+            ("MULTI; GET a; INCR b; LPUSH c 1; EXEC", "bc"),
+            ("SORT a STORE c", "ac"),
+            ("GET a", ""),
+            ("PUBLISH a 1", ""),
+            ("NOSUCHCOMMAND a", ""),
+            ("HOLDFAST.PART 0 100 x", ""),
+            ("HOLDFAST.PART 99 100 x", "abc"),
+            ("EVAL return 1 a", "abc"),
+            ("MULTI; FCALL f 0; EXEC", "abc"),
+            ("FLUSHALL", "abc"),
+            ("SWAPDB 0 1", "abc"),
+        ] {
+            let mut holder = Holder::new(&[]);
+            holder.receive(at(1_000), request);
+            assert_eq!(holder.marked(), marked, "{request}");
+            assert!(!holder.allows(None), "{request}");
+            holder.apply_all();
+            assert!(holder.marked().is_empty() && holder.allows(None), "{request}");
+        }
+    }
+
+    #[test]
+    fn an_eviction_marks_its_keys() {
+        let mut holder = Holder::new(&[]);
+        holder.receive_control(&[b"HOLDFAST.EVICT", b"\0\x02", b"a", b"c"]);
+        assert_eq!(holder.marked(), "ac");
+    }
+
+    #[test]
+    fn the_time_of_an_entry_marks_the_keys_and_fields_that_it_ends() {
+        let mut holder = Holder::new(&[
+            "HOLDFAST.DB 5 SET a 1 PX 10",
+            "HSET b short 1 long 2",
+            "HPEXPIRE b 20 FIELDS 1 short",
+            "SET c 1",
+        ]);
+        for (group_ms, marked) in [(1_009, ""), (1_010, "a"), (1_020, "ab")] {
+            holder.receive(at(group_ms), "PING");
+            assert_eq!(holder.marked(), marked, "at {group_ms}");
+        }
+        holder.apply_all();
+        holder.receive(at(1_030), "PING");
+        assert!(holder.allows(Some(&[b"a", b"c"])));
+    }
+
+    #[test]
+    fn another_wall_clock_or_an_unknown_payload_marks_all_keys() {
+        let mut holder = Holder::new(&[]);
+        let clocks = Clocks {
+            wall_ms: 2_000,
+            ..at(1_000)
+        };
+        holder.receive(clocks, "PING");
+        assert_eq!(holder.marked(), "abc");
+        holder.apply_all();
+        holder.receive(clocks, "PING");
+        assert_eq!(holder.marked(), "");
+        holder.receive_payload(vec![0xff; 60]);
+        assert_eq!(holder.marked(), "abc");
+    }
+
+    #[test]
+    fn a_restart_marks_all_keys_and_forgets_replaced_entries() {
+        let mut holder = Holder::new(&["SET b 1 PX 500"]);
+        let applied = holder.replica.applied();
+        for _ in 0..3 {
+            holder.receive(at(9_000), "SET a 1");
+        }
+        holder.received.clear();
+        holder.registered.replica.marks().restart(applied + 1);
+        assert_eq!(holder.marked(), "abc");
+        holder.replica.skip(applied + 1).unwrap();
+        assert!(holder.marked().is_empty() && holder.allows(None));
+    }
+}

@@ -1,0 +1,53 @@
+import type { Milliseconds, Ready } from '../../raft/types.js';
+import type { ShardHostDeps } from './shard-host.js';
+
+/** A lease is returned after this time without a read. Getting it back takes one heartbeat. */
+const IDLE_MS = 5_000;
+
+/**
+ * Connects the read lease of the Raft core with the keyspace: decides when this process wants one (rule F7), marks the
+ * keys of received entries (rule F3), and publishes the lease for the threads that read.
+ */
+export class ReadLeaseHost {
+  readonly #deps: Pick<ShardHostDeps, 'raft' | 'machine'>;
+  #isEnabled: boolean;
+  #readAtMs = Number.NEGATIVE_INFINITY;
+  /** The published end of the lease, or 0. */
+  #untilMs: Milliseconds = 0;
+
+  constructor(deps: Pick<ShardHostDeps, 'raft' | 'machine' | 'readLeases'>) {
+    this.#deps = deps;
+    this.#isEnabled = deps.readLeases;
+  }
+
+  /** Whether this process holds a read lease. */
+  isValid(now: Milliseconds): boolean {
+    return this.#untilMs > now;
+  }
+
+  /** Called before the Raft core handles a heartbeat, because its reply carries the request. */
+  beforeHeartbeat(now: Milliseconds): void {
+    if (!this.#isEnabled) return;
+    const { raft, machine } = this.#deps;
+    if (machine.takeDemand()) this.#readAtMs = now;
+    raft.wantReadLease(now, now - this.#readAtMs < IDLE_MS);
+  }
+
+  /** Returns the lease and requests no other one. A process that ended with a lease would delay the next write. */
+  disable(now: Milliseconds): void {
+    this.#isEnabled = false;
+    this.#deps.raft.wantReadLease(now, false);
+  }
+
+  /**
+   * Must be called before any message of `ready` is sent, and before its entries are written. The acknowledgement of an
+   * entry then follows its marks, and the return of a lease follows its end.
+   */
+  publish({ readLease, persist }: Ready): void {
+    const { machine } = this.#deps;
+    this.#untilMs = readLease?.until ?? this.#untilMs;
+    if (readLease?.boundIndex !== undefined) machine.restartMarks(readLease.boundIndex);
+    if (this.#untilMs > 0 && persist !== undefined) for (const entry of persist.entries) machine.mark(entry);
+    if (readLease !== undefined) machine.publishReadLease(readLease.until);
+  }
+}

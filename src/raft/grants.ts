@@ -1,0 +1,171 @@
+import type { Core } from './core.js';
+import type { Lease, Promises } from './lease.js';
+import { GRANT_PAUSE_MS } from './limits.js';
+import type { Replication } from './replication.js';
+import type { HeartbeatReply, LeaseReturn, LogIndex, MemberId, Milliseconds } from './types.js';
+
+/** The read leases that one follower may hold. */
+interface Grant {
+  /** The end of the longest one, by the leader's clock. */
+  readonly until: Milliseconds;
+  /** The follower's clock in the newest request that was granted. */
+  readonly repliedAt: Milliseconds;
+}
+
+/** A time in which a follower gets no read lease, because it has delayed a write. */
+interface Pause {
+  readonly until: Milliseconds;
+  readonly ms: Milliseconds;
+}
+
+/**
+ * The leader's side of read leases, for one term (rules F1, F2 and F5 to F7).
+ *
+ * A grant is kept apart from the `Progress` of its holder. That one is dropped when a replica disconnects or a member
+ * is removed, but the holder does not notice this at once, and reads until its lease ends.
+ */
+export class Grants {
+  readonly #core: Core;
+  readonly #lease: Lease;
+  readonly #replication: Replication;
+  readonly #promises: Promises;
+  readonly #grants = new Map<MemberId, Grant>();
+  /** The requests that wait until a quorum has replied to their heartbeat. */
+  readonly #requests = new Map<MemberId, HeartbeatReply>();
+  readonly #pauses = new Map<MemberId, Pause>();
+  /** The index that a quorum had at the last heartbeat, and the time of that heartbeat. */
+  #sample: { readonly index: LogIndex; readonly at: Milliseconds };
+  /** The index that a quorum had one heartbeat earlier. A holder without it delays writes. */
+  #dueIndex: LogIndex;
+
+  constructor(core: Core, lease: Lease, replication: Replication, promises: Promises) {
+    this.#core = core;
+    this.#lease = lease;
+    this.#replication = replication;
+    this.#promises = promises;
+    this.#sample = { index: 0, at: core.now };
+    this.#dueIndex = lease.noopIndex;
+  }
+
+  /** The end of the next grant. No message arrives then, but a commit or a transfer may wait for it. */
+  get wakeAt(): Milliseconds {
+    let wakeAt = Number.POSITIVE_INFINITY;
+    for (const { until } of this.#grants.values()) wakeAt = Math.min(wakeAt, until);
+    return wakeAt;
+  }
+
+  /** F6: whether all read leases have been returned or have ended. */
+  get isEmpty(): boolean {
+    return this.#grants.size === 0;
+  }
+
+  /** F2: the highest index that all holders have acknowledged. */
+  get heldIndex(): LogIndex {
+    let index = Number.POSITIVE_INFINITY;
+    for (const id of this.#grants.keys()) index = Math.min(index, this.#matchOf(id));
+    return index;
+  }
+
+  #matchOf(id: MemberId): LogIndex {
+    return this.#replication.progress(id)?.match ?? 0;
+  }
+
+  /** Removes the grants that have ended. */
+  expire(): void {
+    for (const [id, { until }] of this.#grants) if (until <= this.#core.now) this.#grants.delete(id);
+  }
+
+  /** Records whether a heartbeat reply requests a lease. {@link grant} handles the request. */
+  onHeartbeatReply(message: HeartbeatReply): void {
+    if (message.wantsLease) this.#requests.set(message.from, message);
+    else this.#requests.delete(message.from);
+  }
+
+  /** F6: a return cancels only the grants for earlier requests. It may have been overtaken by a later one. */
+  onReturn({ from, returnedAt }: LeaseReturn): void {
+    const isReturned = (repliedAt: Milliseconds | undefined) =>
+      repliedAt !== undefined && repliedAt <= returnedAt;
+    if (isReturned(this.#grants.get(from)?.repliedAt)) this.#grants.delete(from);
+    if (isReturned(this.#requests.get(from)?.repliedAt)) this.#requests.delete(from);
+  }
+
+  /** Drops the request of a follower that has disconnected. Its grant stays, because it may still be reading. */
+  peerDown(id: MemberId): void {
+    this.#requests.delete(id);
+  }
+
+  /**
+   * Handles the requests whose heartbeat has extended the leader's lease (rule F1). An earlier grant would end a whole
+   * heartbeat sooner, and the holder would be without a lease until the next one.
+   */
+  grant(): void {
+    if (this.#requests.size === 0) return;
+    const { until, startsAt } = this.#lease;
+    for (const [id, request] of this.#requests) {
+      if (request.sentAt > startsAt) continue;
+      this.#requests.delete(id);
+      if (until > 0 && this.#keepsUp(id)) this.#grantTo(request, until);
+    }
+  }
+
+  /**
+   * Whether writes would wait for this follower only briefly (rule F2). Its heartbeat reply proves nothing about that,
+   * because heartbeats need no disk and have their own connection.
+   */
+  #keepsUp(id: MemberId): boolean {
+    const progress = this.#replication.progress(id);
+    const isPaused = this.#core.now < (this.#pauses.get(id)?.until ?? 0);
+    return (
+      progress?.state === 'replicate' && !progress.lostState && progress.match >= this.#dueIndex && !isPaused
+    );
+  }
+
+  #grantTo({ from: to, repliedAt, sentAt }: HeartbeatReply, until: Milliseconds): void {
+    const { rules, now, timers, output, id, term, commit } = this.#core;
+    const durationMs = rules.grantDuration(until - now, timers);
+    // The holder loses a round trip of the lease before the grant arrives. A distant one would slow down all writes
+    // for a lease that is mostly over.
+    if (durationMs < 2 * (now - sentAt)) return;
+    const previous = this.#grants.get(to);
+    this.#grants.set(to, { until, repliedAt: Math.max(repliedAt, previous?.repliedAt ?? repliedAt) });
+    this.#promises.cover(until);
+    // Entries up to `match` can commit without a further acknowledgement. The holder normally has them, and needs no
+    // bound for them. But after a restart from an older disk it has lost them, and the leader may not know yet (rule I4).
+    const index = Math.max(commit, this.#matchOf(to));
+    output.send({ type: 'leaseGrant', from: id, to, term, repliedAt, durationMs, index });
+  }
+
+  /**
+   * Called with each heartbeat. Takes the lease from each holder that lacks an entry which a quorum had a heartbeat ago
+   * (rule F7). If all disks are slow, no holder counts as late, because the writes would not be faster without it.
+   */
+  onHeartbeat(): void {
+    const { now, timers } = this.#core;
+    // Rounds of read barriers send further heartbeats.
+    if (now - this.#sample.at < timers.heartbeatMs / 2) return;
+    this.#dueIndex = Math.max(this.#dueIndex, this.#sample.index);
+    this.#sample = { index: this.#replication.quorumIndex, at: now };
+    for (const [id, { until }] of this.#pauses)
+      if (now > until + GRANT_PAUSE_MS.forgotten) this.#pauses.delete(id);
+    for (const id of this.#grants.keys()) if (this.#matchOf(id) < this.#dueIndex) this.#pause(id);
+  }
+
+  #pause(id: MemberId): void {
+    const { now } = this.#core;
+    const previous = this.#pauses.get(id);
+    this.#recallFrom(id);
+    if (previous !== undefined && now < previous.until) return;
+    const ms = previous === undefined ? GRANT_PAUSE_MS.first : Math.min(2 * previous.ms, GRANT_PAUSE_MS.max);
+    this.#pauses.set(id, { until: now + ms, ms });
+  }
+
+  /** F6: asks all holders to return their leases. If a message is lost, that lease ends by itself. */
+  recall(): void {
+    for (const id of this.#grants.keys()) this.#recallFrom(id);
+  }
+
+  #recallFrom(to: MemberId): void {
+    const { output, id, term } = this.#core;
+    output.send({ type: 'leaseRecall', from: id, to, term });
+  }
+}
