@@ -22,6 +22,7 @@ const SLOW = [
   'test/failover/life-cycle.test.ts',
   'test/failover/light-client.test.ts',
   'test/failover/reach.test.ts',
+  'test/failover/read-leases.test.ts',
   'test/failover/recover-before.test.ts',
   'test/failover/refusals.test.ts',
   'test/failover/repair.test.ts',

@@ -10,6 +10,7 @@ const shardsOf = (...leaders: number[]): HostStatus[] =>
     leader,
     role: leader === 1 ? 'leader' : 'follower',
     leased: leader === 1,
+    hasReadLease: false,
     term: 1,
     commit: 0,
     applied: 0,

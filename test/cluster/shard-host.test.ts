@@ -122,6 +122,7 @@ const open = (voters: readonly MemberId[], random32 = () => 1) => {
     log,
     timeoutMs: 10_000,
     failFast: false,
+    readLeases: true,
     alarm: new Alarm(clock, () => {}),
     session: new Session(() => ++sessions),
     transport: new ShardTransport(0, network),

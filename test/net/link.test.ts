@@ -86,6 +86,7 @@ describe('link', () => {
       sentAt: 1,
       readRound: 0,
       repliedAt: 2,
+      wantsLease: true,
     });
     await until(() => b.frames.length === 2);
     const [heartbeats, replies] = b.frames.map(({ frame }) => frame);

@@ -94,6 +94,7 @@ describe('messages', () => {
       sentAt: 1,
       readRound: 1,
       repliedAt: 1,
+      wantsLease: false,
     } as const;
     const { body } = only(encodeHeartbeatReplies([{ shard: 0, message: reply }]));
     expect(() => decodeHeartbeats(body)).toThrow(/heartbeatReply among heartbeats/);

@@ -37,6 +37,7 @@ export const heartbeatReply: fc.Arbitrary<HeartbeatReply> = fc.record({
   sentAt: time,
   readRound: count,
   repliedAt: time,
+  wantsLease: fc.boolean(),
 });
 
 export const message: fc.Arbitrary<Message> = fc.oneof(
@@ -96,6 +97,15 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
     sentAt: time,
   }),
   fc.record({ type: fc.constant('timeoutNow' as const), ...envelope }),
+  fc.record({
+    type: fc.constant('leaseGrant' as const),
+    ...envelope,
+    repliedAt: time,
+    durationMs: time,
+    index: count,
+  }),
+  fc.record({ type: fc.constant('leaseRecall' as const), ...envelope }),
+  fc.record({ type: fc.constant('leaseReturn' as const), ...envelope, returnedAt: time }),
   fc.record({ type: fc.constant('readIndex' as const), ...envelope, id: count }),
   fc.record({
     type: fc.constant('readIndexReply' as const),

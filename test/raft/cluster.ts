@@ -31,6 +31,9 @@ export interface Member {
   /** Contents of the batches that were applied, in order. */
   applied: string[];
   leaseUntil: Milliseconds;
+  readLeaseUntil: Milliseconds;
+  /** Each `boundIndex` of the read lease, in order. */
+  bounds: LogIndex[];
   reads: ReadState[];
   snapshots: MemberId[];
   /** Writes and applies happen at once. */
@@ -88,6 +91,8 @@ export class Cluster {
       committed: [],
       applied: [],
       leaseUntil: 0,
+      readLeaseUntil: 0,
+      bounds: [],
       reads: [],
       snapshots: [],
       autoSync: true,
@@ -145,6 +150,8 @@ export class Cluster {
       const ready = member.raft.ready(this.now);
       if (ready === undefined) return;
       if (ready.leaseUntil !== undefined) member.leaseUntil = ready.leaseUntil;
+      member.readLeaseUntil = ready.readLease?.until ?? member.readLeaseUntil;
+      if (ready.readLease?.boundIndex !== undefined) member.bounds.push(ready.readLease.boundIndex);
       for (const message of ready.messages) this.#send(message);
       if (ready.persist !== undefined) member.writes.push(ready.persist);
       member.committed.push(...ready.committed);
@@ -257,6 +264,7 @@ export class Cluster {
     member.committed = [];
     member.applied = [];
     member.leaseUntil = 0;
+    member.readLeaseUntil = 0;
   }
 
   /** Restarts a process without the entries after `synced`. */

@@ -25,44 +25,8 @@ import type {
   Term,
   Timers,
 } from '../../src/raft/types.js';
-import type { Flavour } from './swarm.js';
-
-/** A defect that is built in on purpose. The simulator must find it. */
-export interface Defect {
-  /** The rule, and what is done instead. */
-  readonly text: string;
-  /** Decisions of the Raft core. */
-  readonly rules?: Rules;
-  /** Changes code for all peers. Returns a function that restores it. */
-  readonly install?: () => () => void;
-  /** A schedule that finds it. `npm run sim -- --break` prints a new one after a change of the protocol. */
-  readonly seed: number;
-  /** The kind of schedule that finds it most often. */
-  readonly flavour?: Flavour;
-}
-
-/** Replaces a method of a class. Returns a function that restores it. */
-function replace<T extends object, K extends keyof T>(target: T, name: K, make: (original: T[K]) => T[K]) {
-  const original = target[name];
-  target[name] = make(original);
-  return () => {
-    target[name] = original;
-  };
-}
-
-/** Changes the result of a getter of a class. Returns a function that restores it. */
-function replaceGetter<T extends object, K extends keyof T>(
-  target: T,
-  name: K,
-  change: (value: T[K], self: T) => T[K],
-) {
-  const original = Object.getOwnPropertyDescriptor(target, name) ?? {};
-  const get = function (this: T) {
-    return change(original.get?.call(this), this);
-  };
-  Object.defineProperty(target, name, { ...original, get });
-  return () => void Object.defineProperty(target, name, original);
-}
+import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 
 /** Changes what the Raft core asks of its host. */
 function afterReady(change: (ready: Ready, raft: Raft, now: Milliseconds) => Ready): () => () => void {
@@ -110,7 +74,6 @@ function forgetfulLeader(): () => void {
   });
 }
 
-const rules = (methods: Partial<Rules>): Rules => Object.assign(new Rules(), methods);
 const standard = new Rules();
 
 const defects = {
@@ -473,6 +436,7 @@ const defects = {
         };
       }),
   },
+  ...READ_LEASE_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

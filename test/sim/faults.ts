@@ -68,6 +68,12 @@ export class Faults {
     campaign: (peer) => peer.run(this.#shard, (host) => host.campaign()),
     stepDown: (peer) => peer.run(this.#shard, (host) => host.stepDown('a fault')),
     usurp: () => this.#usurp(),
+    bypass: () => this.#bypass(),
+    returnLease: (peer) =>
+      peer.run(this.#shard, (host) => {
+        host.raft.wantReadLease(peer.process?.now ?? 0, false);
+        host.tick();
+      }),
     duel: () => this.#duel(this.#random.shuffle(this.#world.peers)),
     tug: () => this.#tug(this.#random.shuffle(this.#world.peers).slice(0, 2), this.#random.int(3, 8)),
   };
@@ -191,6 +197,26 @@ export class Faults {
     const handOver = this.#random.chance(0.3) ? this.#random.between(3, 20) * trip : undefined;
     if (handOver !== undefined)
       scheduler.after(delay + handOver, () => this.#transfer(rival, this.#random.pick(ids)));
+  }
+
+  /**
+   * A peer that has promised nothing for a while campaigns, and reaches only the leader. The vote of the leader is then
+   * the only one that can report the read leases of the other followers (rule F5).
+   */
+  #bypass(): void {
+    const { peers, scheduler, network, swarm } = this.#world;
+    const shard = this.#shard;
+    const leader = this.#world.leader(shard);
+    const others = peers.filter((peer) => peer !== leader && !peer.isGone);
+    if (leader === undefined || others.length === 0) return;
+    const rival = this.#random.pick(others);
+    this.#isolate(rival.id);
+    scheduler.after(1.2 * swarm.timers.leaseMs, () => {
+      if (this.#world.isCalm) return;
+      network.heal();
+      for (const { id } of others) this.#cut(rival.id, id);
+      scheduler.after(3 * swarm.network.reconnectMs, () => rival.run(shard, (host) => host.campaign()));
+    });
   }
 
   /** Isolates a leader, with the followers in `loyal`, from all other peers. */

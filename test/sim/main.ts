@@ -47,7 +47,7 @@ const first = options.seed ?? Math.floor(Math.random() * 2 ** 31);
 const schedulesMax = options.schedules ?? Number.POSITIVE_INFINITY;
 const secondsMax = options.seconds ?? (options.schedules === undefined ? 10 : Number.POSITIVE_INFINITY);
 const began = performance.now();
-const total = { schedules: 0, ms: 0, events: 0, elections: 0, calls: 0, replaced: 0 };
+const total = { schedules: 0, ms: 0, events: 0, elections: 0, calls: 0, leaseReads: 0, replaced: 0 };
 let saidAt = began;
 
 function add(report: Report): void {
@@ -56,6 +56,7 @@ function add(report: Report): void {
   total.events += report.events;
   total.elections += report.elections;
   total.calls += report.calls;
+  total.leaseReads += report.leaseReads;
   total.replaced += report.replaced;
 }
 
@@ -70,6 +71,7 @@ function status(): string {
     `${total.events} events`,
     `${total.elections} elections`,
     `${total.calls} calls`,
+    `${total.leaseReads} reads under a read lease`,
     `${total.replaced} replaced peers`,
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,

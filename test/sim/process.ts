@@ -38,6 +38,9 @@ export class Process {
   readonly clients: readonly ShardClient[];
   readonly replicas: readonly VirtualReplica[];
   readonly reads: readonly NativeHandle<string>[];
+  /** Handles that read under a read lease, and handles that read without conditions. */
+  readonly linearizable: readonly NativeHandle<string>[];
+  readonly plain: readonly NativeHandle<string>[];
   /** By shard: everything acknowledged before this time of the lease clock is applied. */
   readonly freshness: Float64Array;
   /** Real time. */
@@ -58,6 +61,8 @@ export class Process {
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
     this.replicas = shards.map((shard) => this.#newReplica(shard));
     this.reads = this.replicas.map(({ id }) => native.attach([id], 'local', false));
+    this.linearizable = this.replicas.map(({ id }) => native.attach([id], 'linearizable', false));
+    this.plain = this.replicas.map(({ id }) => native.attach([id], 'plain', false));
     this.clients = shards.map(
       (shard) =>
         new ShardClient(shard, (message) => this.after(0, 'io', () => this.worker.application(message))),
@@ -93,6 +98,10 @@ export class Process {
 
   get hasEnded(): boolean {
     return this.#hasEnded;
+  }
+
+  hasReadLease(shard: number): boolean {
+    return this.now < (this.replicas[shard]?.readLeaseUntil ?? 0);
   }
 
   /** The real time at which the lease clock showed `leaseMs`. */
@@ -146,7 +155,7 @@ export class Process {
     this.#hasEnded = true;
     this.#files.end();
     this.#disk.end();
-    for (const handle of this.reads) handle.release();
+    for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
     for (const { id } of this.replicas) native.replicaClose(id);
   }
 
@@ -155,6 +164,11 @@ export class Process {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
       onRestored: () => this.#world.onRare(this.#peer),
       onLeased: () => this.#readAll(shard),
+      onReadLease: () => this.#world.checkReadLease(this.#peer, shard),
+      victim: () => {
+        const { swarm, random } = this.#world;
+        return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;
+      },
       execute: (entry, finished) => this.#execute(entry, finished),
     });
   }
@@ -205,6 +219,7 @@ export class Process {
         timeoutMs: TIMEOUT_MS,
         dir: this.#peer.disk.dir,
         snapshotLogBytes: swarm.snapshotLogBytes,
+        readLeases: swarm.readers !== undefined,
         failFast: swarm.failFast ?? false,
         rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       },

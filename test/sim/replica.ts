@@ -2,7 +2,7 @@ import type { SessionId } from '../../src/cluster/entry-payload.js';
 import { type MachineState, type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
 import { WitnessReplica } from '../../src/cluster/worker/witness.js';
 import { entryVersion } from '../../src/log/entry-version.js';
-import { native } from '../../src/native/addon.js';
+import { type NativeRoom, native } from '../../src/native/addon.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';
 
 /** What a {@link VirtualReplica} reports, and how long entries take. */
@@ -13,12 +13,19 @@ export interface ReplicaOptions {
   readonly onRestored: () => void;
   /** Called when a lease begins, after a time without one. */
   readonly onLeased: () => void;
+  /** Called when the read lease begins or is renewed. */
+  readonly onReadLease: () => void;
+  /** Returns a key that the leader evicts with its next entry, if any. */
+  readonly victim: () => string | undefined;
   /** Calls `finished` when a long entry has been executed. Returns false if the entry takes no time. */
   readonly execute: (entry: Entry, finished: () => void) => boolean;
 }
 
 /** Real time passes while an entry is executed, but no virtual time. */
 const WAIT_MS = 60_000;
+
+/** A time that the real lease clock does not reach. */
+const NEVER_MS = 1e12;
 
 /** The simulated releases have the same commands, so the addon executes all entries by its own rules. */
 function withNativeVersion(entry: Entry): Entry {
@@ -41,6 +48,7 @@ export class VirtualReplica extends Replica {
   readonly #options: ReplicaOptions;
   /** Until when the lease serves reads, on the lease clock. */
   leaseUntil = 0;
+  readLeaseUntil = 0;
   #executing: { readonly entry: Entry; readonly own: SessionId } | undefined;
 
   constructor(id: number, options: ReplicaOptions) {
@@ -71,6 +79,25 @@ export class VirtualReplica extends Replica {
     const begins = this.leaseUntil === 0 && untilMs > 0;
     this.leaseUntil = untilMs;
     if (begins) this.#options.onLeased();
+  }
+
+  /** The native gate is open for as long as a lease is published. Callers compare its end with the simulated clock. */
+  override publishReadLease(untilMs: number): void {
+    this.readLeaseUntil = untilMs;
+    super.publishReadLease(untilMs > 0 ? NEVER_MS : 0);
+    this.#options.onReadLease();
+  }
+
+  override mark(entry: Entry): void {
+    super.mark(withNativeVersion(entry));
+  }
+
+  /** A real memory limit would evict the lists, and its choice of keys does not follow from the seed. */
+  override planEviction(): NativeRoom | undefined {
+    const key = this.#options.victim();
+    if (key === undefined) return undefined;
+    const eviction = Buffer.from(`*3\r\n$14\r\nHOLDFAST.EVICT\r\n$1\r\n\0\r\n$${key.length}\r\n${key}\r\n`);
+    return { full: false, more: false, eviction, bytes: 2 ** 40 };
   }
 
   #apply(entry: Entry, own: SessionId): Outcomes {

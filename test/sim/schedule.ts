@@ -15,6 +15,8 @@ export interface Report {
   readonly events: number;
   readonly elections: number;
   readonly calls: number;
+  /** Reads that were served under a read lease. */
+  readonly leaseReads: number;
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
   /** Equal for equal seeds. */
@@ -81,6 +83,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     events: world.scheduler.events,
     elections: world.truths.reduce((sum, { elections }) => sum + elections.count, 0),
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
+    leaseReads: world.leaseReads,
     replaced: world.replaced,
     hash: world.hash,
     failure,

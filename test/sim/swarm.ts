@@ -2,6 +2,7 @@ import { TIMERS } from '../../src/raft/limits.js';
 import type { Limits, Timers } from '../../src/raft/types.js';
 import type { Storage } from './life-cycles.js';
 import type { Random } from './random.js';
+import type { Readers } from './reader.js';
 import { slowNetwork } from './slow-network.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
@@ -50,6 +51,8 @@ export interface Swarm {
   readonly weights: Readonly<Record<FaultKind, number>>;
   /** Chance of a fault right after a rare action (a new leader and its first commits, a hand-over, a restart). */
   readonly buggify: number;
+  /** If it is set, followers hold read leases. See `reader.ts`. */
+  readonly readers?: Readers;
   /** If it is set, each process starts with one of two releases. See `releases.ts`. */
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
@@ -82,6 +85,8 @@ export const FAULTS = [
   'replace',
   'add',
   'remove',
+  'bypass',
+  'returnLease',
 ] as const;
 export type FaultKind = (typeof FAULTS)[number];
 
@@ -103,11 +108,23 @@ function addHostFaults(swarm: Swarm, random: Random): Swarm {
   };
 }
 
+/** Faults that only concern read leases, see {@link withReaders}. */
+const READER_FAULTS = ['bypass', 'returnLease'] as const;
+
+/** Lets the followers of most schedules hold read leases. */
+export function withReaders(swarm: Swarm, random: Random): Swarm {
+  if (swarm.readers !== undefined || random.chance(0.25)) return swarm;
+  const weights = { ...swarm.weights };
+  for (const kind of READER_FAULTS) weights[kind] = random.chance(0.5) ? random.between(0, 0.5) : 0;
+  const readers = { thinkMs: random.pick([10, 30, 100]), writeShare: random.pick([0.05, 0.5]) };
+  return { ...swarm, weights, readers };
+}
+
 function weights(random: Random): Record<FaultKind, number> {
   const drawn = {} as Record<FaultKind, number>;
   for (const kind of FAULTS) {
-    const isHost = HOST_FAULTS.some((fault) => fault === kind);
-    drawn[kind] = !isHost && random.chance(0.6) ? random.next() : 0;
+    const isAddedLater = [...HOST_FAULTS, ...READER_FAULTS].some((fault) => fault === kind);
+    drawn[kind] = !isAddedLater && random.chance(0.6) ? random.next() : 0;
   }
   drawn.endAll *= 0.15;
   drawn.heal += 0.4;
@@ -348,6 +365,52 @@ const busyUsurpers = (random: Random): Partial<Swarm> => ({
   buggify: 0,
 });
 
+const holders = (random: Random) => ({
+  ...brisk(random),
+  timers: TIMERS,
+  limits: {},
+  shards: 1,
+  peers: random.pick([3, 3, 5]),
+  clients: 1,
+  keys: 1,
+  faultsMs: 2_000,
+  faultEveryMs: 200,
+  buggify: 0.1,
+  clockSpread: 0.095,
+  clocks: random.pick(['extremes', 'outlier'] as const),
+  readers: { thinkMs: 15, writeShare: 0.5 },
+});
+
+/** Followers with read leases. */
+const HOLDER_FLAVOURS = {
+  /** Holders lose their connections, lag, and return their leases, while entries are applied slowly. */
+  holders: (random: Random): Partial<Swarm> => {
+    const swarm = holders(random);
+    const network = {
+      ...swarm.network,
+      delayMs: random.pick([1, 3, 8]),
+      reorder: random.chance(0.5),
+      noticeMs: 5,
+    };
+    return {
+      ...swarm,
+      network,
+      faultEveryMs: random.pick([50, 200]),
+      apply: { slowChance: random.pick([0, 0.3]), slowMs: 10 },
+      snapshotLogBytes: random.pick([3_000, 1e9]),
+      weights: only({ oneWay: 1, cutPair: 1, pause: 1, slowDisk: 0.2, returnLease: 4, kill: 0.2, heal: 3 }),
+    };
+  },
+  /** The leader changes while holders hear nothing of it. Few writes keep the logs of the candidates up to date. */
+  bypassedHolders: (random: Random): Partial<Swarm> => ({
+    ...holders(random),
+    faultEveryMs: 400,
+    thinkMs: 2_000,
+    readers: { thinkMs: 30, writeShare: 0.02 },
+    weights: only({ bypass: 2, transfer: 2, cutPair: 1, usurp: 1, heal: 3 }),
+  }),
+} as const;
+
 /** Clusters with a witness. */
 const WITNESS_FLAVOURS = {
   /** Any schedule, with all kinds of faults. */
@@ -374,7 +437,14 @@ const WITNESS_FLAVOURS = {
     faultsMs: 4_000,
   }),
 } as const;
-const ALL_FLAVOURS = { ...FLAVOURS, ...MEMBER_FLAVOURS, ...WITNESS_FLAVOURS, busyUsurpers, slowNetwork };
+const ALL_FLAVOURS = {
+  ...FLAVOURS,
+  ...MEMBER_FLAVOURS,
+  ...WITNESS_FLAVOURS,
+  ...HOLDER_FLAVOURS,
+  busyUsurpers,
+  slowNetwork,
+};
 export type Flavour = keyof typeof ALL_FLAVOURS;
 
 export function isFlavour(name: string): name is Flavour {

@@ -22,15 +22,17 @@ import { BREAKS, type Break } from './breaks.js';
 import { Elections } from './checkers/elections.js';
 import { ListHistory } from './checkers/lists.js';
 import { Logs } from './checkers/logs.js';
+import { NewestState } from './checkers/states.js';
 import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
 import { Network } from './network.js';
 import { Peer } from './peer.js';
 import { Random } from './random.js';
+import { Reader } from './reader.js';
 import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
-import { drawSwarm, type Flavour, type Swarm, vary } from './swarm.js';
+import { drawSwarm, type Flavour, type Swarm, vary, withReaders } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
 const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -39,6 +41,7 @@ const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 interface ShardTruth {
   readonly elections: Elections;
   readonly logs: Logs;
+  readonly state: NewestState;
 }
 
 /** A frame on its way. */
@@ -78,6 +81,8 @@ export class World {
   hash = 0;
   /** Voters that lost their data, so that another process took their place. */
   replaced = 0;
+  /** Reads that were served under a read lease, and compared with the newest state. */
+  leaseReads = 0;
   /** The last phase: nothing new goes wrong. */
   isCalm = false;
   /** The first broken promise. Code of a shard may catch the error itself. */
@@ -93,9 +98,11 @@ export class World {
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, flavour === undefined ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
+    const varied = isPlain ? drawn : vary(drawn, new Random(~seed));
+    const mayAddReaders = broken === undefined && swarm === undefined;
     this.swarm = {
       failFast: !isPlain && seed % 4 === 0,
-      ...(isPlain ? drawn : vary(drawn, new Random(~seed))),
+      ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
       ...swarm,
     };
     this.rules = defect?.rules ?? new Rules();
@@ -106,6 +113,7 @@ export class World {
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
+      state: new NewestState(),
     }));
     const founding = this.founding.members;
     const idsOf = () => (this.peers.length === 0 ? founding.map(({ id }) => id) : this.ids);
@@ -172,6 +180,7 @@ export class World {
       this.clients.push(client);
       client.start();
     }
+    if (this.swarm.readers !== undefined) new Reader(this, process, this.swarm.readers).start();
   }
 
   /** A process without data starts, with a new name or with that of a peer that has lost its data (rule C4). */
@@ -364,10 +373,22 @@ export class World {
     const groupMs = newestTime([entry])?.groupMs;
     this.checked(() => {
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
-      if (!truth.logs.applies(peer.id, applied, current)) return;
+      if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, current);
+      const handle = peer.process?.plain[shard];
+      if (this.swarm.readers !== undefined && handle !== undefined) truth.state.record(handle);
+      for (const other of this.peers) this.checkReadLease(other, shard);
+    });
+  }
+
+  /** If `peer` holds a read lease, each read that it would serve now must return the newest state. */
+  checkReadLease({ id, process }: Peer, shard: number): void {
+    const handle = process?.hasReadLease(shard) ? process.linearizable[shard] : undefined;
+    if (handle === undefined) return;
+    this.checked(() => {
+      this.leaseReads += this.truths[shard]?.state.compare(`${id}/${shard}`, handle) ?? 0;
     });
   }
 
@@ -384,16 +405,17 @@ export class World {
     return possible.some((configuration) => quorumOf(configuration, holds) === 1);
   }
 
-  /** While a leader commits, no leader of an earlier term has a lease. */
+  /** While a leader commits, no peer has a lease or a read lease of an earlier term. */
   #checkLease(leader: Peer, other: Peer, shard: number, term: number): void {
     const { process } = other;
-    const until = process?.replicas[shard]?.leaseUntil ?? 0;
+    const { leaseUntil = 0, readLeaseUntil = 0 } = process?.replicas[shard] ?? {};
+    const until = Math.max(leaseUntil, readLeaseUntil);
     if (other === leader || process === undefined || process.now >= until) return;
     const leased = other.host(shard)?.raft.status().term ?? 0;
     check(
       leased >= term,
       'lease exclusivity',
-      () => `${leader.id} commits in term ${term} while ${other.id} has the lease of term ${leased}`,
+      () => `${leader.id} commits in term ${term} while ${other.id} has a lease of term ${leased}`,
     );
   }
 }

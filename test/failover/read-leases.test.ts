@@ -1,0 +1,144 @@
+/** Linearizable reads from the memory of followers, through each way into a store. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { RawClient, request } from '../resp/raw-client.js';
+import { TestCluster } from '../support/cluster.js';
+import { PATIENT } from '../support/discovery.js';
+import { ProcessCluster } from '../support/processes.js';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+async function shardOf(store: Store) {
+  const shard = (await store.metrics()).cluster?.shards[0];
+  if (shard === undefined) throw new Error(`${store.name} has no metrics of its shard`);
+  return shard;
+}
+
+/** Returns how the reads of `work` were served. */
+async function readsOf(store: Store, work: () => Promise<unknown>) {
+  const before = (await shardOf(store)).reads;
+  await work();
+  const after = (await shardOf(store)).reads;
+  return { readLease: after.readLease - before.readLease, barrier: after.barrier - before.barrier };
+}
+
+/** Repeats `work` until the read lease serves all of its `count` reads. */
+const servedByLease = (store: Store, count: number, work: () => Promise<unknown>) =>
+  expect.poll(() => readsOf(store, work), PATIENT).toEqual({ readLease: count, barrier: 0 });
+
+describe('in a cluster of three', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.open({ resp: { port: 0 } });
+    return () => cluster[Symbol.asyncDispose]();
+  }, 60_000);
+  const follower = async () => (await cluster.followers())[0] as Store;
+
+  test('a follower that reads serves methods, transactions, scripts and ioredis from its memory', async () => {
+    const store = await follower();
+    await store.mset({ a: 1, b: 2 });
+    const redis = createRedis(store);
+    await servedByLease(store, 6, async () => {
+      expect(await store.get('a')).toBe('1');
+      expect(await store.mget(['a', 'b'])).toEqual(['1', '2']);
+      expect(await store.multi().get('a').strlen('b').exec()).toEqual(['1', 1]);
+      expect(await store.call('EVAL_RO', "return redis.call('GET', 'b')", 0)).toBe('2');
+      expect(await store.keys('b')).toEqual(['b']);
+      expect(await redis.get('b')).toBe('2');
+    });
+    await redis.quit();
+  });
+
+  test('store.leased still works only on the leader', async () => {
+    const store = await follower();
+    await servedByLease(store, 1, () => store.get('a'));
+    expect(() => store.leased.get('a')).toThrow(expect.objectContaining({ code: 'NOT_LEASED' }));
+  });
+
+  test('each read sees the write that another peer has just acknowledged', async () => {
+    const followers = await cluster.followers();
+    const writes = [
+      (store: Store, n: number) => store.set('n', n),
+      (store: Store, n: number) => store.multi().del('n').incrby('n', n).exec(),
+      (store: Store, n: number) => store.call('EVAL', "redis.call('SET', 'n', ARGV[1])", 0, n),
+    ];
+    let [n, underLease] = [0, 0];
+    while (n < 300 || underLease < 100) {
+      await writes[++n % 3]?.(cluster.stores[Math.floor(n / 3) % 3] as Store, n);
+      for (const store of followers) void store.get('other');
+      expect(await Promise.all(followers.map((store) => store.get('n')))).toEqual([`${n}`, `${n}`]);
+      if (n % 10 === 0 && (await shardOf(followers[0] as Store)).hasReadLease) underLease += 10;
+    }
+  });
+
+  test('the port serves a pipeline under the lease, and keeps the order of writes and reads', async () => {
+    const store = await follower();
+    await store.set('p', 'old');
+    using client = await RawClient.connect(store.respAddress);
+    const exchange = async (requests: string) => {
+      client.send(requests);
+      return client.ask(['ECHO', 'end'], 'end\r\n');
+    };
+    const get = request('GET', 'p');
+    // `ECHO` is a read as well.
+    await servedByLease(store, 17, () => exchange(get.repeat(16)));
+    expect(await exchange(get + request('SET', 'p', 'new') + get)).toBe(
+      '$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n$3\r\nend\r\n',
+    );
+  });
+
+  test('a follower returns its lease after some seconds without reads', async () => {
+    const store = await follower();
+    await servedByLease(store, 1, () => store.get('a'));
+    await expect.poll(async () => (await shardOf(store)).hasReadLease, PATIENT).toBe(false);
+  });
+
+  test('a replica holds a lease only if its options ask for one', async () => {
+    const { peers } = cluster.options('a');
+    await using plain = await open({ role: 'replica', peers: peers ?? {} });
+    await using holder = await open({ role: 'replica', peers: peers ?? {}, readLeases: true });
+    await servedByLease(holder, 1, () => Promise.all([plain.get('a'), holder.get('a')]));
+    await sleep(200);
+    expect(await readsOf(plain, () => plain.get('a'))).toEqual({ readLease: 0, barrier: 1 });
+  });
+});
+
+test('without read leases, the reads of a pipeline share a barrier and keep their order', async () => {
+  await using cluster = await TestCluster.open({ readLeases: false, resp: { port: 0 } });
+  const [leader, store] = [await cluster.leader(), (await cluster.followers())[0] as Store];
+  using client = await RawClient.connect(store.respAddress);
+  // Together, the replies are longer than one native call returns.
+  const value = 'x'.repeat(10_000);
+  for (let round = 0; round < 20; round++) {
+    await leader.set('k', value + round);
+    client.send(request('GET', 'k').repeat(20) + request('DEL', 'k') + request('GET', 'k'));
+    const found = `$${`${value}${round}`.length}\r\n${value}${round}\r\n`;
+    expect(await client.ask(['PING'], 'PONG\r\n')).toBe(`${found.repeat(20)}:1\r\n$-1\r\n+PONG\r\n`);
+  }
+  expect(await shardOf(store)).toMatchObject({ hasReadLease: false, reads: { readLease: 0 } });
+});
+
+test('a script without declared keys is linearizable in a store with several shards', async () => {
+  await using cluster = await TestCluster.open({ shards: 2, readLeases: false });
+  const store = (await cluster.followers(0))[0] as Store;
+  const read = () => store.call('EVAL_RO', "return redis.call('GET', 'b')", 0);
+  expect(await readsOf(store, read)).toEqual({ readLease: 0, barrier: 1 });
+});
+
+test('writes continue while a holder is stopped, and its first read afterwards is not stale', async () => {
+  await using cluster = await ProcessCluster.open({});
+  const leader = cluster.peer(await cluster.leader('a'));
+  const holder = cluster.names.map((name) => cluster.peer(name)).find((peer) => peer !== leader) ?? leader;
+  const hasLease = async () => {
+    await holder.ask('call', 'GET', 'k');
+    return (await holder.ask<{ shards: { hasReadLease: boolean }[] }>('status')).shards[0]?.hasReadLease;
+  };
+  await expect.poll(hasLease, PATIENT).toBe(true);
+  holder.signal('SIGSTOP');
+  await leader.ask('call', 'SET', 'k', 'new');
+  const read = holder.ask('call', 'GET', 'k');
+  holder.signal('SIGCONT');
+  expect(await read).toBe('new');
+});

@@ -1,0 +1,58 @@
+import type { NativeHandle } from '../../../src/native/addon.js';
+import { check } from './violation.js';
+
+/** Returns the result of a read, or undefined if the handle refuses it. */
+type Probe = (handle: NativeHandle<string>) => unknown;
+
+const request =
+  (...argv: string[]): Probe =>
+  (handle) =>
+    handle.callEncoded(argv, 2);
+
+/** Reads of the keys that `Reader` and `Client` write, by each path that the addon has for them. */
+const PROBES: Readonly<Record<string, Probe>> = {
+  'GET a': (handle) => handle.get('a'),
+  'STRLEN b': (handle) => handle.strlen('b'),
+  'LLEN k1': (handle) => handle.llen('k1'),
+  'MGET a c': request('MGET', 'a', 'c'),
+  'HMGET h': request('HMGET', 'h', 'f0', 'f1'),
+  'PEXPIRETIME b': request('PEXPIRETIME', 'b'),
+  'GET a of database 1': request('HOLDFAST.DB', '1', 'GET', 'a'),
+  'a script that reads an undeclared key': request('EVAL_RO', "return redis.call('GET', 'c')", '1', 'x'),
+  'a transaction': (handle) =>
+    handle.transactionEncoded(
+      [
+        ['GET', 'c'],
+        ['EXISTS', 'b', 'h'],
+      ],
+      2,
+    ),
+  'KEYS ?': (handle) => (handle.call(['KEYS', '?']) as string[] | undefined)?.sort().join(),
+};
+
+/**
+ * The newest state of a shard that any peer has reached. A caller on that peer may have seen it, so a read under a
+ * read lease must return this state or be refused. No caller has to be there at the right moment to notice a stale read.
+ */
+export class NewestState {
+  readonly #results = new Map<string, unknown>();
+
+  /** Called when a peer is the first one to apply an entry. `handle` reads its memory without conditions. */
+  record(handle: NativeHandle<string>): void {
+    for (const [name, probe] of Object.entries(PROBES)) this.#results.set(name, probe(handle));
+  }
+
+  /** Runs all reads on the holder of a read lease. Returns how many of them the handle has allowed. */
+  compare(holder: string, handle: NativeHandle<string>): number {
+    let allowed = 0;
+    for (const [name, probe] of Object.entries(PROBES)) {
+      const [result, newest] = [probe(handle), this.#results.get(name)];
+      if (result === undefined) continue;
+      allowed++;
+      const text = () =>
+        `${holder}: ${name} returns ${JSON.stringify(result)}, not ${JSON.stringify(newest)}`;
+      check(result === newest, 'fresh read under a read lease', text);
+    }
+    return allowed;
+  }
+}

@@ -1,0 +1,46 @@
+import { Rules } from '../../src/raft/rules.js';
+import type { Flavour } from './swarm.js';
+
+/** A defect that is built in on purpose. The simulator must find it. */
+export interface Defect {
+  /** The rule, and what is done instead. */
+  readonly text: string;
+  /** Decisions of the Raft core. */
+  readonly rules?: Rules;
+  /** Changes code for all peers. Returns a function that restores it. */
+  readonly install?: () => () => void;
+  /** A schedule that finds it. `npm run sim -- --break` prints a new one after a change of the protocol. */
+  readonly seed: number;
+  /** The kind of schedule that finds it most often. */
+  readonly flavour?: Flavour;
+}
+
+/** Replaces a method of a class. Returns a function that restores it. */
+export function replace<T extends object, K extends keyof T>(
+  target: T,
+  name: K,
+  make: (original: T[K]) => T[K],
+) {
+  const original = target[name];
+  target[name] = make(original);
+  return () => {
+    target[name] = original;
+  };
+}
+
+/** Changes the result of a getter of a class. Returns a function that restores it. */
+export function replaceGetter<T extends object, K extends keyof T>(
+  target: T,
+  name: K,
+  change: (value: T[K], self: T) => T[K],
+) {
+  const original = Object.getOwnPropertyDescriptor(target, name) ?? {};
+  const get = function (this: T) {
+    return change(original.get?.call(this), this);
+  };
+  Object.defineProperty(target, name, { ...original, get });
+  return () => void Object.defineProperty(target, name, original);
+}
+
+/** Returns the rules of the Raft core with other versions of some decisions. */
+export const rules = (methods: Partial<Rules>): Rules => Object.assign(new Rules(), methods);

@@ -1,0 +1,145 @@
+/** Deliberate defects in the rules of read leases. `breaks.ts` has those of all other rules. */
+import { encodeTime, timeOf } from '../../src/cluster/entry-payload.js';
+import { Replica } from '../../src/cluster/shard/state-machine.js';
+import { Grants } from '../../src/raft/grants.js';
+import { Promises } from '../../src/raft/lease.js';
+import { Raft } from '../../src/raft/raft.js';
+import { ReadLease } from '../../src/raft/read-lease.js';
+import type { Entry, Message } from '../../src/raft/types.js';
+import { type Defect, replace, replaceGetter, rules } from './defect.js';
+
+/** Changes each message before the Raft core handles it. */
+function receives(change: (message: Message) => Message): () => () => void {
+  return () =>
+    replace(Raft.prototype, 'step', (original) => {
+      return function (this: Raft, now, message) {
+        original.call(this, now, change(message));
+      };
+    });
+}
+
+/** Holders mark the keys of another payload than the one that they apply. */
+function marksInstead(change: (payload: Buffer) => Uint8Array): () => () => void {
+  return () =>
+    replace(Replica.prototype, 'mark', (original) => {
+      return function (this: Replica, entry: Entry) {
+        const data = entry.kind === 'configuration' ? entry.data : change(Buffer.from(entry.data));
+        original.call(this, { ...entry, data });
+      };
+    });
+}
+
+/** Replaces a word of the payload by one of the same length. */
+const rewritten = (from: string, to: string) => (payload: Buffer) =>
+  Buffer.from(payload.toString('latin1').replaceAll(from, to), 'latin1');
+
+/** Returns the payload with both clocks far in the past. Their difference stays. */
+function withoutTime(payload: Buffer): Buffer {
+  const time = timeOf(payload);
+  if (time === undefined) return payload;
+  const past = { ...time, groupMs: time.groupMs - 1e9, wallMs: time.wallMs - 1e9 };
+  const CLOCKS = { start: 4, end: 20 };
+  payload.set(encodeTime(1, past).subarray(CLOCKS.start, CLOCKS.end), CLOCKS.start);
+  return payload;
+}
+
+export const READ_LEASE_DEFECTS = {
+  'read-lease-from-arrival': {
+    text: 'F1: a read lease counts from the arrival of the grant',
+    seed: 1,
+    rules: rules({ readLeaseEnd: (_repliedAt, durationMs, arrivedAt) => arrivedAt + durationMs }),
+    flavour: 'holders',
+  },
+  'grant-too-long': {
+    text: 'F1: a read lease lasts as long as the lease of the leader, without regard to clock rates',
+    seed: 1,
+    rules: rules({ grantDuration: (restMs) => restMs }),
+    flavour: 'holders',
+  },
+  'commit-without-holders': {
+    text: 'F2: a quorum commits an entry that a holder has not acknowledged',
+    seed: 1,
+    install: () => replaceGetter(Grants.prototype, 'heldIndex', () => Number.POSITIVE_INFINITY),
+    flavour: 'holders',
+  },
+  'grant-ends-with-connection': {
+    text: 'F2: the leader forgets a grant when the connection to its holder closes',
+    seed: 1,
+    install: () =>
+      replace(Grants.prototype, 'peerDown', () => {
+        return function (this: Grants, from) {
+          this.onReturn({ type: 'leaseReturn', from, to: 0, term: 0, returnedAt: Number.POSITIVE_INFINITY });
+        };
+      }),
+    flavour: 'holders',
+  },
+  'no-marks': {
+    text: 'F3: a holder acknowledges entries without marking their keys',
+    seed: 1,
+    install: () => replace(Replica.prototype, 'mark', () => () => {}),
+    flavour: 'holders',
+  },
+  'script-marks-declared-keys': {
+    text: 'F3: a script marks only the keys in its arguments',
+    seed: 1,
+    install: marksInstead(rewritten('EVAL', 'SADD')),
+    flavour: 'holders',
+  },
+  'eviction-marks-nothing': {
+    text: 'F3: an eviction does not mark the keys that it removes',
+    seed: 1,
+    install: marksInstead(rewritten('\0\r\n$1\r\na\r\n', '\0\r\n$1\r\nz\r\n')),
+    flavour: 'holders',
+  },
+  'time-marks-nothing': {
+    text: 'F3: a holder reads keys and fields that the time of a received entry has ended',
+    seed: 1,
+    install: marksInstead(withoutTime),
+    flavour: 'holders',
+  },
+  'ignore-grant-index': {
+    text: 'F4: a holder reads before it has the entries that were committed without it',
+    seed: 1,
+    rules: rules({ readLeaseBound: (_grantIndex, lastIndex) => lastIndex }),
+    flavour: 'holders',
+  },
+  'ignore-unmarked-entries': {
+    text: 'F4: a holder reads before it has applied the entries that it received without a lease',
+    seed: 1,
+    rules: rules({ readLeaseBound: (grantIndex) => grantIndex }),
+    flavour: 'holders',
+  },
+  'vote-hides-grants': {
+    text: 'F5: the vote of a former leader does not report the read leases that it has granted',
+    seed: 1,
+    install: () => replace(Promises.prototype, 'cover', () => () => {}),
+    flavour: 'bypassedHolders',
+  },
+  'transfer-ignores-grants': {
+    text: 'F6: leadership is handed over while followers hold read leases',
+    seed: 1,
+    install: () => replaceGetter(Grants.prototype, 'isEmpty', () => true),
+    flavour: 'bypassedHolders',
+  },
+  'return-keeps-lease': {
+    text: 'F6: a holder continues to read, and to accept grants, after it has returned its lease',
+    seed: 1,
+    install: () =>
+      replace(ReadLease.prototype, 'giveBack', (original) => {
+        return function (this: ReadLease) {
+          const restore = replace(ReadLease.prototype, 'end', () => () => {});
+          original.call(this);
+          restore();
+        };
+      }),
+    flavour: 'holders',
+  },
+  'return-cancels-later-grants': {
+    text: 'F6: a delayed return also cancels the grants for later requests',
+    seed: 1,
+    install: receives((message) =>
+      message.type === 'leaseReturn' ? { ...message, returnedAt: Number.POSITIVE_INFINITY } : message,
+    ),
+    flavour: 'holders',
+  },
+} as const satisfies Readonly<Record<string, Defect>>;
