@@ -69,6 +69,12 @@ export class Faults {
     stepDown: (peer) => peer.run(this.#shard, (host) => host.stepDown('a fault')),
     usurp: () => this.#usurp(),
     bypass: () => this.#bypass(),
+    transferPast: (holder) => {
+      // The holder receives neither the recall of its lease nor the votes of the next term (rule F6).
+      const leader = this.#world.leader(this.#shard);
+      this.#isolate(holder.id);
+      if (leader !== undefined) this.#transfer(leader, this.#random.pick(this.#world.ids));
+    },
     returnLease: (peer) =>
       peer.run(this.#shard, (host) => {
         host.raft.wantReadLease(peer.process?.now ?? 0, false);

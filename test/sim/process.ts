@@ -160,11 +160,21 @@ export class Process {
   }
 
   #newReplica(shard: number): VirtualReplica {
+    const { state } = this.#world.truths[shard] ?? {};
+    const term = () => this.worker.host(shard)?.raft.status().term ?? 0;
     return new VirtualReplica(native.replicaCreate(), {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
       onRestored: () => this.#world.onRare(this.#peer),
-      onLeased: () => this.#readAll(shard),
-      onReadLease: () => this.#world.checkReadLease(this.#peer, shard),
+      onLease: (untilMs, begins) => {
+        state?.leased(term(), this.realTime(untilMs));
+        if (begins) this.#readAll(shard);
+      },
+      onReadLease: (untilMs) => {
+        this.#world.checked(() =>
+          state?.granted(`${this.#peer.id}/${shard}`, term(), this.realTime(untilMs)),
+        );
+        this.#world.checkReadLease(this.#peer, shard);
+      },
       victim: () => {
         const { swarm, random } = this.#world;
         return swarm.readers !== undefined && random.chance(0.05) ? random.pick(['a', 'c', 'h']) : undefined;

@@ -46,13 +46,13 @@ function withoutTime(payload: Buffer): Buffer {
 export const READ_LEASE_DEFECTS = {
   'read-lease-from-arrival': {
     text: 'F1: a read lease counts from the arrival of the grant',
-    seed: 1,
+    seed: 2,
     rules: rules({ readLeaseEnd: (_repliedAt, durationMs, arrivedAt) => arrivedAt + durationMs }),
     flavour: 'holders',
   },
   'grant-too-long': {
     text: 'F1: a read lease lasts as long as the lease of the leader, without regard to clock rates',
-    seed: 1,
+    seed: 2,
     rules: rules({ grantDuration: (restMs) => restMs }),
     flavour: 'holders',
   },
@@ -64,7 +64,7 @@ export const READ_LEASE_DEFECTS = {
   },
   'grant-ends-with-connection': {
     text: 'F2: the leader forgets a grant when the connection to its holder closes',
-    seed: 1,
+    seed: 2,
     install: () =>
       replace(Grants.prototype, 'peerDown', () => {
         return function (this: Grants, from) {
@@ -101,7 +101,7 @@ export const READ_LEASE_DEFECTS = {
     text: 'F4: a holder reads before it has the entries that were committed without it',
     seed: 1,
     rules: rules({ readLeaseBound: (_grantIndex, lastIndex) => lastIndex }),
-    flavour: 'holders',
+    flavour: 'returningHolders',
   },
   'ignore-unmarked-entries': {
     text: 'F4: a holder reads before it has applied the entries that it received without a lease',
@@ -111,19 +111,19 @@ export const READ_LEASE_DEFECTS = {
   },
   'vote-hides-grants': {
     text: 'F5: the vote of a former leader does not report the read leases that it has granted',
-    seed: 1,
+    seed: 2,
     install: () => replace(Promises.prototype, 'cover', () => () => {}),
     flavour: 'bypassedHolders',
   },
   'transfer-ignores-grants': {
     text: 'F6: leadership is handed over while followers hold read leases',
-    seed: 1,
+    seed: 41,
     install: () => replaceGetter(Grants.prototype, 'isEmpty', () => true),
     flavour: 'bypassedHolders',
   },
   'return-keeps-lease': {
     text: 'F6: a holder continues to read, and to accept grants, after it has returned its lease',
-    seed: 1,
+    seed: 2,
     install: () =>
       replace(ReadLease.prototype, 'giveBack', (original) => {
         return function (this: ReadLease) {
@@ -136,10 +136,10 @@ export const READ_LEASE_DEFECTS = {
   },
   'return-cancels-later-grants': {
     text: 'F6: a delayed return also cancels the grants for later requests',
-    seed: 1,
+    seed: 7,
     install: receives((message) =>
       message.type === 'leaseReturn' ? { ...message, returnedAt: Number.POSITIVE_INFINITY } : message,
     ),
-    flavour: 'holders',
+    flavour: 'returningHolders',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

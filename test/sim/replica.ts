@@ -11,10 +11,10 @@ export interface ReplicaOptions {
   readonly onApplied: (entry: Entry, replica: VirtualReplica) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
   readonly onRestored: () => void;
-  /** Called when a lease begins, after a time without one. */
-  readonly onLeased: () => void;
+  /** Called when the lease of a leader is published. `begins`: there was none before. */
+  readonly onLease: (untilMs: number, begins: boolean) => void;
   /** Called when the read lease begins or is renewed. */
-  readonly onReadLease: () => void;
+  readonly onReadLease: (untilMs: number) => void;
   /** Returns a key that the leader evicts with its next entry, if any. */
   readonly victim: () => string | undefined;
   /** Calls `finished` when a long entry has been executed. Returns false if the entry takes no time. */
@@ -78,14 +78,14 @@ export class VirtualReplica extends Replica {
   override publishLease(untilMs: number): void {
     const begins = this.leaseUntil === 0 && untilMs > 0;
     this.leaseUntil = untilMs;
-    if (begins) this.#options.onLeased();
+    if (untilMs > 0) this.#options.onLease(untilMs, begins);
   }
 
   /** The native gate is open for as long as a lease is published. Callers compare its end with the simulated clock. */
   override publishReadLease(untilMs: number): void {
     this.readLeaseUntil = untilMs;
     super.publishReadLease(untilMs > 0 ? NEVER_MS : 0);
-    this.#options.onReadLease();
+    if (untilMs > 0) this.#options.onReadLease(untilMs);
   }
 
   override mark(entry: Entry): void {

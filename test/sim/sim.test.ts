@@ -52,6 +52,21 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 6, { flavour: 'lifeCycles' }), 'lifeCycles')).toBe('nothing');
   });
 
+  it.each(['holders', 'returningHolders', 'bypassedHolders'] as const)(
+    'serve no stale read under a read lease: %s',
+    { timeout: 120_000 },
+    async (flavour) => {
+      const reports = [await runSchedule(1, { flavour }), await runSchedule(2, { flavour })];
+      expect(
+        explain(
+          reports.find(({ failure }) => failure !== undefined),
+          flavour,
+        ),
+      ).toBe('nothing');
+      for (const { leaseReads } of reports) expect(leaseReads).toBeGreaterThan(100);
+    },
+  );
+
   it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
     const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();

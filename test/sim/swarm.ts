@@ -86,6 +86,7 @@ export const FAULTS = [
   'add',
   'remove',
   'bypass',
+  'transferPast',
   'returnLease',
 ] as const;
 export type FaultKind = (typeof FAULTS)[number];
@@ -109,7 +110,7 @@ function addHostFaults(swarm: Swarm, random: Random): Swarm {
 }
 
 /** Faults that only concern read leases, see {@link withReaders}. */
-const READER_FAULTS = ['bypass', 'returnLease'] as const;
+const READER_FAULTS = ['bypass', 'transferPast', 'returnLease'] as const;
 
 /** Lets the followers of most schedules hold read leases. */
 export function withReaders(swarm: Swarm, random: Random): Swarm {
@@ -401,13 +402,19 @@ const HOLDER_FLAVOURS = {
       weights: only({ oneWay: 1, cutPair: 1, pause: 1, slowDisk: 0.2, returnLease: 4, kill: 0.2, heal: 3 }),
     };
   },
+  /** Holders return their leases all the time, while returns, grants and entries overtake each other or are lost. */
+  returningHolders: (random: Random): Partial<Swarm> => {
+    const swarm = holders(random);
+    const network = { ...swarm.network, delayMs: 8, reorder: true, loss: 0.03, duplication: 0.3 };
+    return { ...swarm, network, peers: 3, faultEveryMs: 20, buggify: 0, weights: only({ returnLease: 1 }) };
+  },
   /** The leader changes while holders hear nothing of it. Few writes keep the logs of the candidates up to date. */
   bypassedHolders: (random: Random): Partial<Swarm> => ({
     ...holders(random),
     faultEveryMs: 400,
     thinkMs: 2_000,
     readers: { thinkMs: 30, writeShare: 0.02 },
-    weights: only({ bypass: 2, transfer: 2, cutPair: 1, usurp: 1, heal: 3 }),
+    weights: only({ bypass: 2, transferPast: 2, transfer: 1, cutPair: 1, usurp: 1, heal: 3 }),
   }),
 } as const;
 

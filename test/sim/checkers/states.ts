@@ -36,6 +36,23 @@ const PROBES: Readonly<Record<string, Probe>> = {
  */
 export class NewestState {
   readonly #results = new Map<string, unknown>();
+  /** By term, the latest end of the leader's lease. */
+  readonly #leaseEnds = new Map<number, number>();
+
+  /** Called when the leader of `term` publishes its lease. `endsAt` is real time. */
+  leased(term: number, endsAt: number): void {
+    this.#leaseEnds.set(term, Math.max(endsAt, this.#leaseEnds.get(term) ?? 0));
+  }
+
+  /** F1: a read lease ends within the lease of its leader, whatever the rates of the two clocks. */
+  granted(holder: string, term: number, endsAt: number): void {
+    const excessMs = endsAt - (this.#leaseEnds.get(term) ?? 0);
+    check(
+      excessMs <= 0,
+      'length of a read lease',
+      () => `${holder} reads ${excessMs} ms longer than its leader`,
+    );
+  }
 
   /** Called when a peer is the first one to apply an entry. `handle` reads its memory without conditions. */
   record(handle: NativeHandle<string>): void {
