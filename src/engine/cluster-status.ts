@@ -56,7 +56,7 @@ export interface ClusterMetrics {
   readonly sendQueueBytes: number;
   /** On leaders: the time from the proposal of a log entry until a majority has stored it. */
   readonly commit: Histogram;
-  /** The time of each sync of written log entries. Empty without `dir`. */
+  /** The time of each sync of written log entries, which can cover several shards. Empty without `dir`. */
   readonly fsync: Histogram;
   /** The time for which a shard was unavailable, as in the event `failover`. */
   readonly failover: Histogram;

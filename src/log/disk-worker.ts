@@ -1,7 +1,7 @@
 /**
  * The thread that writes the log files of all shards of a process. It has no other work, because a sync can
  * block it for a long time. Records that are queued at the same time are written and synced together (group
- * commit).
+ * commit), and the logs of all shards are synced at the same time.
  */
 
 import {
@@ -19,6 +19,7 @@ import { clearInterval, setInterval } from '../timers.js';
 import type { DiskControl, DiskNotice, DiskReply, DiskRequest, DiskThreadData } from './disk-protocol.js';
 import { LogFile } from './log-file.js';
 import { SpaceReserve } from './space-reserve.js';
+import { syncTogether, type UnsyncedLog } from './sync-together.js';
 import { SHORTAGE_RETRY_MS, WaitingDisk } from './waiting-disk.js';
 
 const { fsync, syncMs, blockBytes, segmentBytes, lock, stopWaiting, syncDurations } =
@@ -94,9 +95,25 @@ class ShardHandler {
     this.#try(() => this.#flush());
   }
 
-  /** Acknowledges the written records. They are synced first, unless `everysec` allows that to wait. */
+  /** Whether the written records must be synced before their acknowledgement. With `everysec`, most need not. */
+  get awaitsSync(): boolean {
+    return fsync === 'always' || this.#mustSync > this.#reported;
+  }
+
+  /** Returns the log for {@link syncTogether}, or undefined if it has nothing to sync. */
+  get unsynced(): UnsyncedLog | undefined {
+    const fd = this.#dirty && !this.#failed ? this.#log?.unsyncedFd : undefined;
+    if (fd === undefined) return undefined;
+    const finish = (datasync: () => void): void => {
+      this.#dirty = false;
+      this.#try(() => this.#log?.sync(datasync));
+    };
+    return { fd, finish };
+  }
+
+  /** Acknowledges the written records, after their sync if they need one. */
   acknowledge(): void {
-    if (fsync === 'always' || this.#mustSync > this.#reported) this.sync();
+    if (this.awaitsSync) this.sync();
     if (this.#failed || this.#written === this.#reported) return;
     this.#reported = this.#written;
     this.#reply({ type: 'durable', seq: this.#written, logBytes: this.#log?.bytes ?? 0 });
@@ -105,9 +122,7 @@ class ShardHandler {
   sync(): void {
     if (!this.#dirty) return;
     this.#dirty = false;
-    const startedAtMs = stopwatchMs();
-    this.#try(() => this.#log?.sync());
-    if (syncDurations !== undefined) addDuration(syncDurations, stopwatchMs() - startedAtMs);
+    timeSync(() => this.#try(() => this.#log?.sync()));
   }
 
   /**
@@ -241,13 +256,27 @@ class ShardHandler {
   }
 }
 
+function timeSync(sync: () => void): void {
+  const startedAtMs = stopwatchMs();
+  sync();
+  if (syncDurations !== undefined) addDuration(syncDurations, stopwatchMs() - startedAtMs);
+}
+
+/** Syncs the logs of `shards` at the same time. A single log is left to its handler, which needs no further thread. */
+function syncSeveral(shards: readonly ShardHandler[]): void {
+  const logs = shards.flatMap(({ unsynced }) => unsynced ?? []);
+  if (logs.length > 1) timeSync(() => syncTogether(logs));
+}
+
 /** Writes the waiting requests of all shards, and then syncs and acknowledges them. */
 function handleAll(): void {
   for (const handler of handlers) handler.write();
+  if (handlers.size > 1) syncSeveral([...handlers].filter(({ awaitsSync }) => awaitsSync));
   for (const handler of handlers) handler.acknowledge();
 }
 
 const interval = setInterval(() => {
+  syncSeveral([...handlers]);
   for (const handler of handlers) handler.tick();
 }, syncMs);
 

@@ -239,16 +239,25 @@ export class LogFile {
     this.#write(this.#active(), [encodeMark({ type: 'snapshotMark', mark, keepsLog })]);
   }
 
-  /** Makes all previous writes durable, then moves the watermark to the end of the log. */
-  sync(): void {
-    this.#checkOpen();
-    this.#sync();
+  /** The descriptor that {@link sync} would sync now, if any. */
+  get unsyncedFd(): number | undefined {
+    return this.#unsynced && this.#failure === undefined && !this.#closed ? this.#fd : undefined;
   }
 
-  #sync(): void {
+  /**
+   * Makes all previous writes durable, then moves the watermark to the end of the log.
+   *
+   * @param datasync - Replaces the system call, for a caller that has just synced {@link unsyncedFd} itself.
+   */
+  sync(datasync?: () => void): void {
+    this.#checkOpen();
+    this.#sync(datasync);
+  }
+
+  #sync(datasync = () => this.#disk.datasync(this.#fd)): void {
     if (!this.#unsynced) return;
     try {
-      this.#disk.datasync(this.#fd);
+      datasync();
       this.#unsynced = false;
       this.#writeWatermark(this.#unsyncedBoot);
     } catch (error) {

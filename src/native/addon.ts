@@ -473,6 +473,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, 
    * `EWOULDBLOCK` if the file is locked. Closing the descriptor releases the lock.
    */
   lockFile(descriptor: number): number;
+  /** Syncs the data of open files at the same time, and blocks meanwhile. Returns 0 or a negative `errno` for each. */
+  syncFiles(descriptors: readonly number[]): number[];
   /** Whether the other side has closed a connected socket, even if the event loop has not noticed it yet. */
   isDisconnected(descriptor: number): boolean;
   /** Returns the number of file descriptors that this process may have at present (`ulimit -n`). */

@@ -6,6 +6,7 @@ import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { HoldfastError } from '../../src/errors.js';
+import { histogramOf, newDurations } from '../../src/histogram.js';
 import type * as Threads from '../../src/log/disk-thread.js';
 import { LogFile } from '../../src/log/log-file.js';
 import type { LogRecord } from '../../src/log/log-records.js';
@@ -99,6 +100,21 @@ describe('log writer', () => {
       expect(await isSynced({ type: 'entry', entry }), kind).toBe(kind !== 'normal');
     }
     await writer.close();
+  });
+
+  it('syncs the logs of several shards in one step', async () => {
+    const [root, syncDurations, rounds] = [emptyDirectory(), newDurations(), 10];
+    const thread = makeThread({ fsync: 'always', syncDurations });
+    const dirs = Array.from({ length: 16 }, (_, shard) => join(root, `shard-${shard}`));
+    const shards = await Promise.all(dirs.map((dir, shard) => openWriter(thread, dir, { shard })));
+    for (let seq = 1; seq <= rounds; seq++) {
+      for (const { writer } of shards) writer.append(seq, [entry(seq)]);
+      await until(() => shards.every(({ durable }) => durable.includes(seq)));
+    }
+    const syncedBytes = dirs.map((dir) => readWatermark(dir).position.bytes);
+    expect(syncedBytes).toEqual(shards.map(({ writer }) => writer.logBytes));
+    // The thread begins with the first request of a round, so a round usually needs two steps.
+    expect(histogramOf(syncDurations).count).toBeLessThan(rounds * shards.length);
   });
 
   it('keeps marks, and removes the entries before them', async () => {

@@ -1,4 +1,4 @@
-//! The functions that read and write RDB files, mostly on a thread of their own.
+//! The functions for files. Most of them read and write RDB files on a thread of their own.
 
 pub(super) mod file_lock;
 pub(super) mod job;
@@ -7,3 +7,4 @@ pub(super) mod new_file;
 pub(super) mod rdb;
 pub(super) mod rdb_tools;
 pub(super) mod snapshot;
+pub(super) mod sync;
