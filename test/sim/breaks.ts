@@ -130,7 +130,7 @@ const defects = {
   },
   'term-not-durable': {
     text: '2.11: replies leave in a term that is not on disk',
-    seed: 32,
+    seed: 39,
     install: sentEarly('heartbeatReply'),
     flavour: 'duels',
   },
@@ -169,7 +169,7 @@ const defects = {
   },
   'transfer-before-barrier': {
     text: 'E9: leadership is handed over before the own barrier ends',
-    seed: 232,
+    seed: 304,
     rules: rules({ mayTransfer: () => true }),
     flavour: 'usurpers',
   },
@@ -332,7 +332,7 @@ const defects = {
   },
   'truncation-keeps-members': {
     text: 'C1: the members stay changed when the entry of the change is truncated',
-    seed: 103,
+    seed: 144,
     install: () => replace(ConfigurationHistory.prototype, 'truncate', () => () => {}),
     flavour: 'memberChanges',
   },
@@ -405,7 +405,7 @@ const defects = {
   },
   'close-keeps-vote': {
     text: 'C12: a process without a directory ends with its vote',
-    seed: 1,
+    seed: 2,
     install: () =>
       replace(MemberChanges.prototype, 'request', (original) => {
         return function (this: MemberChanges, request) {

@@ -114,7 +114,7 @@ describe('a protocol that is broken on purpose', () => {
     const report = await search(BREAKS[broken].seed, 100, { broken });
     expect(report, 'not found in 100 schedules').toBeDefined();
     // Without the defect, the same schedule finds nothing.
-    expect(explain(await search(report?.seed ?? 0, 1))).toBe('nothing');
+    expect(explain(await search(report?.seed ?? 0, 1, { broken, isIntact: true }))).toBe('nothing');
   });
 
   it('is noticed when clocks leave their bound (TL9)', { timeout: 120_000 }, async () => {

@@ -53,6 +53,8 @@ interface Frame {
 
 export interface WorldOptions {
   readonly broken?: Break | undefined;
+  /** Draws the same schedule as `broken` does, but leaves the protocol intact. */
+  readonly isIntact?: boolean;
   /** The only kind of schedules that is drawn. */
   readonly flavour?: Flavour | undefined;
   readonly trace?: ((line: string) => void) | undefined;
@@ -92,7 +94,7 @@ export class World {
   /** Called when a leader hands its leadership over. */
   onHandOver: (peer: Peer) => void = () => {};
 
-  constructor(seed: number, { broken, flavour, trace, swarm }: WorldOptions = {}) {
+  constructor(seed: number, { broken, isIntact, flavour, trace, swarm }: WorldOptions = {}) {
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, flavour === undefined ? undefined : 1);
@@ -105,8 +107,9 @@ export class World {
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
       ...swarm,
     };
-    this.rules = defect?.rules ?? new Rules();
-    this.#restore = defect?.install?.();
+    const installed = isIntact ? undefined : defect;
+    this.rules = installed?.rules ?? new Rules();
+    this.#restore = installed?.install?.();
     this.#trace = trace;
     this.dir = mkdtempSync(join(FILES, 'holdfast-sim-'));
     this.founding = this.#found();
