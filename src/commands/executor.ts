@@ -119,8 +119,8 @@ export interface EncodedExecutor {
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-  /** With a log: waits for a read barrier of a shard. Resolves to a handle for the reads that arrived before this call. */
-  barrier?(shard: number): Promise<NativeHandle>;
+  /** With a log: calls `read` after a read barrier of a shard, with a handle that needs no lease. */
+  afterBarrier?<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R>;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(
     requests: readonly Request[],

@@ -1,7 +1,7 @@
 /**
  * The thread that writes the log files of all shards of a process. It has no other work, because a sync can
  * block it for a long time. Records that are queued at the same time are written and synced together (group
- * commit), and the logs of all shards are synced at the same time.
+ * commit). The logs of all shards are synced at the same time.
  */
 
 import {

@@ -23,6 +23,8 @@ export const PipelineState = {
 export interface PipelineFunctions {
   /** Runs the requests that the handle allows now, and returns their replies. */
   runPipeline(input: Buffer, state: Int32Array, client: string): Encoded;
+  /** Counts as a read for which each shard needs a read lease. Returns whether any shard has one now. */
+  asksForReadLease(): boolean;
   /** Finds the reads of one shard at the start of the input, and runs none of them. */
   measureReads(input: Buffer, state: Int32Array): void;
   /**

@@ -22,7 +22,7 @@ interface Pause {
  * The leader's side of read leases, for one term (rules F1, F2 and F5 to F7).
  *
  * A grant is kept apart from the `Progress` of its holder. That one is dropped when a replica disconnects or a member
- * is removed, but the holder does not notice this at once, and reads until its lease ends.
+ * is removed. The holder does not notice this at once, and reads until its lease ends.
  */
 export class Grants {
   readonly #core: Core;
@@ -95,7 +95,7 @@ export class Grants {
   }
 
   /**
-   * Handles the requests whose heartbeat has extended the leader's lease (rule F1). An earlier grant would end a whole
+   * Handles each request as soon as its heartbeat has extended the leader's lease (rule F1). An earlier grant would end a whole
    * heartbeat sooner, and the holder would be without a lease until the next one.
    */
   grant(): void {
@@ -141,8 +141,9 @@ export class Grants {
    */
   onHeartbeat(): void {
     const { now, timers } = this.#core;
-    // Rounds of read barriers send further heartbeats.
-    if (now - this.#sample.at < timers.heartbeatMs / 2) return;
+    // Rounds of read barriers send further heartbeats, and a late one is soon followed by the next. The margin is for
+    // timers that are slightly late.
+    if (now - this.#sample.at < 0.9 * timers.heartbeatMs) return;
     this.#dueIndex = Math.max(this.#dueIndex, this.#sample.index);
     this.#sample = { index: this.#replication.quorumIndex, at: now };
     for (const [id, { until }] of this.#pauses)

@@ -42,8 +42,9 @@ function adoptsTerm(message: Message): boolean {
 /**
  * One member of a Raft group, with leader leases as specified in docs/consensus.md.
  *
- * Its parts are `Election` (votes), `Leadership` (one term as leader, with `Lease`, `Replication` and `Grants`),
- * `Follower` (with `ReadLease`), `Promises` (the voter's side of the lease) and `Reads`. They share the state in
+ * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `Promises` (the voter's side of the
+ * lease) and `Reads`. `Leadership` has `Lease`, `Replication` and `Grants`, and `Follower` has `ReadLease`.
+ * They share the state in
  * `Core` and write to `Output`. `Rules` contains the decisions that safety depends on. Only this class changes roles
  * and terms.
  *

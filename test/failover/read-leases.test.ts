@@ -1,14 +1,15 @@
 /** Linearizable reads from the memory of followers, through each way into a store. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { beforeAll, describe, expect, test, vi } from 'vitest';
 import { RawClient, request } from '../resp/raw-client.js';
 import { TestCluster } from '../support/cluster.js';
-import { PATIENT } from '../support/discovery.js';
 import { ProcessCluster } from '../support/processes.js';
 
-vi.setConfig({ testTimeout: 60_000 });
+vi.setConfig({ testTimeout: 120_000 });
+/** On a busy machine, a follower can be late, and is then without a lease for up to 32 s (rule F7). */
+const PATIENT = { timeout: 90_000, interval: 20 };
 
 async function shardOf(store: Store) {
   const shard = (await store.metrics()).cluster?.shards[0];
@@ -82,8 +83,7 @@ describe('in a cluster of three', () => {
       return client.ask(['ECHO', 'end'], 'end\r\n');
     };
     const get = request('GET', 'p');
-    // `ECHO` is a read as well.
-    await servedByLease(store, 17, () => exchange(get.repeat(16)));
+    await servedByLease(store, 16, () => exchange(get.repeat(16)));
     expect(await exchange(get + request('SET', 'p', 'new') + get)).toBe(
       '$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n$3\r\nend\r\n',
     );
@@ -92,7 +92,29 @@ describe('in a cluster of three', () => {
   test('a follower returns its lease after some seconds without reads', async () => {
     const store = await follower();
     await servedByLease(store, 1, () => store.get('a'));
-    await expect.poll(async () => (await shardOf(store)).hasReadLease, PATIENT).toBe(false);
+    using client = await RawClient.connect(store.respAddress);
+    await sleep(5_200);
+    // Health checks are no reads.
+    for (let check = 0; check < 10; check++) {
+      await client.ask(['PING'], 'PONG\r\n');
+      expect((await shardOf(store)).hasReadLease).toBe(false);
+      await sleep(20);
+    }
+  });
+
+  test('a client that always has a read under way returns from barriers to the lease', async () => {
+    const store = await follower();
+    const redis = createRedis(store);
+    const busyReads = async () => {
+      const replies: Promise<unknown>[] = [];
+      for (let turn = 0; turn < 500; turn++) {
+        replies.push(redis.get('a'));
+        await setImmediate();
+      }
+      await Promise.all(replies);
+    };
+    await expect.poll(async () => (await readsOf(store, busyReads)).readLease, PATIENT).toBeGreaterThan(400);
+    await redis.quit();
   });
 
   test('a replica holds a lease only if its options ask for one', async () => {
@@ -105,19 +127,74 @@ describe('in a cluster of three', () => {
   });
 });
 
-test('without read leases, the reads of a pipeline share a barrier and keep their order', async () => {
-  await using cluster = await TestCluster.open({ readLeases: false, resp: { port: 0 } });
-  const [leader, store] = [await cluster.leader(), (await cluster.followers())[0] as Store];
+describe('without read leases', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.open({
+      readLeases: false,
+      resp: { port: 0 },
+      durable: true,
+      fsync: 'everysec',
+      closeTimeoutMs: 500,
+    });
+    return () => cluster[Symbol.asyncDispose]();
+  }, 60_000);
+
+  test('the reads of a pipeline wait for a barrier, and keep their place among writes', async () => {
+    const [leader, store] = [await cluster.leader(), (await cluster.followers())[0] as Store];
+    using client = await RawClient.connect(store.respAddress);
+    // Together, the replies are longer than one native call returns.
+    const value = 'x'.repeat(10_000);
+    for (let round = 0; round < 20; round++) {
+      await leader.set('k', value + round);
+      client.send(request('GET', 'k').repeat(20) + request('DEL', 'k') + request('GET', 'k'));
+      const found = `$${`${value}${round}`.length}\r\n${value}${round}\r\n`;
+      expect(await client.ask(['PING'], 'PONG\r\n')).toBe(`${found.repeat(20)}:1\r\n$-1\r\n+PONG\r\n`);
+    }
+    expect(await shardOf(store)).toMatchObject({ hasReadLease: false, reads: { readLease: 0 } });
+  });
+
+  test('a read that the dispatcher runs does not overtake those of a pipeline', async () => {
+    const store = (await cluster.followers())[0] as Store;
+    using client = await RawClient.connect(store.respAddress);
+    // Each read of the script takes long enough for the worker to apply further increments.
+    const slowRead = request(
+      'EVAL_RO',
+      "local n = redis.call('GET', 'i') for _ = 1, 2e5 do end return n",
+      '0',
+    );
+    const leader = await cluster.leader();
+    await leader.set('i', 0);
+    let isWriting = true;
+    const writer = (async () => {
+      while (isWriting) await Promise.all([leader.incr('i'), sleep(0).then(() => leader.incr('i'))]);
+    })();
+    for (let round = 0; round < 100; round++) {
+      client.send(request('GET', 'i') + slowRead);
+      const [, first, , second] = (await client.ask(['PING'], 'PONG\r\n')).split('\r\n').map(Number);
+      expect(second).toBeGreaterThanOrEqual(first ?? Number.NaN);
+    }
+    isWriting = false;
+    await writer;
+  });
+
+  test('PING and ECHO need no majority', async () => {
+    await Promise.all([cluster.stop('b'), cluster.stop('c')]);
+    await expect.poll(async () => (await shardOf(cluster.store('a'))).leased, PATIENT).toBe(false);
+    using client = await RawClient.connect(cluster.store('a').respAddress);
+    client.send(request('PING'));
+    expect(await client.ask(['ECHO', 'end'], 'end\r\n')).toBe('+PONG\r\n$3\r\nend\r\n');
+  });
+});
+
+test('a holder redirects a cluster client, unless the client has sent READONLY', async () => {
+  await using cluster = await TestCluster.open({ resp: { port: 0, cluster: true } });
+  const store = (await cluster.followers())[0] as Store;
   using client = await RawClient.connect(store.respAddress);
-  // Together, the replies are longer than one native call returns.
-  const value = 'x'.repeat(10_000);
-  for (let round = 0; round < 20; round++) {
-    await leader.set('k', value + round);
-    client.send(request('GET', 'k').repeat(20) + request('DEL', 'k') + request('GET', 'k'));
-    const found = `$${`${value}${round}`.length}\r\n${value}${round}\r\n`;
-    expect(await client.ask(['PING'], 'PONG\r\n')).toBe(`${found.repeat(20)}:1\r\n$-1\r\n+PONG\r\n`);
-  }
-  expect(await shardOf(store)).toMatchObject({ hasReadLease: false, reads: { readLease: 0 } });
+  await servedByLease(store, 1, () => store.get('k'));
+  await expect.poll(() => client.ask(['GET', 'k']), PATIENT).toMatch(/^-MOVED/);
+  await client.ask(['READONLY']);
+  await servedByLease(store, 1, async () => expect(await client.ask(['GET', 'k'])).toBe('$-1\r\n'));
 });
 
 test('a script without declared keys is linearizable in a store with several shards', async () => {

@@ -59,7 +59,7 @@ describe('a read lease (F1)', () => {
     expect(cluster.deliver().filter(ofType('leaseGrant'))).toHaveLength(1);
   });
 
-  it('is not granted to a follower whose round trip would use most of it', () => {
+  it('is not granted if the round trip to the follower would use most of it', () => {
     const cluster = withHolder();
     cluster.pass(TIMERS.heartbeatMs);
     cluster.deliver(without(3));
@@ -102,7 +102,7 @@ describe('a write (F2)', () => {
     expect(waitedMs).toBeLessThan(TIMERS.leaseMs);
   });
 
-  it('waits once for a holder whose disk is full, although it still replies to heartbeats', () => {
+  it('waits once for a holder with a full disk, although it still replies to heartbeats', () => {
     const cluster = withHolder();
     cluster.member(3).autoSync = false;
     cluster.propose(1, 'x');

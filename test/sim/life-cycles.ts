@@ -161,6 +161,12 @@ export class LifeCycles {
       limits,
     );
     check(unsafe === undefined, 'liveness', () => `${peer.id} cannot leave: ${unsafe}`);
+    const holds = process.replicas.some((_, shard) => process.hasReadLease(shard));
+    check(
+      !holds,
+      'returned read lease',
+      () => `${peer.id} ends with a read lease, so the next write waits (F7)`,
+    );
     this.#world.trace(() => `${peer.id} has closed`);
     this.#states.delete(peer);
     peer.end('kill');

@@ -83,15 +83,21 @@ impl ReplicaState {
         now_ns: u64,
         keys: impl FnOnce() -> Option<K>,
     ) -> bool {
+        self.ask_for_read_lease(now_ns)
+            && self.marks.get().is_some_and(|marks| {
+                let applied = self.applied.load(Ordering::Acquire);
+                marks.allow(keyspace, applied, keys().as_ref().map(K::as_ref))
+            })
+    }
+
+    /// Records that a read needs a read lease, and returns whether there is one at `now_ns`.
+    #[inline]
+    pub fn ask_for_read_lease(&self, now_ns: u64) -> bool {
         // A store in each read would move the cache line between the threads that read.
         if !self.has_demand.load(Ordering::Relaxed) {
             self.has_demand.store(true, Ordering::Relaxed);
         }
         now_ns < self.read_lease_until_ns.load(Ordering::Acquire)
-            && self.marks.get().is_some_and(|marks| {
-                let applied = self.applied.load(Ordering::Acquire);
-                marks.allow(keyspace, applied, keys().as_ref().map(K::as_ref))
-            })
     }
 
     /// Whether a read has needed a read lease since the last call, with or without success (rule F7).

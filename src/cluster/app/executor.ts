@@ -84,25 +84,40 @@ export async function afterAllShards(replies: readonly Promise<unknown>[]): Prom
   if (errors.length > 0) throw errors.find((error) => error?.code !== 'ERR') ?? errors[0];
 }
 
-async function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
+/**
+ * Calls `read` after a read barrier. All such reads must use this function, so that those of one barrier run in the
+ * order of their calls. With one more promise in between, a later read of a Redis client could overtake an earlier one.
+ * The worker applies entries meanwhile, so the second reply would be older than the first.
+ */
+async function afterBarrier<R>(
+  deps: ExecutorDeps,
+  route: Route,
+  read: (handle: NativeHandle<Bulk>) => R,
+): Promise<R> {
+  await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
+  return read(deps.afterBarrier);
+}
+
+function readAfterBarrier<R>(deps: ExecutorDeps, { requests, route, read }: Operation<R>): Promise<R> {
   // The read runs after the barrier. By then the caller may have changed its Buffers, so the arguments are
   // copied now.
   const copies = requests.map((request) => ({ ...request, argv: copyArgv(request.argv) }));
   const readMemory = withSameTouch(() => read(deps.afterBarrier, copies));
-  await Promise.all(clientsOf(deps, route).map((client) => client.barrier()));
-  const reply = readMemory();
-  if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
-  return reply;
+  return afterBarrier(deps, route, () => {
+    const reply = readMemory();
+    if (reply === undefined) throw new HoldfastError('NOT_READY', 'this peer is not ready for reads');
+    return reply;
+  });
 }
 
 /**
  * Returns the arguments of a request for the log. A script that may write can ask for facts of this process, such as
  * the numbers of subscribers. They become part of the request, so that the script has the same replies on all peers.
  */
-function logArgv({ afterBarrier }: ExecutorDeps, request: Request): readonly Argument[] {
+function logArgv(deps: ExecutorDeps, request: Request): readonly Argument[] {
   const argv = addressedArgv(request);
   const observed =
-    request.command.write && runsScript(request) ? afterBarrier.observeForScript(argv) : undefined;
+    request.command.write && runsScript(request) ? deps.afterBarrier.observeForScript(argv) : undefined;
   return observed === undefined ? argv : addressedArgv(withCaller(request, { observed }));
 }
 
@@ -214,9 +229,8 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     return this.#deps.clients[shard]?.batch(batch, encodeReplyAs(encoding));
   }
 
-  async barrier(shard: number): Promise<NativeHandle> {
-    await Promise.all(clientsOf(this.#deps, shard).map((client) => client.barrier()));
-    return this.#deps.afterBarrier;
+  afterBarrier<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R> {
+    return afterBarrier(this.#deps, shard, read);
   }
 
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {

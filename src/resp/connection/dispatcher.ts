@@ -70,6 +70,8 @@ export class Dispatcher {
   /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
   #logRequests = 0;
   #barrierReads = 0;
+  /** Whether a read has begun to wait for a barrier in this turn. Further reads of the turn share that barrier. */
+  #hasNewBarrier = false;
   /** The estimated size of the replies to reads since no request was pending. */
   #reservedBytes = 0;
   #blocked: Blocked | undefined;
@@ -83,7 +85,7 @@ export class Dispatcher {
     this.#messageBarrier = new MessageBarrier(client, server);
     this.#client = client;
     this.#server = server;
-    this.#pipelines = new Pipelines(executor, client, (shard) => !redirectionOf(shard, client, server));
+    this.#pipelines = new Pipelines(executor, client, (shard) => redirectionOf(shard, client, server));
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -129,7 +131,7 @@ export class Dispatcher {
 
   /** Starts the requests of the input that need no {@link dispatch}. Returns `undefined` if the first one does. */
   readonly startPipeline = (input: Buffer, start: number): Pipeline | undefined => {
-    const isWaiting = this.#blocked !== undefined || this.#exclusive;
+    const isWaiting = this.#blocked !== undefined || this.#exclusive || this.#awaitsReadLease;
     if (isWaiting || this.#queue !== undefined || !this.#supervisor.isPlain) return undefined;
     if (!GATES.every((gate) => gate.isInPipelines || gate.isOpen(this.#client, this.#server)))
       return undefined;
@@ -407,7 +409,7 @@ export class Dispatcher {
    * After pending writes, a read goes through the log. After reads that wait for a barrier, it waits for one, too.
    */
   #run(writes: boolean, start: (strategy: ReadStrategy) => Encoded | Promise<Encoded>): Dispatched {
-    if (writes && this.#barrierReads > 0) return undefined;
+    if (writes ? this.#barrierReads > 0 : this.#awaitsReadLease) return undefined;
     const strategy = this.#logRequests > 0 ? 'log' : this.#barrierReads > 0 ? 'barrier' : 'quickest';
     const reply = start(strategy);
     return reply instanceof Promise ? this.#counted(reply, writes || strategy === 'log') : reply;
@@ -427,6 +429,20 @@ export class Dispatcher {
   #count(isLogged: boolean, change: number): void {
     if (isLogged) this.#logRequests += change;
     else this.#barrierReads += change;
+    if (isLogged || change < 0 || this.#hasNewBarrier) return;
+    this.#hasNewBarrier = true;
+    void Promise.resolve().then(() => {
+      this.#hasNewBarrier = false;
+    });
+  }
+
+  /**
+   * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
+   * client sends a read while each barrier is under way. If each of these reads began another barrier, one would always
+   * be pending, and the client would never read from memory again.
+   */
+  get #awaitsReadLease(): boolean {
+    return this.#barrierReads > 0 && !this.#hasNewBarrier && this.#executor.handle.asksForReadLease();
   }
 }
 

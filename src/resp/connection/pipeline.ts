@@ -11,6 +11,7 @@ import { PipelineState } from '../../native/pipeline.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf } from '../command.js';
+import type { Node } from '../topology/view.js';
 
 /** Requests that were started together. */
 export interface Pipeline {
@@ -28,6 +29,9 @@ export interface PendingCounts {
   readonly inLog: number;
   readonly atBarrier: number;
 }
+
+/** Returns `undefined` if this peer serves the requests for a shard. Otherwise the dispatcher redirects or refuses them. */
+type RedirectionOf = (shard: number) => Node | 'down' | undefined;
 
 const COMMANDS = native.commandTable();
 
@@ -87,11 +91,10 @@ function runReads(handle: NativeHandle, { requests, count, database, protocol, l
 export class Pipelines {
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
-  readonly #serves: (shard: number) => boolean;
+  readonly #redirectionOf: RedirectionOf;
 
-  /** `serves` returns false if the dispatcher has to redirect the requests for a shard. */
-  constructor(executor: EncodedExecutor, client: Client, serves: (shard: number) => boolean) {
-    this.#serves = serves;
+  constructor(executor: EncodedExecutor, client: Client, redirectionOf: RedirectionOf) {
+    this.#redirectionOf = redirectionOf;
     this.#executor = executor;
     this.#client = client;
   }
@@ -129,19 +132,21 @@ export class Pipelines {
   /** Lets the reads at the start of the input wait for one barrier, if there is a log. */
   #readAfterBarrier(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
     const executor = this.#executor;
-    if (executor.barrier === undefined) return undefined;
+    if (executor.afterBarrier === undefined) return undefined;
     executor.handle.measureReads(input, state);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || (state[PipelineState.needsLeader] === 1 && !this.#serves(shard))) return undefined;
+    const redirection = count === 0 ? undefined : this.#redirectionOf(shard);
+    const isRefused =
+      state[PipelineState.needsLeader] === 1 ? redirection !== undefined : redirection === 'down';
+    if (count === 0 || isRefused) return undefined;
     // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
     const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
     const { database, protocol } = this.#client;
     const reads = { requests, count, database, protocol, label };
-    return executor.barrier(shard).then(
-      (handle) => runReads(handle, reads),
-      (error) => failures(count, error),
-    );
+    return executor
+      .afterBarrier(shard, (handle) => runReads(handle, reads))
+      .catch((error) => failures(count, error));
   }
 
   /** Sends the requests through the log, if there is one. */
@@ -151,7 +156,7 @@ export class Pipelines {
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || !this.#serves(shard)) return undefined;
+    if (count === 0 || this.#redirectionOf(shard) !== undefined) return undefined;
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();
     const batch = { requests, count, failure: encode.failure };

@@ -11,7 +11,7 @@ use crate::binding::runtime::guard::{Unwound, caught};
 use crate::binding::runtime::js::{self, check_system};
 use crate::clock::boottime_ns;
 use crate::command::route::{Route, route};
-use crate::command::row::Flag;
+use crate::command::row::{Category, Flag};
 use crate::command::{
     Args, Keys, Locks, Spec, execute_resolved, observe, resolve, split_database, table, wrap_for_client,
 };
@@ -87,6 +87,14 @@ struct Request<'a> {
     spec: &'static Spec,
     row: usize,
     shard: usize,
+}
+
+impl Request<'_> {
+    /// Whether the reply depends on no data, as that to `PING`. Health checks must not wait for a leader, and must not
+    /// make this peer the holder of a read lease.
+    fn is_for_connection(&self) -> bool {
+        self.spec.categories.contains(&Category::Connection)
+    }
 }
 
 /// Reads the requests of a pipeline, and reports the progress in `state`.
@@ -221,7 +229,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         let shard = &shards[request.shard];
         if (request.spec.write && !handle.may_write())
             || shard.keyspace.is_faulted()
-            || !mode.may_read(shard, || request.spec.all_keys(&request.argv))
+            || !(request.is_for_connection() || mode.may_read(shard, || request.spec.all_keys(&request.argv)))
         {
             break;
         }
@@ -333,15 +341,27 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
     bytes(call.env, &out)
 }
 
+/// Records a demand for a read lease in each shard, and returns whether any shard has one.
+fn asks_for_read_lease(call: &Call<'_, 0>) -> Outcome {
+    let (shards, now_ns) = (call.handle.shards()?, boottime_ns());
+    let leased = shards
+        .iter()
+        .filter(|shard| shard.replica.ask_for_read_lease(now_ns));
+    js::boolean(call.env, leased.count() > 0)
+}
+
 /// Finds the reads of one shard at the start of the input, without running them. They can share a read barrier.
 fn measure_reads(call: &Call<'_, 2>) -> Outcome {
     let mut reader = Reader::new(call)?;
     while let Some(request) = reader.peek() {
-        let is_same_shard = reader.count() == 0 || request.shard as i32 == reader.state[SHARD].get();
+        let fits = match reader.count() {
+            0 => !request.is_for_connection(),
+            _ => request.shard as i32 == reader.state[SHARD].get(),
+        };
         let shard = &call.handle.shards()?[request.shard];
         // These reads will run even if the client reads no replies, so their replies must be small.
         let is_large = || value_bytes(shard, reader.database, request.spec, &request.argv) > VALUE_BYTES_MAX;
-        if request.spec.write || !is_same_shard || is_large() {
+        if request.spec.write || !fits || is_large() {
             break;
         }
         reader.consume(&request);
@@ -378,6 +398,7 @@ pub fn add_all(env: napi_env, object: napi_value, handle: &Rc<Handle>) -> Result
     add_function(env, object, c"expectedBytes", expected_bytes, handle)?;
     add_function(env, object, c"observeForScript", observe_for_script, handle)?;
     add_function(env, object, c"runPipeline", run_pipeline, handle)?;
+    add_function(env, object, c"asksForReadLease", asks_for_read_lease, handle)?;
     add_function(env, object, c"measureReads", measure_reads, handle)?;
     add_function(env, object, c"encodePipeline", encode_pipeline, handle)?;
     add_function(env, object, c"recordPipeline", record_pipeline, handle)
