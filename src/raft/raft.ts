@@ -44,9 +44,8 @@ function adoptsTerm(message: Message): boolean {
  *
  * Its parts are `Election` (votes), `Leadership` (one term as leader), `Follower`, `Promises` (the voter's side of the
  * lease) and `Reads`. `Leadership` has `Lease`, `Replication` and `Grants`, and `Follower` has `ReadLease`.
- * They share the state in
- * `Core` and write to `Output`. `Rules` contains the decisions that safety depends on. Only this class changes roles
- * and terms.
+ * They share the state in `Core` and write to `Output`. `Rules` contains the decisions that safety depends on.
+ * Only this class changes roles and terms.
  *
  * The class is a state machine without I/O or clock. Each input contains the time. After each input, the host
  * calls `ready()` until it returns undefined. Several `Persist` may be in progress at the same time.
