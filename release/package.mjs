@@ -61,8 +61,8 @@ const licenses = `${readFileSync(join(ROOT, 'LICENSE'))}\nThe addon contains the
 const addonOf = (platform) => `holdfast.${platform}.node`;
 
 rmSync(OUT, { recursive: true, force: true });
-// Without source maps, which would need the sources.
-run('tsc', ['-p', 'tsconfig.build.json', '--sourceMap', 'false', '--outDir', join(MAIN, 'dist')]);
+execFileSync(process.execPath, [join(ROOT, 'tools', 'bundle.mjs'), '--package', join(MAIN, 'dist')]);
+run('tsc', ['-p', 'tsconfig.build.json', '--outDir', join(MAIN, 'dist')]);
 for (const name of ['README.md', 'CHANGELOG.md', 'LICENSE', 'docs']) {
   cpSync(join(ROOT, name), join(MAIN, name), { recursive: true });
 }

@@ -28,11 +28,11 @@ import { type Bytes, native } from './native/addon.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
-import type { CheckedRespOptions, Discovery } from './options/resp.js';
+import type { Discovery } from './options/resp.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { AclSetup } from './resp/acl/setup.js';
-import type { Settings, StoreServices } from './resp/client.js';
-import { settingsOf } from './resp/commands/config.js';
+import type { StoreServices } from './resp/client.js';
+import type { StoreConfig } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
 import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
@@ -83,7 +83,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly #startedAtMs = native.boottimeMs();
   #acl: AclSetup | undefined;
   #discovery: Discovery | undefined;
-  #settings: Settings = new Map();
+  #config: StoreConfig | undefined;
   #resp: Endpoint | undefined;
   #tls: readonly TlsSource[] = [];
   #backups: BackupSchedule | undefined;
@@ -398,9 +398,10 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   }
 
   /** @internal Prepares for Redis clients, and opens the addresses if there are any. */
-  async listen(addresses: CheckedRespOptions | undefined, settings: Settings, acl?: AclSetup): Promise<void> {
+  async listen(config: StoreConfig, acl?: AclSetup): Promise<void> {
+    const addresses = config.resp;
     this.#acl = acl;
-    this.#settings = settings;
+    this.#config = config;
     this.#discovery = addresses?.discovery;
     if (addresses === undefined) return;
     const onFault = (fault: HoldfastError): void => {
@@ -425,11 +426,12 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** Loads the code for Redis clients only where it is needed. */
   async #withEndpoint<T>(use: (endpoint: Endpoint) => T): Promise<T> {
     const { Endpoint } = await import('./resp/server/endpoint.js');
+    const { settingsOf } = await import('./resp/commands/config.js');
     if (this.isClosed) throw closed();
     this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.#services(), {
       startedAtMs: this.#startedAtMs,
       keyspaces: this.#parts.data().keyspaces,
-      settings: this.#settings,
+      settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
       acl: this.#acl,
       discovery: this.#discovery,
     });
@@ -581,7 +583,7 @@ async function openChecked(
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
     await engine.start();
-    await store.listen(checked.resp, settingsOf(checked), acl);
+    await store.listen(checked, acl);
     if (checked.backup !== undefined) await store.scheduleBackups(checked.backup);
   } catch (error) {
     await store.close();

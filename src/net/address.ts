@@ -66,7 +66,7 @@ LOOPBACK.addAddress('::1', 'ipv6');
 
 /** Whether only this machine can reach the host. Returns false for names other than `localhost`. */
 export function isLoopback(host: string): boolean {
-  return host.toLowerCase() === 'localhost' || LOOPBACK.check(host, isIPv6(host) ? 'ipv6' : 'ipv4');
+  return host.toLowerCase() === 'localhost' || LOOPBACK.check(host, host.includes(':') ? 'ipv6' : 'ipv4');
 }
 
 /** Whether the host is `0.0.0.0` or `::`, which stand for all addresses of a machine. */

@@ -18,7 +18,8 @@ const EVENT_LETTERS = 'Ag$lshzxeKEtmdn';
 /** PEM, or PEM in Base64 as in a Secret of Kubernetes. */
 const PEM_CONTENT = /-----BEGIN|^LS0tLS1CRUdJT|\n/;
 
-const withCommas = (number: number): string => number.toLocaleString('en-US');
+/** For integers. The first call of `toLocaleString` would load locale data, and each thread builds these descriptions. */
+const withCommas = (number: number): string => String(number).replace(/\B(?=(\d{3})+$)/g, ',');
 const withByteUnit = (bytes: number): string => syntax.formatSize(bytes, [' bytes', ' KiB', ' MiB', ' GiB']);
 
 /** `true` or `false`. A flag takes `yes` or `no`. */

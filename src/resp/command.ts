@@ -3,9 +3,12 @@
 import { mayBlock } from '../commands/blocking/blocking-request.js';
 import { factOf } from '../commands/facts.js';
 import type { CommandFact } from '../native/addon.js';
+import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { CATALOG, type Description } from './reference/catalog.js';
+
+export { excerpt, nameOf };
 
 /** Runs a command. A command may only wait for an event if it has a `signal`, which ends the wait. */
 export type Run = (
@@ -37,15 +40,6 @@ export function fitsArity(arity: number, length: number): boolean {
   return arity >= 0 ? length === arity : length >= -arity;
 }
 
-/** Longer names do not exist. */
-const NAME_BYTES_MAX = 32;
-
-/** Returns the name of a command in upper case, or an empty string if it is too long. */
-export function nameOf(argument: Buffer | undefined): string {
-  if (argument === undefined || argument.length > NAME_BYTES_MAX) return '';
-  return argument.toString('latin1').toUpperCase();
-}
-
 /** Commands or subcommands by their names in upper case. */
 export type CommandTable = Readonly<Record<string, Run>>;
 
@@ -66,11 +60,6 @@ export function timeoutOf(argument: Buffer | undefined): number | string {
   if (ms === undefined) return encode.error('ERR timeout is not an integer or out of range');
   if (ms > Number.MAX_SAFE_INTEGER) return encode.error('ERR timeout is out of range');
   return ms < 0 ? encode.error('ERR timeout is negative') : Number(ms);
-}
-
-/** Returns the start of an argument, for the text of an error. */
-export function excerpt(argument: Buffer | undefined): string {
-  return argument?.toString('utf8', 0, 128) ?? '';
 }
 
 /** Returns the error reply for a subcommand with too many arguments. */

@@ -6,7 +6,7 @@ import type { StreamPosition } from '../engine/upstream-status.js';
 import { protocolError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { limits } from '../limits.js';
-import { excerpt, nameOf } from '../resp/command.js';
+import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { RequestParser } from '../resp-codec/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';

@@ -4,7 +4,7 @@
  * one pass over the arguments, and its output is linear in their size.
  */
 import { HoldfastError } from '../errors.js';
-import { excerpt, nameOf } from '../resp/command.js';
+import { excerpt, nameOf } from '../resp-codec/arguments.js';
 
 /** A command of the stream: its name, and its arguments. */
 export type Argv = readonly Buffer[];

@@ -1,6 +1,15 @@
 /** What a program sees where the addon is missing or damaged. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -23,6 +32,16 @@ function run(program: string): string {
   return stdout + stderr;
 }
 
+/** Returns the file of the copy that the bundler has put the code of `source` into. */
+function fileWith(source: string): string {
+  const map = readdirSync(join(folder, 'dist'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.js.map'))
+    .map((name) => join(folder, 'dist', name))
+    .find((path) => readFileSync(path, 'utf8').includes(`/${source}"`));
+  if (map === undefined) throw new Error(`no source map in dist/ names ${source}`);
+  return map.replace(/\.map$/, '');
+}
+
 test('an error names the platform without an addon', () => {
   expect(run("import './dist/index.js';")).toContain(
     `Error: holdfast has no prebuilt addon for ${platform}-${arch}`,
@@ -41,8 +60,13 @@ test.runIf(platform === 'linux')('an error contains the reason why the addon doe
 test('a keyspace loads no code of clusters, clients and thread pools', () => {
   symlinkSync(join(ROOT, 'build'), join(folder, 'build'));
   // There is no `node_modules` either.
-  for (const file of ['cluster/app/peer.js', 'resp/server/server.js', 'rdb-tools/index.js']) {
-    rmSync(join(folder, 'dist', file));
+  for (const source of [
+    'cluster/app/peer',
+    'resp/server/server',
+    'resp/reference/catalog',
+    'rdb-tools/tasks',
+  ]) {
+    rmSync(fileWith(`src/${source}.ts`));
   }
   const program = "import { Keyspace } from './dist/index.js'; console.log(new Keyspace().dbsize());";
   expect(run(program)).toBe('0\n');

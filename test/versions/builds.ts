@@ -5,32 +5,36 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const COPIED = ['package.json', 'dist', 'build', 'test/support', 'test/chaos'];
+const COPIED = ['package.json', 'tsconfig.json', 'src', 'tools', 'build', 'test/support', 'test/chaos'];
 
-/** A file in `dist/`, a text in it, and its replacement. `$&` stands for the text. */
+/** A file in `src/`, a text in it, and its replacement. `$&` stands for the text. */
 type Patch = readonly [file: string, text: string, replacement: string];
 
-const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.js', 'EVERY_ENTRIES = 1024', 'EVERY_ENTRIES = 16'];
+const FREQUENT_COMPARISONS: Patch = ['cluster/comparison.ts', 'EVERY_ENTRIES = 1024', 'EVERY_ENTRIES = 16'];
 
 /** One change of each kind in docs/operations/upgrades.md. The cargo feature `next-version` adds the commands. */
 const NEXT_RELEASE: readonly Patch[] = [
-  ['native/collection-limits.js', 'const LIMIT_RANGES = {', '$& nextLimit: entries(2),'],
-  ['cluster/members/membership.js', 'versions: this.#deps.versions,', '$& nextField: 1,'],
-  ['cluster/members/founding.js', 'logId: clusterId,', '$& nextField: 1,'],
-  ['cluster/snapshot/snapshot-store.js', "'holdfast-exact',", "$& 'holdfast-next',"],
   [
-    'cluster/snapshot/snapshot-store.js',
+    'native/collection-limits.ts',
+    'LIMIT_RANGES: Readonly<Record<Name, Range>> = {',
+    '$& nextLimit: entries(2),',
+  ],
+  ['cluster/members/membership.ts', 'versions: this.#deps.versions,', '$& nextField: 1,'],
+  ['cluster/members/founding.ts', 'logId: clusterId,', '$& nextField: 1,'],
+  ['cluster/snapshot/snapshot-store.ts', "'holdfast-exact',", "$& 'holdfast-next',"],
+  [
+    'cluster/snapshot/snapshot-store.ts',
     "['holdfast-cluster',",
     "...(state.version >= 2 ? [['holdfast-next', '1']] : []), $&",
   ],
   [
-    'net/codec/message-codec.js',
-    'const typeCodes = {',
+    'net/codec/message-codec.ts',
+    'const typeCodes: { readonly [T in MessageType]: number } = {',
     "layouts.nextAppend = { ...layouts.append, nextField: 'count' }; $& nextAppend: 200,",
   ],
-  ['net/codec/message-codec.js', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
+  ['net/codec/message-codec.ts', '{ type: layout.type }', "{ type: code === 200 ? 'append' : layout.type }"],
   [
-    'cluster/transport.js',
+    'cluster/transport.ts',
     'const connection = URGENT',
     `if (message.type === 'append' && this.#network.connected.get(message.to)?.newest >= 2)
        message = { ...message, type: 'nextAppend', nextField: 1 }; $&`,
@@ -64,10 +68,11 @@ function copyPackage(dir: string, patches: readonly Patch[]): string {
   for (const name of COPIED) cpSync(join(ROOT, name), join(dir, name), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(dir, 'node_modules'));
   for (const [file, text, replacement] of patches) {
-    const path = join(dir, 'dist', file);
+    const path = join(dir, 'src', file);
     const code = readFileSync(path, 'utf8');
-    if (!code.includes(text)) throw new Error(`dist/${file} lacks "${text}": update test/versions/builds.ts`);
+    if (!code.includes(text)) throw new Error(`src/${file} lacks "${text}": update test/versions/builds.ts`);
     writeFileSync(path, code.replace(text, replacement));
   }
+  execFileSync(process.execPath, [join(dir, 'tools/bundle.mjs')]);
   return dir;
 }

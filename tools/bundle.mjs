@@ -1,0 +1,99 @@
+// Compiles src/ into a few files in dist/chunks/, because Node.js spends more time on finding and linking hundreds of
+// modules than on running them, and does so again in each worker thread.
+//
+// Each source file also gets a file with its own path in dist/, which only re-exports from its chunk. So a test can
+// import `dist/native/addon.js`, and receives the same instance of the module as the package. `tsc` adds the types.
+//
+// `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
+import { readdirSync, rmSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { parseArgs } from 'node:util';
+import { build } from 'rolldown';
+
+const ROOT = resolve(import.meta.dirname, '..');
+const SRC = join(ROOT, 'src');
+
+/** The modules with which a thread starts, or which `open()` imports on demand. The key is used in names of chunks. */
+const STARTS = {
+  api: 'index.ts',
+  peer: 'cluster/app/peer-engine.ts',
+  shard: 'cluster/worker/worker.ts',
+  disk: 'log/disk-worker.ts',
+  port: 'resp/server/worker.ts',
+  endpoint: 'resp/server/endpoint.ts',
+  cli: 'cli/main.ts',
+};
+
+const withoutExtension = (path) => path.replace(/\.ts$/, '');
+
+/** Returns the modules that `start` loads by static imports, directly or indirectly. */
+function importedBy(start, graph) {
+  const importsOf = (id) => graph.getModuleInfo(id)?.importedIds ?? [];
+  const modules = new Set(importsOf(join(SRC, start)));
+  for (const id of modules) for (const imported of importsOf(id)) modules.add(imported);
+  return modules;
+}
+
+let starts;
+
+/**
+ * Returns the name of the chunk for the module `id`, or null if the module stays in a file of its own. Modules share
+ * a chunk if the same starts load them. So a start loads no module that it has not imported, and chunks have no cycles.
+ * The starts stay outside: a test that imports a part of a worker must not run the worker.
+ */
+function chunkOf(id, graph) {
+  starts ??= Object.entries(STARTS).map(([name, start]) => ({ name, modules: importedBy(start, graph) }));
+  const names = starts.filter(({ modules }) => modules.has(id)).map(({ name }) => name);
+  return names.length === starts.length ? 'all' : names.join('-') || null;
+}
+
+/**
+ * Modules find workers and the addon relative to their own path, so `import.meta.url` must not name the chunk. The
+ * first hook notes the path of the module, and the second one makes it relative to the file that received the code.
+ * Neither moves a line, so the source maps stay valid.
+ */
+const ownUrls = {
+  name: 'own-urls',
+  transform: {
+    filter: { id: /\.ts$/, code: 'import.meta.url' },
+    handler(code, id) {
+      const path = `${withoutExtension(relative(SRC, id))}.js`;
+      return { code: code.replaceAll('import.meta.url', `OWN_URL("${path}")`), map: null };
+    },
+  },
+  renderChunk(code, { fileName }) {
+    const urlOf = (_, path) => `new URL("./${relative(dirname(fileName), path)}", import.meta.url).href`;
+    return { code: code.replace(/OWN_URL\("(.*?)"\)/g, urlOf), map: null };
+  },
+};
+
+const { values } = parseArgs({ options: { package: { type: 'string' } } });
+const dir = values.package ?? join(ROOT, 'dist');
+const sources = readdirSync(SRC, { recursive: true }).filter((path) => /(?<!\.d)\.ts$/.test(path));
+
+// The names of chunks change with the imports, so files of an earlier build would remain.
+rmSync(dir, { recursive: true, force: true });
+await build({
+  cwd: ROOT,
+  input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
+  platform: 'node',
+  external: /^[^./]/,
+  plugins: [ownUrls],
+  transform: { target: 'node20.19' },
+  // The code stays as it is written, so that stack traces and profiles are easy to match with the sources.
+  treeshake: false,
+  optimization: { inlineConst: false },
+  preserveEntrySignatures: 'allow-extension',
+  output: {
+    dir,
+    chunkFileNames: 'chunks/[name].js',
+    codeSplitting: {
+      includeDependenciesRecursively: false,
+      groups: [{ name: chunkOf, debugName: 'starts' }],
+    },
+    comments: false,
+    minify: false,
+    minifyInternalExports: false,
+    sourcemap: values.package === undefined,
+  },
+});
