@@ -5,7 +5,7 @@
 // import `dist/native/addon.js`, and receives the same instance of the module as the package. `tsc` adds the types.
 //
 // `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
@@ -67,6 +67,7 @@ const ownUrls = {
   },
 };
 
+const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const { values } = parseArgs({ options: { package: { type: 'string' } } });
 const dir = values.package ?? join(ROOT, 'dist');
 const sources = readdirSync(SRC, { recursive: true }).filter((path) => /(?<!\.d)\.ts$/.test(path));
@@ -77,7 +78,8 @@ await build({
   cwd: ROOT,
   input: Object.fromEntries(sources.map((path) => [withoutExtension(path), join(SRC, path)])),
   platform: 'node',
-  external: /^[^./]/,
+  // Only what an installation provides. The helpers of rolldown, such as that for `using`, must become part of dist/.
+  external: [/^node:/, ...Object.keys({ ...dependencies, ...peerDependencies })],
   plugins: [ownUrls],
   transform: { target: 'node20.19' },
   // The code stays as it is written, so that stack traces and profiles are easy to match with the sources.

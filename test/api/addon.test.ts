@@ -1,4 +1,4 @@
-/** What a program sees where the addon is missing or damaged. */
+/** What the built package loads, and what a program sees where the addon is missing or damaged. */
 import { spawnSync } from 'node:child_process';
 import {
   cpSync,
@@ -16,6 +16,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ROOT } from '../support/markdown.js';
 
 const { platform, arch } = process;
+const PACKAGE_IMPORT = /(?:^import [^"]*|\bimport\()"(?!\.|node:)([^"]+)"/gm;
 
 let folder: string;
 beforeEach(() => {
@@ -42,6 +43,16 @@ function fileWith(source: string): string {
   return map.replace(/\.map$/, '');
 }
 
+test('the built package imports only Node.js and its declared dependencies', () => {
+  const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const imported = readdirSync(join(folder, 'dist'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.js'))
+    .flatMap((name) => [...readFileSync(join(folder, 'dist', name), 'utf8').matchAll(PACKAGE_IMPORT)])
+    .map(([, name = '']) => name);
+  expect(imported).toContain('commander');
+  expect(imported.filter((name) => !(name in dependencies || name in peerDependencies))).toEqual([]);
+});
+
 test('an error names the platform without an addon', () => {
   expect(run("import './dist/index.js';")).toContain(
     `Error: holdfast has no prebuilt addon for ${platform}-${arch}`,
@@ -66,7 +77,7 @@ test('a keyspace loads no code of clusters, clients and thread pools', () => {
     'resp/reference/catalog',
     'rdb-tools/tasks',
   ]) {
-    rmSync(fileWith(`src/${source}.ts`));
+    rmSync(fileWith(`src/${source}.ts`), { force: true });
   }
   const program = "import { Keyspace } from './dist/index.js'; console.log(new Keyspace().dbsize());";
   expect(run(program)).toBe('0\n');
