@@ -6,7 +6,7 @@ import { Keyspace, type OpenOptions, open, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { writeRdb } from '../../dist/rdb-tools/index.js';
 import { freeAddress, freePeers, TestCluster, temporaryDirectory } from '../support/cluster.js';
-import { OPEN_TIMEOUT_MS, recordTimers } from '../support/timers.js';
+import { recordTimers } from '../support/timers.js';
 
 describe('options', () => {
   const peers = { a: '127.0.0.1:7600', b: '127.0.0.1:7601', c: '127.0.0.1:7602' };
@@ -99,7 +99,7 @@ describe('opening a peer', () => {
     );
     const outcomes = Promise.allSettled(opened);
     const refused = await Promise.all(heard);
-    timers.expire(OPEN_TIMEOUT_MS);
+    timers.expireOpen();
     return { refused, outcomes: await outcomes };
   }
 

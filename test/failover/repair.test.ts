@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { open, type Store, type StoreEvents } from 'holdfast';
 import { describe, expect, test, vi } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
-import { OPEN_TIMEOUT_MS, recordTimers } from '../support/timers.js';
+import { recordTimers } from '../support/timers.js';
 
 /** Each test starts up to six peers. */
 vi.setConfig({ testTimeout: 120_000 });
@@ -76,21 +76,26 @@ test('a member with damaged files copies the data, votes again, and keeps its ol
 });
 
 describe('without a majority that has its data', () => {
-  /** Opens damaged peers. Their time is over when they are connected to all others. */
+  /**
+   * Opens damaged peers. Their time is over when they are connected to all others, and report that they wait because of
+   * the damage. That report comes after seconds, which is much longer than peers need to found a cluster.
+   */
   async function openDamaged(cluster: TestCluster, names: readonly string[]) {
     using timers = recordTimers();
     const opened: Promise<Store>[] = [];
     const connected = names.map((name) => {
       const missing = new Set(cluster.names.filter((other) => other !== name));
       return new Promise<void>((resolve) => {
-        const peer = (other: { name: string }) =>
-          missing.delete(other.name) && missing.size === 0 && resolve();
-        opened.push(open({ ...cluster.options(name), on: { peer } }));
+        const peer = (other: { name: string }) => missing.delete(other.name);
+        const waiting = ({ reason }: { reason: string }) => {
+          if (missing.size === 0 && reason.includes('CORRUPT')) resolve();
+        };
+        opened.push(open({ ...cluster.options(name), on: { peer, waiting } }));
       });
     });
     const outcomes = Promise.allSettled(opened);
     await Promise.race([Promise.all(connected), outcomes]);
-    timers.expire(OPEN_TIMEOUT_MS);
+    timers.expireOpen();
     return await outcomes;
   }
 

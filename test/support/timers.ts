@@ -2,7 +2,7 @@
 import { createHook } from 'node:async_hooks';
 
 /** The default of the option `openTimeoutMs`. */
-export const OPEN_TIMEOUT_MS = 60_000;
+const OPEN_TIMEOUT_MS = 60_000;
 
 /** The private fields of a timer of Node.js. */
 interface Timer {
@@ -10,8 +10,13 @@ interface Timer {
   refresh(): void;
 }
 
-/** Records the timers that this thread sets from now on. `expire` makes those with the delay `delayMs` due. */
-export function recordTimers(): Disposable & { expire(delayMs: number): void } {
+/** A second attempt of `open()` gets only the time that the first one has left, so its delay is a little shorter. */
+function isLimitOfOpen({ _idleTimeout: delayMs }: Timer): boolean {
+  return delayMs > OPEN_TIMEOUT_MS / 2 && delayMs <= OPEN_TIMEOUT_MS;
+}
+
+/** Records the timers that this thread sets from now on. `expireOpen` makes the time limits of `open()` due. */
+export function recordTimers(): Disposable & { expireOpen(): void } {
   const timers: Timer[] = [];
   const hook = createHook({
     init: (_id, type, _trigger, resource) => {
@@ -19,8 +24,8 @@ export function recordTimers(): Disposable & { expire(delayMs: number): void } {
     },
   }).enable();
   return {
-    expire(delayMs) {
-      for (const timer of timers.filter(({ _idleTimeout }) => _idleTimeout === delayMs)) {
+    expireOpen() {
+      for (const timer of timers.filter(isLimitOfOpen)) {
         timer._idleTimeout = 1;
         timer.refresh();
       }
