@@ -20,6 +20,7 @@ import { Temporary } from '../rdb/temporary.js';
 import { freeAddress, TestCluster } from '../support/cluster.js';
 import { cutter } from './cutter.js';
 import { type Sample, writeSample } from './files.js';
+import { expectKeysOf } from './shifted.js';
 
 const WITHIN_MS = 60_000;
 const password = 'of three peers';
@@ -47,8 +48,7 @@ async function expiriesIn(source: Store | Keyspace): Promise<number[]> {
 /**
  * Runs `backup`, and checks that its file at `path` has exactly the keys of the sample.
  *
- * A store shifts its expiries by whole seconds while its group clock is off, as after an election on a busy machine. So the
- * file must have the expiries that `store` reports before or after the backup, and the digest is compared without the shift.
+ * The group clock can shift expiries, so the file must have those that `store` reports before or after the backup.
  */
 async function expectSample<T>(store: Store, path: string, backup: () => Promise<T>): Promise<T> {
   const before = await expiriesIn(store);
@@ -58,13 +58,7 @@ async function expectSample<T>(store: Store, path: string, backup: () => Promise
   await keyspace.load(path);
   const saved = await expiriesIn(keyspace);
   expect(saved.filter((atMs, i) => atMs !== before[i] && atMs !== after[i])).toEqual([]);
-  for (const [key, atMs] of sample.expiries) {
-    const shiftMs = Math.abs(keyspace.pexpiretime(key) - atMs);
-    expect(shiftMs % 1_000).toBe(0);
-    expect(shiftMs).toBeLessThan(WITHIN_MS);
-    keyspace.pexpireat(key, atMs);
-  }
-  expect(await keyspace.digest()).toBe(sample.digest);
+  expectKeysOf(sample, keyspace);
   return result;
 }
 

@@ -1,6 +1,6 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { open, type Store, type StoreStatus } from 'holdfast';
+import { Keyspace, open, type Store, type StoreStatus } from 'holdfast';
 import { backupRdb, RestoreError, type RestoreProgress, restoreRdb } from 'holdfast/rdb';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Temporary } from '../rdb/temporary.js';
@@ -9,6 +9,7 @@ import { freeAddress, TestCluster } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
 import { cutter, freezer } from './cutter.js';
 import { BIG_CHARS, type Sample, writeSample } from './files.js';
+import { expectKeysOf, isShiftOf } from './shifted.js';
 
 const WITHIN_MS = 60_000;
 const password = 'of three peers';
@@ -46,6 +47,19 @@ async function empty(): Promise<Store> {
   return store;
 }
 
+/** Checks that all peers have exactly the keys of `expected`. */
+async function expectRestored(
+  expected: Sample,
+  peers: TestCluster | ProcessCluster = cluster,
+): Promise<void> {
+  expect(new Set(await peers.settled()).size).toBe(1);
+  const path = temporary.path('restored.rdb');
+  await (peers instanceof TestCluster ? peers.store('a').save(path) : peers.peer('a').ask('save', path));
+  using keyspace = new Keyspace();
+  await keyspace.load(path);
+  expectKeysOf(expected, keyspace);
+}
+
 async function failureOf(work: Promise<unknown>): Promise<RestoreError> {
   const error = await work.then(
     () => undefined,
@@ -63,7 +77,7 @@ describe('restoring into a running store', () => {
       await empty();
       const report = await restoreRdb(sample.path, cluster.respAddress(name), { password });
       expect(report).toMatchObject({ ...none, keys: sample.keys, restored: sample.keys, refusals: [] });
-      for (const digest of await cluster.settled()) expect(digest).toBe(sample.digest);
+      await expectRestored(sample);
     },
   );
 
@@ -74,7 +88,9 @@ describe('restoring into a running store', () => {
     const store = sharded.store('b');
     expect(await store.dbsize()).toBe(sample.keys);
     expect(await store.get('user:6')).toBe('value 6 xxxxxx');
-    expect(await store.pexpiretime('user:10')).toBe(4_000_000_000_010);
+    expect(await store.pexpiretime('user:10')).toSatisfy((atMs: number) =>
+      isShiftOf(4_000_000_000_010, atMs),
+    );
     expect(await store.strlen('shop:big')).toBe(BIG_CHARS);
   });
 
@@ -112,8 +128,7 @@ describe('restoring into a running store', () => {
       onConflict: 'replace',
     });
     expect(report).toMatchObject({ ...none, restored: sample.keys });
-    const [digest] = await cluster.settled();
-    expect(digest).toBe(sample.digest);
+    await expectRestored(sample);
   });
 
   it('ends at a key that is there, and names it', { timeout: WITHIN_MS }, async () => {
@@ -133,8 +148,7 @@ describe('restoring into a running store', () => {
     await restoreRdb(sample.path, to, { password });
     const again = await restoreRdb(sample.path, to, { password, onConflict: 'skip' });
     expect(again).toMatchObject({ ...none, restored: 0, skipped: sample.keys });
-    const [digest] = await cluster.settled();
-    expect(digest).toBe(sample.digest);
+    await expectRestored(sample);
   });
 
   it('reports its progress', { timeout: WITHIN_MS }, async () => {
@@ -173,7 +187,7 @@ describe('a restore that ends early', () => {
     expect(unsent).toBeGreaterThan(0);
     const again = await restoreRdb(large.path, to, { password, onConflict: 'skip' });
     expect(again.restored + again.skipped).toBe(large.keys);
-    expect((await cluster.settled())[0]).toBe(large.digest);
+    await expectRestored(large);
   });
 
   it('before it begins, has done nothing', { timeout: WITHIN_MS }, async () => {
@@ -320,7 +334,7 @@ describe('a connection that is cut', () => {
       expect(proxy.cuts).toBe(1);
       expect(report).toMatchObject({ skipped: 0, refused: 0, unanswered: 0, unsent: 0 });
       expect(report.restored + report.unsure).toBe(sample.keys);
-      expect((await cluster.settled())[0]).toBe(sample.digest);
+      await expectRestored(sample);
     },
   );
 });
@@ -364,6 +378,22 @@ describe('the choice of the server', () => {
 
 describe('a cluster with users, several shards and a port in cluster mode', () => {
   const library = "#!lua name=shop\nredis.register_function('one', function() return 1 end)";
+  const [FIELD_MS, KEY_MS] = [3_000_000_000_000, 4_000_000_000_000];
+
+  async function setExpiries(store: Store, db: number): Promise<void> {
+    await store.call('HPEXPIREAT', `cart:${db}`, FIELD_MS + db, 'FIELDS', 1, 'teapot');
+    await store.pexpireat(`cart:${db}`, KEY_MS + db);
+  }
+
+  /** Checks the expiries in a database, and removes the shift of the group clock from them. */
+  async function expectExpiries(store: Store, db: number): Promise<void> {
+    await store.call('SWAPDB', 0, db);
+    const [fieldMs] = (await store.call('HPEXPIRETIME', `cart:${db}`, 'FIELDS', 1, 'teapot')) as number[];
+    expect(fieldMs).toSatisfy((atMs: number) => isShiftOf(FIELD_MS + db, atMs));
+    expect(await store.pexpiretime(`cart:${db}`)).toSatisfy((atMs: number) => isShiftOf(KEY_MS + db, atMs));
+    await setExpiries(store, db);
+    await store.call('SWAPDB', 0, db);
+  }
 
   it('keeps databases, functions and expiries in a restore and a backup', {
     timeout: WITHIN_MS,
@@ -373,8 +403,7 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
     await source.functionLoad(library);
     for (let db = 15; db >= 0; db--) {
       await source.hset(`cart:${db}`, { teapot: db, cup: 2 });
-      await source.call('HPEXPIREAT', `cart:${db}`, 3_000_000_000_000 + db, 'FIELDS', 1, 'teapot');
-      await source.pexpireat(`cart:${db}`, 4_000_000_000_000 + db);
+      await setExpiries(source, db);
       if (db > 0) await source.call('MOVE', `cart:${db}`, db);
     }
     await source.save(path, { version: 12 });
@@ -396,9 +425,9 @@ describe('a cluster with users, several shards and a port in cluster mode', () =
     await backupRdb(as('archivist'), copy);
     await using loaded = await open();
     await loaded.load(copy);
+    for (let db = 0; db < 16; db++) await expectExpiries(loaded, db);
     expect(await loaded.digest()).toBe(await source.digest());
     expect(await loaded.call('FCALL', 'one', 0)).toBe(1);
-    expect(await loaded.call('HPEXPIRETIME', 'cart:0', 'FIELDS', 1, 'teapot')).toEqual([3_000_000_000_000]);
   });
 });
 
@@ -432,9 +461,7 @@ describe('a failover in the middle', () => {
       expect(report.restored + report.unsure).toBe(large.keys);
       await processes.peer(leader).kill();
       await processes.start(leader);
-      const digests = await processes.settled();
-      expect(new Set(digests).size).toBe(1);
-      if (shards === 1) expect(digests[0]).toBe(large.digest);
+      await expectRestored(large, processes);
     },
   );
 });

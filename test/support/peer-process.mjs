@@ -60,6 +60,7 @@ const answers = {
   respPort: () => store.respAddress.port,
   status: () => store.status(),
   digest: () => store.digest(),
+  save: (path) => store.save(path),
   // Of the first shard, whose replica is the next keyspace of the process.
   parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(firstId + 1, part)),
   failovers: () => failovers,
