@@ -1,5 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** Test files that take minutes: `npm run test:all` runs them, `npm test` does not. */
 const SLOW = [
@@ -48,6 +49,31 @@ const SLOW = [
   'test/cluster/damage.test.ts',
 ];
 
+/** Test files that take about a minute or more. */
+const LONGEST = [
+  'test/sim/sim.test.ts',
+  'test/failover/chaos.test.ts',
+  'test/failover/life-cycle.test.ts',
+  'test/failover/slow.test.ts',
+  'test/remote/restore.test.ts',
+  'test/replication/link.test.ts',
+  'test/upstream/follow.test.ts',
+];
+
+/**
+ * Starts long files first, so that no worker is idle while the other one finishes the last file. A fresh clone has no
+ * durations from an earlier run. vitest would then run the slow project last, and its shortest sources at the very end.
+ */
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rankOf = ({ moduleId, project }: TestSpecification): number => {
+      if (LONGEST.some((path) => moduleId.endsWith(path))) return 0;
+      return project.name === 'slow' ? 1 : 2;
+    };
+    return (await super.sort(files)).sort((a, b) => rankOf(a) - rankOf(b));
+  }
+}
+
 /** These tests have their own packages and configuration: see `npm run test:libraries`. */
 const LIBRARIES = 'test/libraries/**';
 
@@ -66,6 +92,7 @@ export default defineConfig({
   test: {
     pool: 'forks',
     maxWorkers: 2,
+    sequence: { sequencer: LongestFirst },
     testTimeout: 15_000,
     hookTimeout: 30_000,
     server: { deps: { external: [/\/dist\//] } },
