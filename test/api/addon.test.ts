@@ -1,12 +1,22 @@
-/** What a program sees where the addon is missing or damaged. */
+/** What the built package loads, and what a program sees where the addon is missing or damaged. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ROOT } from '../support/markdown.js';
 
 const { platform, arch } = process;
+const PACKAGE_IMPORT = /(?:^import [^"]*|\bimport\()"(?!\.|node:)([^"]+)"/gm;
 
 let folder: string;
 beforeEach(() => {
@@ -22,6 +32,26 @@ function run(program: string): string {
   const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' });
   return stdout + stderr;
 }
+
+/** Returns the file of the copy that the bundler has put the code of `source` into. */
+function fileWith(source: string): string {
+  const map = readdirSync(join(folder, 'dist'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.js.map'))
+    .map((name) => join(folder, 'dist', name))
+    .find((path) => readFileSync(path, 'utf8').includes(`/${source}"`));
+  if (map === undefined) throw new Error(`no source map in dist/ names ${source}`);
+  return map.replace(/\.map$/, '');
+}
+
+test('the built package imports only Node.js and its declared dependencies', () => {
+  const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  const imported = readdirSync(join(folder, 'dist'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.js'))
+    .flatMap((name) => [...readFileSync(join(folder, 'dist', name), 'utf8').matchAll(PACKAGE_IMPORT)])
+    .map(([, name = '']) => name);
+  expect(imported).toContain('commander');
+  expect(imported.filter((name) => !(name in dependencies || name in peerDependencies))).toEqual([]);
+});
 
 test('an error names the platform without an addon', () => {
   expect(run("import './dist/index.js';")).toContain(
@@ -41,8 +71,13 @@ test.runIf(platform === 'linux')('an error contains the reason why the addon doe
 test('a keyspace loads no code of clusters, clients and thread pools', () => {
   symlinkSync(join(ROOT, 'build'), join(folder, 'build'));
   // There is no `node_modules` either.
-  for (const file of ['cluster/app/peer.js', 'resp/server/server.js', 'rdb-tools/index.js']) {
-    rmSync(join(folder, 'dist', file));
+  for (const source of [
+    'cluster/app/peer',
+    'resp/server/server',
+    'resp/reference/catalog',
+    'rdb-tools/tasks',
+  ]) {
+    rmSync(fileWith(`src/${source}.ts`), { force: true });
   }
   const program = "import { Keyspace } from './dist/index.js'; console.log(new Keyspace().dbsize());";
   expect(run(program)).toBe('0\n');
