@@ -45,6 +45,8 @@ pub struct Limits {
     /// longer. Otherwise a script could be cheap on a peer where earlier scripts have left a large table. On a
     /// peer that has to use a new state, the same script would exceed its limit.
     pub string_buckets: usize,
+    /// The size of the state's own region for small objects. It only pays in a state that runs many scripts.
+    pub pool_bytes: usize,
 }
 
 const SHARED_BLOCK_BYTES: usize = 1 << 20;
@@ -59,6 +61,7 @@ impl Limits {
         bytes: 512 << 20,
         block_bytes: usize::MAX,
         string_buckets: SHARED_BLOCK_BYTES / size_of::<usize>(),
+        pool_bytes: 0,
     };
 
     /// The limits of the shared state. The depth of a stack overflow depends on earlier scripts, too. Such a
@@ -68,6 +71,12 @@ impl Limits {
         bytes: FIRST_COLLECTION_BYTES / 4,
         block_bytes: SHARED_BLOCK_BYTES,
         string_buckets: 512,
+        // A sanitizer would not notice the use of a freed block in the pool.
+        pool_bytes: if cfg!(any(fuzzing, holdfast_system_heap)) {
+            0
+        } else {
+            1 << 20
+        },
         ..Limits::SCRIPT
     };
 

@@ -14,6 +14,7 @@
 mod overrides;
 #[cfg(fuzzing)]
 pub mod planned_stop;
+mod pool;
 mod state;
 
 pub use ffi::LUA_REGISTRYINDEX as REGISTRY;

@@ -47,13 +47,24 @@ static inline uint64_t to_unsigned(double number) {
   return number >= 0x1p63 ? (uint64_t)number : (uint64_t)to_signed(number);
 }
 
+// Scripts mostly print ids and times, as parts of keys. The format of Lua has 14 digits, so it prints such an integer
+// exactly, and a loop is many times faster than the C library.
+static inline void print_number(char *text, double number) {
+  if (!(number >= 1 && number < 1e14 && number == (double)(uint64_t)number)) {
+    snprintf(text, LUAI_MAXNUMBER2STR, LUA_NUMBER_FMT, canonical(number));
+    return;
+  }
+  for (uint64_t rest = number; rest > 0; rest /= 10) text++;
+  *text = '\0';
+  for (uint64_t rest = number; rest > 0; rest /= 10) *--text = '0' + rest % 10;
+}
+
 #undef luai_numpow
 #define luai_numpow holdfast_lua_pow
 #undef lua_number2integer
 #define lua_number2integer(integer, number) ((integer) = to_signed(number))
 #undef lua_number2str
-#define lua_number2str(text, number) \
-  (holdfast_lua_charge(STEPS_PER_PRINTED_NUMBER), snprintf(text, LUAI_MAXNUMBER2STR, LUA_NUMBER_FMT, canonical(number)))
+#define lua_number2str(text, number) (holdfast_lua_charge(STEPS_PER_PRINTED_NUMBER), print_number(text, number))
 #undef lua_str2number
 #define lua_str2number(text, end) \
   (holdfast_lua_charge(strlen(text)) ? strtod(text, end) : (*(end) = (char *)(text), 0))

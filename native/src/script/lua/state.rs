@@ -1,11 +1,11 @@
 //! A Lua state, and the functions that Lua calls: the allocator, the hook, and the entry to native functions.
 
 use super::overrides::{self, Raised};
+use super::pool::Pool;
 use super::{BOUND, Error, Lua, Native, Result, api, fail};
 use crate::script::engine::Run;
 use crate::script::meter::{FIRST_COLLECTION_BYTES, Limits, Meter, Stop};
 use mlua_sys as ffi;
-use std::alloc::{self, Layout};
 use std::any::Any;
 use std::cell::{Cell, RefCell};
 use std::ffi::{c_int, c_void};
@@ -46,6 +46,7 @@ pub(super) struct Link {
 pub(super) struct Context {
     pub(super) link: Link,
     pub(super) meter: Meter,
+    pool: Pool,
     /// The serial number of the next object.
     pub(super) serial: Cell<u32>,
     /// The number of [`Frame`]s that exist.
@@ -116,6 +117,7 @@ impl State {
                 is_in_top_level: Cell::new(false),
             },
             meter: Meter::new(limits),
+            pool: Pool::new(limits.pool_bytes),
             serial: Cell::new(0),
             frames: Cell::new(0),
             is_collecting: Cell::new(false),
@@ -349,19 +351,8 @@ unsafe extern "C" fn allocate(
     if new > old && !meter.may_grow(old, new) && link.is_in_lua.get() {
         return ptr::null_mut();
     }
-    // SAFETY: Lua passes the size of its block, which is 0 for null. The limits keep sizes far below `isize::MAX`.
-    let resized = unsafe {
-        let layout = |size| Layout::from_size_align_unchecked(size, align_of::<f64>());
-        match (old, new) {
-            (0, 0) => ptr::null_mut(),
-            (0, _) => alloc::alloc(layout(new)),
-            (_, 0) => {
-                alloc::dealloc(block.cast(), layout(old));
-                ptr::null_mut()
-            }
-            _ => alloc::realloc(block.cast(), layout(old), new),
-        }
-    };
+    // SAFETY: Lua passes the size of its block, which is 0 for null.
+    let resized = unsafe { context.pool.resize(block.cast(), old, new) };
     if resized.is_null() && new > 0 {
         meter.stop(Stop::SystemMemory);
     } else {
