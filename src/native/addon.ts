@@ -422,6 +422,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeSubscribers
     own: number,
     waitMs: number,
   ): Buffer | null | false;
+  /** Wakes this thread through `socket` when the other thread has finished the entry. Returns the id of the waiter. */
+  replicaWakeAtEnd(id: number, socket: number): number;
   /** Whether another thread still executes the entry. */
   replicaIsExecuting(id: number): boolean;
   /** Returns the outcomes of an entry that another thread has executed, `null` for none. */

@@ -1,7 +1,7 @@
 /**
  * The wake-up socket of a thread. Native code writes to it when a blocked client of this thread may make an attempt,
- * whichever thread changed the key. It also reports new messages for subscribers. The socket keeps the process alive
- * only while there are blocked clients or subscribers.
+ * whichever thread changed the key. It also reports new messages for subscribers, and the end of a long log entry. The
+ * socket keeps the process alive only while there are waiters.
  */
 import { Socket } from 'node:net';
 import { HoldfastError } from '../errors.js';

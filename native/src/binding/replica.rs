@@ -1,10 +1,12 @@
 //! Replicas: keyspaces that a replicated log changes. A replica executes long entries on its own thread, so
 //! that the worker thread can continue with heartbeats and votes (rule G4).
 
+use super::calls::blocked_clients::socket_by_id;
 use super::collection_limits::{CollectionLimits, with_limits};
 use super::memory_limit::{MemoryLimitOptions, limited};
 use super::runtime::env::{is_main_thread, thread_state};
 use super::runtime::guard::{Refused, caught, guarded, panicked};
+use crate::clock::boottime_ns;
 use crate::keyspace::registry::{self, Registered};
 use crate::keyspace::{KeyHasher, Keyspace, Pressure};
 use crate::replica::{
@@ -13,7 +15,7 @@ use crate::replica::{
 use crate::resp::encode_request;
 use crate::version::{NEWEST, OLDEST};
 use napi::Env;
-use napi::bindgen_prelude::{Buffer, Either, Null, Uint8Array};
+use napi::bindgen_prelude::{Buffer, BufferSlice, Either, Null, Uint8ArraySlice};
 use napi_derive::napi;
 use parking_lot::{Mutex, RwLock};
 use std::cell::RefCell;
@@ -27,6 +29,10 @@ const FAULTED: &str = "FAULTED";
 const IO: &str = "IO";
 pub(super) const VERSION: &str = "VERSION";
 const NS_PER_MS: f64 = 1_000_000.0;
+/// After this time, the worker passes the rest of an entry to the apply thread, even if all requests are short.
+const INLINE_NS_MAX: u64 = 2_000_000;
+/// Outcomes up to this size are copied. A Buffer that keeps the memory of Rust needs a finalizer, which costs more.
+const COPIED_BYTES_MAX: usize = 16 * 1024;
 
 /// A replica, and the thread that executes its long entries.
 struct Shard {
@@ -61,12 +67,6 @@ impl Shard {
             replica.registered().keyspace.set_faulted();
             panicked()
         })
-    }
-
-    fn apply(&self, index: f64, payload: &EntryPayload<'_>, own: f64) -> Result<Outcomes, Refused> {
-        let mut outcomes = Outcomes::default();
-        let applied = self.run(|replica| replica.apply(index as u64, payload, own as u64, &mut outcomes))?;
-        applied.map(|()| outcomes).map_err(|error| refused(&error))
     }
 }
 
@@ -226,36 +226,51 @@ pub fn replica_close(id: u32) {
 }
 
 /// Applies the entry at `index`, without requests if `payload` is null. Returns the outcomes of the session `own`, null for none.
-/// Returns false if the entry takes longer than `wait_ms`: then the next call is [`replica_collect`], once
-/// [`replica_is_executing`] returns false.
+/// Returns false if the apply thread needs longer than `wait_ms` for its part of the entry. Then the next call is
+/// [`replica_collect`], after [`replica_wake_at_end`] or [`replica_is_executing`] has reported the end.
 #[napi(catch_unwind)]
-pub fn replica_apply(
+pub fn replica_apply<'env>(
+    env: &'env Env,
     id: u32,
     index: f64,
-    payload: Either<Uint8Array, Null>,
+    payload: Either<Uint8ArraySlice<'env>, Null>,
     own: f64,
     wait_ms: u32,
-) -> Result<Either<Option<Buffer>, bool>, Refused> {
+) -> Result<Either<Option<BufferSlice<'env>>, bool>, Refused> {
+    let (index, own) = (index as u64, own as u64);
     let Either::A(payload) = &payload else {
-        let skipped = with_replica(id, |replica| replica.skip(index as u64))?;
+        let skipped = with_replica(id, |replica| replica.skip(index))?;
         return skipped.map(|()| Either::A(None)).map_err(|error| refused(&error));
     };
     let shard = shard(id)?;
     let parsed = EntryPayload::parse(payload).map_err(|error| refused(&error))?;
-    if shard.run(|replica| replica.is_fast(&parsed))? {
-        let outcomes = shard.apply(index, &parsed, own)?;
-        return Ok(Either::A(encoded(outcomes)));
-    }
+    let (mut outcomes, until_ns) = (Outcomes::default(), boottime_ns() + INLINE_NS_MAX);
+    let stopped = shard.run(|replica| replica.apply_inline(index, &parsed, own, &mut outcomes, until_ns))?;
+    let Some(position) = stopped.map_err(|error| refused(&error))? else {
+        return encoded(env, outcomes).map(Either::A);
+    };
+    // The parsed requests borrow memory of JavaScript, which the apply thread must not use after this call.
     let (owner, payload) = (shard.clone(), payload.to_vec());
     shard.background.start(move || {
         let parsed = EntryPayload::parse(&payload).map_err(|error| refused(&error))?;
-        owner.apply(index, &parsed, own)
+        owner.run(|replica| replica.finish(&parsed, position, own, &mut outcomes))?;
+        Ok(outcomes)
     });
     if shard.background.wait(Duration::from_millis(wait_ms.into())) {
-        replica_collect(id).map(Either::A)
+        replica_collect(env, id).map(Either::A)
     } else {
         Ok(Either::B(false))
     }
+}
+
+/// Wakes this thread through `socket` when the apply thread has finished the entry. Returns the id of the waiter.
+#[napi(catch_unwind)]
+pub fn replica_wake_at_end(env: Env, id: u32, socket: i64) -> Result<f64, Refused> {
+    let socket = socket_by_id(env.raw(), socket)
+        .map_err(|_| Refused::new(IO, "the wake-up socket of this thread is closed".to_string()))?;
+    let (waiter, wake) = socket.new_waiter();
+    shard(id)?.background.on_result(wake);
+    Ok(waiter as f64)
 }
 
 /// Whether the entry is still being executed.
@@ -266,15 +281,23 @@ pub fn replica_is_executing(id: u32) -> bool {
 
 /// Returns the outcomes of an entry that took longer, null for none.
 #[napi(catch_unwind)]
-pub fn replica_collect(id: u32) -> Result<Option<Buffer>, Refused> {
+pub fn replica_collect(env: &Env, id: u32) -> Result<Option<BufferSlice<'_>>, Refused> {
     let applied = shard(id)?.background.take();
     let outcomes =
         applied.ok_or_else(|| Refused::new(FAULTED, "no entry has been executed".to_string()))??;
-    Ok(encoded(outcomes))
+    encoded(env, outcomes)
 }
 
-fn encoded(outcomes: Outcomes) -> Option<Buffer> {
-    (!outcomes.is_empty()).then(|| outcomes.into_bytes().into())
+fn encoded(env: &Env, outcomes: Outcomes) -> Result<Option<BufferSlice<'_>>, Refused> {
+    let bytes = outcomes.into_bytes();
+    let buffer = match bytes.len() {
+        0 => return Ok(None),
+        1..=COPIED_BYTES_MAX => BufferSlice::copy_from(env, bytes),
+        _ => BufferSlice::from_data(env, bytes),
+    };
+    buffer
+        .map(Some)
+        .map_err(|error| Refused::new(FAULTED, format!("the replies of an entry need a Buffer: {error}")))
 }
 
 /// Returns the remembered outcomes of the session's requests from `first_seq` on.

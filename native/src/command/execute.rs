@@ -1,7 +1,7 @@
 //! Executes a request: finds the command, checks the number of arguments, locks the keys and calls the
 //! function.
 
-use super::{Args, CommandResult, Flag, FoundKeys, Grows, Keys, Locks, Spec, args, split_database, table};
+use super::{Args, CommandResult, FoundKeys, Grows, Keys, Locks, Spec, args, split_database, table};
 use crate::keyspace::{Database, Keyspace, STRING_BYTES_MAX, Scope};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
@@ -166,13 +166,6 @@ pub fn grows(argv: Args<'_>, version: u16) -> bool {
 /// Whether the request may change the keyspace. False for requests that [`resolve`] refuses.
 pub fn writes(argv: Args<'_>, version: u16) -> bool {
     resolve(split_database(argv).1, version).is_ok_and(|spec| spec.write)
-}
-
-/// Returns the key of a request that takes microseconds; `None` if the request may take longer.
-pub fn fast_key<'a>(argv: Args<'a>) -> Option<&'a [u8]> {
-    let (_, argv) = split_database(argv);
-    let spec = find(argv.first()?, LOCAL)?;
-    spec.has(Flag::Inline).then(|| argv.get(1).copied())?
 }
 
 /// Runs a request at the present time of the keyspace.

@@ -30,10 +30,12 @@ pub enum Flag {
     /// Redis reports `write`, although the command has no keys. `FUNCTION LOAD` is an example.
     Write,
 
-    /// The write has one key, and takes microseconds for each argument, whatever the size of the value. So the
-    /// worker of a shard applies it without a change to the apply thread. [`Flag::Fast`] promises less: `LPOP`
-    /// has it, but its count can remove millions of elements. If in doubt, omit this flag.
+    /// The write takes microseconds for each argument, whatever the size of the value. So the worker of a shard
+    /// applies it without a change to the apply thread. [`Flag::Fast`] promises less: `GETDEL` has it, but its
+    /// reply can have 512 MiB. If in doubt, omit this flag: a plain command on small values is inline without it.
     Inline,
+    /// As [`Flag::Inline`], if the elements at the ends of the lists are short. The write takes one of them.
+    InlineAtEnds,
     /// A cluster client sends the command to each master, which therefore runs it only on its own shards.
     PerNode,
     /// The reply contains the whole value of each key. A pipeline uses the size of these values to limit the
@@ -59,7 +61,9 @@ impl Flag {
             Flag::SkipMonitor => "skip_monitor",
             Flag::Stale => "stale",
             Flag::Write => "write",
-            Flag::Inline | Flag::PerNode | Flag::ReturnsValue | Flag::ReturnsRange => return None,
+            Flag::Inline | Flag::InlineAtEnds | Flag::PerNode | Flag::ReturnsValue | Flag::ReturnsRange => {
+                return None;
+            }
         })
     }
 }

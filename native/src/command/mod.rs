@@ -12,6 +12,7 @@ mod expiry;
 pub mod families;
 mod flags;
 pub mod index_range;
+mod inline;
 mod key_use;
 #[cfg(test)]
 #[path = "tests/limits.rs"]
@@ -35,10 +36,10 @@ pub use crate::keyspace::OUT_OF_MEMORY;
 pub use cost::Cost;
 pub use database::{origin_of, parse_database, split_database};
 pub use execute::{
-    KeyList, execute, execute_by, execute_now, execute_resolved, fast_key, find, grows, known, resolve,
-    writes,
+    KeyList, execute, execute_by, execute_now, execute_resolved, find, grows, known, resolve, writes,
 };
 pub use families::rdb::reload;
+pub use inline::is_inline;
 pub use script::{kill_script, observe, wrap_for_client};
 pub use transaction::{
     TRANSACTION_OUT_OF_MEMORY, execute_transaction, execute_transaction_by, execute_transaction_now,
@@ -168,6 +169,8 @@ pub struct Spec {
     pub(crate) handler: Handler,
     /// The flags of the command. A subcommand also has those of its parent.
     pub flags: &'static [Flag],
+    /// Finds the requests for which [`Flag::Inline`] or [`Flag::InlineAtEnds`] does not hold, such as `SET .. GET`.
+    pub not_inline: Option<fn(Args<'_>) -> bool>,
     /// How the command uses its first key, its second key, and so on. The last item applies to all further keys.
     /// If there is none, a subcommand has the uses of its parent, and a read has [`key_use::RO_ACCESS`].
     pub uses: &'static [KeyUse],

@@ -18,7 +18,7 @@ pub use super::propagate::Propagation::{self, *};
 pub use super::{Keys, ONE, REST, SECOND, Spec, TWO};
 
 use super::flags::Tip;
-use super::{Grows, Handler, Locks};
+use super::{Args, Grows, Handler, Locks};
 
 /// The elements that a write can add to a list or a sorted set, for which clients such as `BLPOP` may wait. Each
 /// number `key` is a position in `argv`. `test/api/pushes.test.ts` finds a missing declaration, but only for
@@ -63,6 +63,7 @@ pub const fn read(
         cost,
         handler,
         flags,
+        not_inline: None,
         uses: &[],
         propagation: Never,
         push: None,
@@ -130,6 +131,12 @@ impl Spec {
     /// Sets [`Spec::uses`].
     pub const fn uses(self, uses: &'static [KeyUse]) -> Spec {
         Spec { uses, ..self }
+    }
+
+    /// Sets [`Spec::not_inline`].
+    pub const fn not_inline(mut self, applies: fn(Args<'_>) -> bool) -> Spec {
+        self.not_inline = Some(applies);
+        self
     }
 
     /// Sets [`Spec::push`].

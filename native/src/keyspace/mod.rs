@@ -45,6 +45,7 @@ pub use changes::watch::Watch;
 pub use db::{Db, Expiry};
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};
 pub use memory::eviction::OUT_OF_MEMORY;
+pub use memory::extent::Extent;
 pub use memory::meter::{
     Caller, ELEMENT_STEPS, EntryRoom, READ_BYTES_PER_STEP, REPLY_BYTES_MAX, REQUEST_STEPS_MAX,
     WRITTEN_BYTES_PER_STEP,

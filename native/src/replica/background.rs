@@ -2,11 +2,13 @@
 
 use parking_lot::Mutex;
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread;
 use std::time::Duration;
 
 type Job<T> = Box<dyn FnOnce() -> T + Send>;
+type Listener = Box<dyn FnOnce() + Send>;
 
 /// As on a main thread, for deep recursion in scripts.
 const STACK_BYTES: usize = 8 << 20;
@@ -16,6 +18,9 @@ const STACK_BYTES: usize = 8 << 20;
 pub struct Background<T> {
     jobs: Sender<Job<T>>,
     results: Mutex<Results<T>>,
+    /// The thread holds this lock while it publishes a result. Otherwise it could be paused after that, and then
+    /// call the listener that the caller has meanwhile set for the next job.
+    listener: Arc<Mutex<Option<Listener>>>,
 }
 
 struct Results<T> {
@@ -31,13 +36,29 @@ impl<T: Send + 'static> Background<T> {
     pub fn new() -> io::Result<Background<T>> {
         let (jobs, given) = channel::<Job<T>>();
         let (finished, received) = channel();
-        let execute = move || given.iter().try_for_each(|job| finished.send(job()));
+        let listener = Arc::new(Mutex::new(None::<Listener>));
+        let shared = listener.clone();
+        let execute = move || {
+            for job in given {
+                let result = job();
+                let mut listener = shared.lock();
+                // The send fails only if the caller has dropped everything, and no longer needs the result.
+                let _ = finished.send(result);
+                if let Some(listener) = listener.take() {
+                    listener();
+                }
+            }
+        };
         thread::Builder::new()
             .name("holdfast-apply".into())
             .stack_size(STACK_BYTES)
             .spawn(execute)?;
         let results = Mutex::new(Results { received, next: None });
-        Ok(Background { jobs, results })
+        Ok(Background {
+            jobs,
+            results,
+            listener,
+        })
     }
 
     /// Executes a job after all earlier ones.
@@ -59,8 +80,18 @@ impl<T: Send + 'static> Background<T> {
         results.next.is_some()
     }
 
-    /// Returns the result that [`Background::wait`] has found.
+    /// Calls `listener` as soon as [`Background::take`] has a result, which may be at once.
+    pub fn on_result(&self, listener: impl FnOnce() + Send + 'static) {
+        let mut slot = self.listener.lock();
+        match self.wait(Duration::ZERO) {
+            true => listener(),
+            false => *slot = Some(Box::new(listener)),
+        }
+    }
+
+    /// Returns the next result, if its job has ended.
     pub fn take(&self) -> Option<T> {
+        self.wait(Duration::ZERO);
         self.results.lock().next.take()
     }
 }
@@ -81,5 +112,23 @@ mod tests {
         finish.send(()).expect("the job waits for it");
         assert!(background.wait(LONG));
         assert_eq!(background.take(), Some(true));
+    }
+
+    #[test]
+    fn a_listener_is_called_when_the_result_exists_and_not_before() {
+        let background = Background::new().expect("there are threads left");
+        for number in 0..2_000 {
+            let (wake, woken) = channel();
+            background.start(move || number);
+            // Some results exist before the listener is set, and some are taken without one.
+            if number % 3 == 0 {
+                assert!(background.wait(LONG));
+            }
+            if number % 6 != 0 {
+                background.on_result(move || wake.send(()).expect("the test waits"));
+                assert_eq!(woken.recv_timeout(LONG), Ok(()));
+            }
+            assert_eq!(background.take(), Some(number));
+        }
     }
 }

@@ -60,8 +60,6 @@ pub struct EntryPayload<'a> {
     pub full: bool,
     /// The session runs, in order.
     pub runs: Vec<SessionRun<'a>>,
-    /// The size of the payload.
-    pub size: usize,
 }
 
 /// Consecutive requests of a session.
@@ -195,7 +193,6 @@ impl<'a> EntryPayload<'a> {
             seed,
             full: flags & FULL != 0,
             runs,
-            size: bytes.len(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! A keyspace with a replicated log. Each log entry changes the keyspace, the sessions and the clocks
 //! together. All peers that apply the same log have the same state and return the same replies.
 //!
-//! A single thread applies entries. Other threads may read the keyspace meanwhile.
+//! One thread at a time applies entries. Other threads may read the keyspace meanwhile.
 
 mod background;
 mod control;
@@ -22,6 +22,7 @@ pub use session::{IDLE_MS, SessionId, Sessions};
 
 use std::sync::Arc;
 
+use crate::clock::boottime_ns;
 use crate::command;
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::history::History;
@@ -74,8 +75,26 @@ impl From<MalformedPayload> for ApplyError {
 /// Number of slices of the keyspace. Peers compare the digest of one slice at a time (rule D6).
 pub const SLICES: usize = 64;
 
-/// Maximum size of a fast entry, except for entries with parts of long requests.
-const FAST_BYTES_MAX: usize = 64 * 1024;
+/// The point up to which an entry is applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Position {
+    /// The next session run, and the next request in it.
+    run: usize,
+    request: usize,
+    /// The number that the session expected at the start of that run. `None` if the run has not begun.
+    expected: Option<u64>,
+    /// The number of requests before this point, which determines the seed of the next one.
+    ordinal: u64,
+}
+
+/// The thread that applies an entry.
+#[derive(Clone, Copy)]
+enum Thread {
+    /// The worker of the shard. It starts only short requests, and none after this time of the lease clock.
+    Worker { until_ns: u64 },
+    /// A thread that may take any time.
+    Apply,
+}
 
 /// The state machine of one shard.
 #[derive(Debug)]
@@ -125,28 +144,6 @@ impl Replica {
         self.clocks
     }
 
-    /// Whether an entry takes only microseconds for each request: no request is long, and no segment of a key
-    /// is locked. Parts of a long request are only copied, except for the last one.
-    ///
-    /// A fast entry runs on the thread that sends the heartbeats. Any other one could block that thread and
-    /// cause an election, so it runs in the background (rule G4).
-    pub fn is_fast(&self, payload: &EntryPayload<'_>) -> bool {
-        let is_short = payload.size <= FAST_BYTES_MAX;
-        let is_free = |key: &[u8]| !self.registered.keyspace.is_locked(key);
-        let is_fast = |request: &Request<'_>| match request {
-            Request::Part(part) => !part.is_last(),
-            Request::Command(argv) if is_short => command::fast_key(argv).is_some_and(is_free),
-            _ => false,
-        };
-        payload.runs.iter().all(|run| {
-            run.requests.iter().all(is_fast)
-                && !run
-                    .control
-                    .iter()
-                    .any(|control| matches!(control, Control::Evict { .. }))
-        })
-    }
-
     /// Applies an entry without content.
     ///
     /// # Errors
@@ -168,20 +165,93 @@ impl Replica {
         own: SessionId,
         outcomes: &mut Outcomes,
     ) -> Result<(), ApplyError> {
+        self.begin_entry(index, payload)?;
+        self.finish(payload, Position::default(), own, outcomes);
+        Ok(())
+    }
+
+    /// As [`Replica::apply`], for the thread that sends the heartbeats. A long request could block that thread and
+    /// cause an election (rule G4). So this stops before such a request, and when the lease clock reaches `until_ns`.
+    /// It then returns the position, and the next call must be [`Replica::finish`].
+    ///
+    /// Peers stop at different positions. That has no effect on the result. All run the same requests in the
+    /// same order, with the clocks and the seed of the entry.
+    ///
+    /// # Errors
+    /// As [`Replica::apply`].
+    pub fn apply_inline(
+        &mut self,
+        index: u64,
+        payload: &EntryPayload<'_>,
+        own: SessionId,
+        outcomes: &mut Outcomes,
+        until_ns: u64,
+    ) -> Result<Option<Position>, ApplyError> {
+        self.begin_entry(index, payload)?;
+        let (start, thread) = (Position::default(), Thread::Worker { until_ns });
+        Ok(self.apply_runs(payload, start, own, outcomes, thread))
+    }
+
+    /// Applies the rest of the entry at which [`Replica::apply_inline`] has stopped.
+    pub fn finish(
+        &mut self,
+        payload: &EntryPayload<'_>,
+        from: Position,
+        own: SessionId,
+        outcomes: &mut Outcomes,
+    ) {
+        self.apply_runs(payload, from, own, outcomes, Thread::Apply);
+    }
+
+    fn begin_entry(&mut self, index: u64, payload: &EntryPayload<'_>) -> Result<(), ApplyError> {
         self.advance_index(index)?;
         self.version = self.version.max(payload.version);
         self.history()
             .begin_entry(index, self.clocks.group_ms.max(payload.clocks.group_ms));
         self.advance_clocks(payload.clocks);
         self.registered.keyspace.scripts().set_full(payload.full);
-        let mut ordinal = 0u64;
-        for run in &payload.runs {
+        Ok(())
+    }
+
+    /// Applies the session runs from `at` on, and ends the entry. Returns a position if `thread` has to stop there.
+    fn apply_runs(
+        &mut self,
+        payload: &EntryPayload<'_>,
+        mut at: Position,
+        own: SessionId,
+        outcomes: &mut Outcomes,
+        thread: Thread,
+    ) -> Option<Position> {
+        for run in &payload.runs[at.run..] {
             let outcomes = (run.session == own).then_some(&mut *outcomes);
-            self.apply_session_run(run, payload, &mut ordinal, outcomes);
+            if !self.apply_session_run(run, payload, &mut at, outcomes, thread) {
+                return Some(at);
+            }
+            at = Position {
+                run: at.run + 1,
+                ordinal: at.ordinal,
+                ..Position::default()
+            };
         }
         self.end_room();
-        self.history().end_entry(index);
-        Ok(())
+        self.history().end_entry(self.applied);
+        None
+    }
+
+    /// Whether `thread` may start a request now. Parts of a long request are only copied, except for the last one.
+    fn may_start(&self, request: &Request<'_>, thread: Thread) -> bool {
+        let Thread::Worker { until_ns } = thread else {
+            return true;
+        };
+        let keyspace = &self.registered.keyspace;
+        let is_short = match request {
+            Request::Part(part) => !part.is_last(),
+            Request::Command(argv) => command::is_inline(keyspace, std::iter::once(&argv[..])),
+            Request::Transaction(commands) => {
+                command::is_inline(keyspace, commands.iter().map(|argv| &argv[..]))
+            }
+        };
+        is_short && boottime_ns() < until_ns
     }
 
     /// Adds the remembered outcomes of a session from `seq` on. Callers need them after a snapshot has
@@ -278,71 +348,93 @@ impl Replica {
         self.clocks.group_ms - self.clocks.added_ms
     }
 
-    /// Executes the requests of one session run, each at most once (rule X2). `own` is set on the peer that
-    /// sent them. Only that peer executes a request without writes, because no other one needs its reply.
+    /// Executes the requests of one session run from `at` on, each at most once (rule X2). `own` is set on the peer
+    /// that sent them. Returns false if `thread` has to stop before the end.
     ///
     /// After a change of the leader, a process repeats all requests without a reply. Some of them are already
-    /// in the log, so numbers below the expected one are skipped. A run that starts above it shows that an
-    /// earlier run was lost. Executing it would break the order of the writes, so the process is asked to
-    /// send again.
+    /// in the log, so numbers below the expected one are skipped.
     fn apply_session_run(
         &mut self,
         run: &SessionRun<'_>,
         payload: &EntryPayload<'_>,
-        ordinal: &mut u64,
+        at: &mut Position,
         mut own: Option<&mut Outcomes>,
-    ) {
+        thread: Thread,
+    ) -> bool {
         if run.session == 0 {
-            for request in &run.control {
-                self.control(request);
+            let evicts = |control: &Control<'_>| matches!(control, Control::Evict { .. });
+            if matches!(thread, Thread::Worker { .. }) && run.control.iter().any(evicts) {
+                return false;
             }
-            return;
+            run.control.iter().for_each(|request| self.control(request));
+            return true;
         }
-        if !self
-            .sessions
-            .begin(run.session, run.lowest_unacked, self.applied, self.session_ms())
-        {
-            if let Some(outcomes) = own {
-                outcomes.expired(run.first_seq);
+        at.expected = at.expected.or_else(|| self.begin_run(run, own.as_deref_mut()));
+        let Some(expected) = at.expected else {
+            return true;
+        };
+        for (seq, request) in (run.first_seq..).zip(&run.requests).skip(at.request) {
+            if seq >= expected && !self.may_start(request, thread) {
+                return false;
             }
-            return;
-        }
-        let expected = self.sessions.expected(run.session);
-        if run.first_seq > expected {
-            if let Some(outcomes) = own {
-                outcomes.gap(expected);
-            }
-            return;
-        }
-        self.registered.keyspace.scripts().set_own(own.is_some());
-        for (seq, request) in (run.first_seq..).zip(&run.requests) {
-            *ordinal += 1;
+            at.request += 1;
+            at.ordinal += 1;
             if seq < expected {
                 continue;
             }
             // Each request gets its own seed, or two `SPOP` in one entry would draw the same random numbers.
             let seed = payload
                 .seed
-                .wrapping_add(ordinal.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+                .wrapping_add(at.ordinal.wrapping_mul(0x9e37_79b9_7f4a_7c15));
             let received = self.sessions.receive(run.session, request.part());
-            let run_request = |request: &Request<'_>| {
-                let writes = request.writes(payload.version);
-                let version = if writes { payload.version } else { LOCAL };
-                Inbox::mute(request.origin().filter(|_| own.is_some()));
-                let reply =
-                    (writes || own.is_some()).then(|| self.execute(request, version, seed, payload.full));
-                Inbox::mute(None);
-                (writes, reply)
-            };
             let (writes, reply) = match received.as_deref().and_then(Request::parse) {
-                Some(long) => run_request(&long),
-                None => run_request(request),
+                Some(long) => self.run_request(&long, payload, seed, own.is_some()),
+                None => self.run_request(request, payload, seed, own.is_some()),
             };
             if let (Some(outcomes), Some(reply)) = (own.as_deref_mut(), &reply) {
                 outcomes.reply(seq, reply);
             }
             self.sessions.remember(run.session, reply.filter(|_| writes));
         }
+        true
+    }
+
+    /// Returns the number of the next request of the run's session, or `None` if the run has to be skipped.
+    ///
+    /// A run that starts above this number shows that an earlier run was lost. Executing it would break the order
+    /// of the writes, so the process is asked to send again.
+    fn begin_run(&mut self, run: &SessionRun<'_>, own: Option<&mut Outcomes>) -> Option<u64> {
+        if !self
+            .sessions
+            .begin(run.session, run.lowest_unacked, self.applied, self.session_ms())
+        {
+            own?.expired(run.first_seq);
+            return None;
+        }
+        let expected = self.sessions.expected(run.session);
+        if run.first_seq > expected {
+            own?.gap(expected);
+            return None;
+        }
+        self.registered.keyspace.scripts().set_own(own.is_some());
+        Some(expected)
+    }
+
+    /// Returns whether a request writes, and its reply. Only the peer that sent a request without writes executes it,
+    /// because no other one needs its reply.
+    fn run_request(
+        &self,
+        request: &Request<'_>,
+        payload: &EntryPayload<'_>,
+        seed: u64,
+        is_own: bool,
+    ) -> (bool, Option<Vec<u8>>) {
+        let writes = request.writes(payload.version);
+        let version = if writes { payload.version } else { LOCAL };
+        Inbox::mute(request.origin().filter(|_| is_own));
+        let reply = (writes || is_own).then(|| self.execute(request, version, seed, payload.full));
+        Inbox::mute(None);
+        (writes, reply)
     }
 
     /// Executes a request and returns the encoded reply. `version` is [`LOCAL`] for requests that the entry's

@@ -1,5 +1,7 @@
 //! Rules for applying entries that must be the same on all peers.
 
+mod threads;
+
 use super::request::PART;
 use super::*;
 use crate::keyspace::Keyspace;
@@ -161,28 +163,6 @@ fn a_run_without_requests_reports_a_gap() {
     assert_eq!(log.run(7, 2, &[]), "2:1:");
     log.run(7, 1, &[request(&["SET", "k", "v"])]);
     assert_eq!(log.run(7, 2, &[]), "");
-}
-
-#[test]
-fn an_entry_is_fast_if_no_request_can_take_long() {
-    let log = Log::new();
-    let open = request(&["HOLDFAST.SESSION", "OPEN", "7", "0"]);
-    let is_fast_after = |control: &[u8], requests: &[&[u8]]| {
-        let runs: [(_, _, _, &[&[u8]]); 2] = [(0, 0, 0, &[control]), (7, 1, 1, requests)];
-        log.replica
-            .is_fast(&parsed(&entry_payload::encode(clocks(NOW), 1, &runs)))
-    };
-    let is_fast = |requests: &[&[u8]]| is_fast_after(&open, requests);
-    let set = request(&["SET", "k", "v"]);
-    assert!(is_fast(&[&set]));
-    assert!(!is_fast_after(&request(&["HOLDFAST.EVICT", "\0", "k"]), &[&set]));
-    assert!(!is_fast(&[&set, &request(&["ZUNIONSTORE", "d", "1", "k"])]));
-    assert!(!is_fast(&[&transaction(&[&["SET", "k", "v"]])]));
-    assert!(!is_fast(&[&request(&["SET", "k", &"v".repeat(100_000)])]));
-    let reader = log.replica.registered.keyspace.db_for(b"k");
-    assert!(!is_fast(&[&set]));
-    drop(reader);
-    assert!(is_fast(&[&set]));
 }
 
 #[test]

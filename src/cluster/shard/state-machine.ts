@@ -1,5 +1,6 @@
 /** The state that results from committed entries, and the native replica that contains it. */
 import { type Native, type NativeReplicaState, type NativeRoom, native } from '../../native/addon.js';
+import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import type { Entry, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
 import { COMPARE_EVERY_ENTRIES } from '../comparison.js';
@@ -7,7 +8,7 @@ import type { SessionId } from '../entry-payload.js';
 
 /** How long the caller waits for an entry. Most entries take less. */
 const WAIT_MS = 1;
-/** How often to check whether a longer entry has finished. */
+/** How often to check whether a longer entry has finished, if this thread has no wake-up socket. */
 const ASK_EVERY_MS = 1;
 
 /** The content of a snapshot besides the keys. */
@@ -100,7 +101,7 @@ export class Replica implements StateMachine {
     const outcomes = this.#native.replicaApply(this.id, entry.index, data, own, this.#waitMs);
     if (outcomes === false) {
       this.#executing = entry;
-      this.#askLater();
+      this.#awaitEnd();
       return 'pending';
     }
     this.#applied = { index: entry.index, term: entry.term };
@@ -114,6 +115,26 @@ export class Replica implements StateMachine {
     const outcomes = this.#native.replicaCollect(this.id);
     this.#applied = { index: entry.index, term: entry.term };
     return outcomes ?? undefined;
+  }
+
+  /**
+   * Calls {@link onFinished} when the other thread has finished the entry. That thread reports it through the wake-up
+   * socket. A process that lacks a descriptor for the socket must still apply its log, so it polls.
+   */
+  #awaitEnd(): void {
+    const after = (next: () => void) => (): void => {
+      wakeUpSocket.remove(waiter.id);
+      next();
+    };
+    let waiter: { readonly id: number };
+    try {
+      waiter = wakeUpSocket.register((socket) => ({ id: this.#native.replicaWakeAtEnd(this.id, socket) }), {
+        ready: after(() => this.onFinished()),
+        failed: after(() => this.#askLater()),
+      });
+    } catch {
+      this.#askLater();
+    }
   }
 
   /** Polls until the other thread has finished the entry, and then calls {@link onFinished}. */

@@ -22,14 +22,14 @@ const ALL_BUT_LAST: Keys = Keys::Range {
 /// The family's rows.
 #[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
-    write("blpop", -3, ALL_BUT_LAST, Plain, &[Blocking], |db, argv| pop(db, argv, false))
+    write("blpop", -3, ALL_BUT_LAST, Plain, &[Blocking, InlineAtEnds], |db, argv| pop(db, argv, false))
         .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop)).categories(&[Category::List]),
-    write("brpop", -3, ALL_BUT_LAST, Plain, &[Blocking], |db, argv| pop(db, argv, true))
+    write("brpop", -3, ALL_BUT_LAST, Plain, &[Blocking, InlineAtEnds], |db, argv| pop(db, argv, true))
         .uses(&[RW_ACCESS_DELETE]).propagates(Effect(propagate::blocking_pop)).categories(&[Category::List]),
-    grow("blmove", 6, TWO, Plain, &[Blocking], blmove)
+    grow("blmove", 6, TWO, Plain, &[Blocking, InlineAtEnds], blmove)
         .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Effect(propagate::blocking_move))
         .pushes(Push::One { key: 2 }).categories(&[Category::List]),
-    grow("brpoplpush", 4, TWO, Plain, &[Blocking], brpoplpush)
+    grow("brpoplpush", 4, TWO, Plain, &[Blocking, InlineAtEnds], brpoplpush)
         .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Effect(propagate::blocking_move))
         .pushes(Push::One { key: 2 }).categories(&[Category::List]),
     write("blmpop", -5, Keys::Counted { at: 2 }, Plain, &[Blocking], blmpop)

@@ -18,9 +18,9 @@ use smallvec::SmallVec;
 pub const COMMANDS: &[Spec] = &[
     grow("hset", -4, ONE, Plain, &[Fast, Inline], hset)
         .uses(&[RW_UPDATE]).propagates(Verbatim),
-    grow("hmset", -4, ONE, Plain, &[Fast], hmset)
+    grow("hmset", -4, ONE, Plain, &[Fast, Inline], hmset)
         .uses(&[RW_UPDATE]).propagates(Verbatim),
-    grow("hsetnx", 4, ONE, Plain, &[Fast], hsetnx)
+    grow("hsetnx", 4, ONE, Plain, &[Fast, Inline], hsetnx)
         .uses(&[RW_INSERT]).propagates(Verbatim),
     read("hget", 3, ONE, Plain, &[Fast], hget),
     read("hmget", -3, ONE, Reports, &[Fast], hmget),

@@ -20,14 +20,14 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[RW_INSERT]).propagates(Verbatim).pushes(Push::Arguments { step: 1 }),
     grow("rpush", -3, ONE, Plain, &[Fast, Inline], |db, argv| push(db, argv, End::Tail))
         .uses(&[RW_INSERT]).propagates(Verbatim).pushes(Push::Arguments { step: 1 }),
-    grow("lpushx", -3, ONE, Plain, &[Fast], |db, argv| push_if_there(db, argv, End::Head))
+    grow("lpushx", -3, ONE, Plain, &[Fast, Inline], |db, argv| push_if_there(db, argv, End::Head))
         .uses(&[RW_INSERT]).propagates(Verbatim),
-    grow("rpushx", -3, ONE, Plain, &[Fast], |db, argv| push_if_there(db, argv, End::Tail))
+    grow("rpushx", -3, ONE, Plain, &[Fast, Inline], |db, argv| push_if_there(db, argv, End::Tail))
         .uses(&[RW_INSERT]).propagates(Verbatim),
-    write("lpop", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, "lpop", End::Head))
-        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
-    write("rpop", -2, ONE, Plain, &[Fast], |db, argv| pop(db, argv, "rpop", End::Tail))
-        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
+    write("lpop", -2, ONE, Plain, &[Fast, InlineAtEnds], |db, argv| pop(db, argv, "lpop", End::Head))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim).not_inline(has_count),
+    write("rpop", -2, ONE, Plain, &[Fast, InlineAtEnds], |db, argv| pop(db, argv, "rpop", End::Tail))
+        .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim).not_inline(has_count),
     write("lmpop", -4, Keys::Counted { at: 1 }, Plain, &[], lmpop)
         .uses(&[RW_ACCESS_DELETE]).propagates(Verbatim),
     read("llen", 2, ONE, Plain, &[Fast], llen).uses(&[RO]),
@@ -41,9 +41,9 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[RW_DELETE]).propagates(Verbatim),
     grow("linsert", 5, ONE, Reports, &[], linsert)
         .uses(&[RW_INSERT]).propagates(Verbatim),
-    grow("lmove", 5, TWO, Plain, &[], lmove)
+    grow("lmove", 5, TWO, Plain, &[InlineAtEnds], lmove)
         .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Verbatim).pushes(Push::One { key: 2 }),
-    grow("rpoplpush", 3, TWO, Plain, &[], rpoplpush)
+    grow("rpoplpush", 3, TWO, Plain, &[InlineAtEnds], rpoplpush)
         .uses(&[RW_ACCESS_DELETE, RW_INSERT]).propagates(Verbatim).pushes(Push::One { key: 2 }),
     read("lpos", -3, ONE, Reports, &[], lpos),
 ];
@@ -80,6 +80,10 @@ fn push_if_there(db: &mut Db<'_>, argv: Args<'_>, end: End) -> CommandResult {
         db.notify(Class::List, push_event(end), argv[1]);
     }
     Ok(Reply::count(len.unwrap_or(0)))
+}
+
+fn has_count(argv: Args<'_>) -> bool {
+    argv.len() > 2
 }
 
 fn pop(db: &mut Db<'_>, argv: Args<'_>, name: &str, end: End) -> CommandResult {

@@ -21,7 +21,7 @@ const PAIRS: Keys = Keys::Range {
 pub const COMMANDS: &[Spec] = &[
     read("get", 2, ONE, Plain, &[Fast, ReturnsValue], get),
     grow("set", -3, ONE, Plain, &[Inline], set)
-        .uses(&[RW_ACCESS_UPDATE.varies(use_of_set)]).propagates(WholeValue),
+        .uses(&[RW_ACCESS_UPDATE.varies(use_of_set)]).propagates(WholeValue).not_inline(reads_old_value),
     grow("setnx", 3, ONE, Plain, &[Fast, Inline], setnx)
         .uses(&[OW_INSERT]).propagates(WholeValue),
     grow("setex", 4, ONE, Plain, &[Inline], setex)
@@ -30,11 +30,11 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[OW_UPDATE]).propagates(WholeValue),
     grow("getset", 3, ONE, Plain, &[Fast], getset)
         .uses(&[RW_ACCESS_UPDATE]).propagates(WholeValue),
-    write("getdel", 2, ONE, Plain, &[Fast, Inline], getdel)
+    write("getdel", 2, ONE, Plain, &[Fast], getdel)
         .uses(&[RW_ACCESS_DELETE]).propagates(WholeValue),
     write("delifeq", 3, ONE, Plain, &[Fast], delifeq)
         .uses(&[RM_DELETE]).propagates(WholeValue),
-    write("getex", -2, ONE, Plain, &[Fast, Inline], getex)
+    write("getex", -2, ONE, Plain, &[Fast], getex)
         .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::expiry)),
     read("mget", -2, REST, Reports, &[Fast, ReturnsValue], mget).tips(&[MultiShard]),
     grow("mset", -3, PAIRS, Plain, &[], mset)
@@ -368,8 +368,12 @@ fn incrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 mod tests;
 
 /// `SET` reveals the old value only with `GET` or `IFEQ`.
+fn reads_old_value(argv: Args<'_>) -> bool {
+    has_option(&argv[3..], &["GET", "IFEQ"])
+}
+
 fn use_of_set(argv: Args<'_>) -> KeyUse {
-    match has_option(&argv[3..], &["GET", "IFEQ"]) {
+    match reads_old_value(argv) {
         true => RW_ACCESS_UPDATE,
         false => OW_UPDATE,
     }

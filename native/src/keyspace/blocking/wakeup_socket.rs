@@ -66,6 +66,12 @@ impl WakeupSocket {
         }
     }
 
+    /// Creates a waiter for an event that concerns no key. Returns its id, and the function that wakes it.
+    pub fn new_waiter(self: Arc<Self>) -> (WaiterId, impl FnOnce() + Send) {
+        let id = super::next_waiter_id();
+        (id, move || self.wake(id))
+    }
+
     /// Returns the woken waiters in order of arrival.
     pub fn take_ready(&self) -> Vec<WaiterId> {
         let mut ready = self.ready.take();

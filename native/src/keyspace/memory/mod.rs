@@ -3,6 +3,7 @@
 pub(super) mod access;
 pub(super) mod budget;
 pub(super) mod eviction;
+pub(super) mod extent;
 pub(super) mod meter;
 pub(super) mod size;
 pub(super) mod usage;
