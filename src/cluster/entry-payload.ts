@@ -4,6 +4,7 @@
  * The process that sends the requests encodes a session run once. The leader adds a header to several runs
  * and does not read them.
  */
+import { viewOf } from '../log/byte-cursor.js';
 import type { Argument, Encoded } from '../native/addon.js';
 import { beginFrame, endFrame, FrameKind } from '../net/codec/frame.js';
 import type { Entry } from '../raft/types.js';
@@ -26,13 +27,14 @@ const LENGTH_BYTES = 4;
  */
 export type SessionId = number;
 
-const writeU64 = (buffer: Buffer, value: number, at: number): void => {
-  buffer.writeUInt32LE(value % 0x1_0000_0000, at);
-  buffer.writeUInt32LE(Math.floor(value / 0x1_0000_0000), at + 4);
+const writeU64 = (view: DataView, value: number, at: number): void => {
+  if (value < 0) throw new RangeError(`${value} is no unsigned integer`);
+  view.setUint32(at, value, true);
+  view.setUint32(at + 4, value / 0x1_0000_0000, true);
 };
 
-const readU64 = (buffer: Buffer, at: number): number =>
-  buffer.readUInt32LE(at + 4) * 0x1_0000_0000 + buffer.readUInt32LE(at);
+const readU64 = (view: DataView, at: number): number =>
+  view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
 /** Returns a Buffer with the same memory. */
 export const asBuffer = (bytes: Uint8Array): Buffer =>
@@ -119,10 +121,11 @@ export interface SessionRunHeader {
 /** Encodes a session run from one or more request chunks. */
 export function encodeRun(header: SessionRunHeader, requests: readonly Uint8Array[]): Buffer {
   const run = withHeader(RUN_HEADER_BYTES, requests, Buffer.allocUnsafe);
-  writeU64(run, header.session, 0);
-  writeU64(run, header.firstSeq, 8);
-  writeU64(run, header.lowestUnacked, 16);
-  run.writeUInt32LE(header.count, 24);
+  const view = viewOf(run);
+  writeU64(view, header.session, 0);
+  writeU64(view, header.firstSeq, 8);
+  writeU64(view, header.lowestUnacked, 16);
+  view.setUint32(24, header.count, true);
   return run;
 }
 
@@ -214,16 +217,17 @@ export function encodePayload(
   full = false,
 ): Buffer {
   const payload = withHeader(PAYLOAD_HEADER_BYTES, runs);
-  payload.writeUInt16LE(version);
+  const view = viewOf(payload);
+  view.setUint16(0, version, true);
   payload[KIND_OFFSET] = REQUESTS;
   payload[FLAGS_OFFSET] = (full ? FULL : 0) | (time.outagePending ? OUTAGE_PENDING : 0);
-  writeU64(payload, time.groupMs, 4);
-  writeU64(payload, time.wallMs, 12);
-  writeU64(payload, time.trustedMs, 20);
-  writeU64(payload, time.addedMs, 28);
-  payload.writeUInt32LE(seed[0], 36);
-  payload.writeUInt32LE(seed[1], 40);
-  payload.writeUInt32LE(runs.length, 44);
+  writeU64(view, time.groupMs, 4);
+  writeU64(view, time.wallMs, 12);
+  writeU64(view, time.trustedMs, 20);
+  writeU64(view, time.addedMs, 28);
+  view.setUint32(36, seed[0], true);
+  view.setUint32(40, seed[1], true);
+  view.setUint32(44, runs.length, true);
   return payload;
 }
 
@@ -255,22 +259,23 @@ export function newestTime(entries: readonly Entry[]): GroupTime | undefined {
 /** Returns the leader's clocks in an entry payload, or undefined if it is too short. */
 export function timeOf(payload: Uint8Array): GroupTime | undefined {
   if (payload.length < PAYLOAD_HEADER_BYTES) return undefined;
-  const buffer = asBuffer(payload);
+  const view = viewOf(payload);
   return {
-    groupMs: readU64(buffer, 4),
-    wallMs: readU64(buffer, 12),
-    trustedMs: readU64(buffer, 20),
-    addedMs: readU64(buffer, 28),
-    outagePending: ((buffer[FLAGS_OFFSET] ?? 0) & OUTAGE_PENDING) !== 0,
+    groupMs: readU64(view, 4),
+    wallMs: readU64(view, 12),
+    trustedMs: readU64(view, 20),
+    addedMs: readU64(view, 28),
+    outagePending: (view.getUint8(FLAGS_OFFSET) & OUTAGE_PENDING) !== 0,
   };
 }
 
 /** Returns the requests of callers in an entry payload, each as RESP. Omits those of the leader itself. */
 export function requestsOf(payload: Uint8Array): Buffer[] {
   const buffer = asBuffer(payload);
+  const view = viewOf(payload);
   const requests: Buffer[] = [];
   for (let at = PAYLOAD_HEADER_BYTES; at < buffer.length; ) {
-    const session = readU64(buffer, at);
+    const session = readU64(view, at);
     at += RUN_HEADER_BYTES;
     for (let count = buffer.readUInt32LE(at - LENGTH_BYTES); count > 0; count--) {
       const start = at + LENGTH_BYTES;
@@ -296,13 +301,13 @@ const OUTCOME_HEADER_BYTES = 13;
 /** Decodes a sequence of outcomes. */
 export function decodeOutcomes(bytes: Uint8Array): RequestOutcome[] {
   const outcomes: RequestOutcome[] = [];
-  const buffer = asBuffer(bytes);
+  const view = viewOf(bytes);
   let at = 0;
-  while (at < buffer.length) {
-    const kind = OUTCOME_KINDS[buffer[at] ?? 0] ?? 'gone';
-    const seq = readU64(buffer, at + 1);
+  while (at < bytes.length) {
+    const kind = OUTCOME_KINDS[view.getUint8(at)] ?? 'gone';
+    const seq = readU64(view, at + 1);
     const start = at + OUTCOME_HEADER_BYTES;
-    at = start + buffer.readUInt32LE(start - LENGTH_BYTES);
+    at = start + view.getUint32(start - LENGTH_BYTES, true);
     outcomes.push({ kind, seq, replyAt: start, replyEnd: at });
   }
   return outcomes;

@@ -2,39 +2,61 @@ import { protocolError } from '../errors.js';
 
 const HIGH_WORD = 2 ** 32;
 
+/**
+ * Each write in a cluster encodes and decodes dozens of fields, mostly before V8 has optimized that code. A method of
+ * `DataView` is a single built-in function, whereas one of `Buffer` calls several functions in JavaScript.
+ */
+export const viewOf = (bytes: Uint8Array): DataView =>
+  new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+
+const outOfRange = (value: number, bits: number): RangeError =>
+  new RangeError(`${value} is no unsigned integer of ${bits} bits`);
+
 /** Writes little-endian fields to a buffer of a fixed size. */
 export class ByteWriter {
   readonly #bytes: Buffer;
+  readonly #view: DataView;
   #offset = 0;
 
   /** @param allocate - By default the buffer has its own memory, so it can be transferred to another thread. */
   constructor(sizeBytes: number, allocate = Buffer.allocUnsafeSlow) {
     this.#bytes = allocate(sizeBytes);
+    this.#view = viewOf(this.#bytes);
   }
 
   u8(value: number): this {
-    this.#offset = this.#bytes.writeUInt8(value, this.#offset);
+    if ((value & 0xff) !== value) throw outOfRange(value, 8);
+    this.#view.setUint8(this.#offset, value);
+    this.#offset += 1;
     return this;
   }
 
   u16(value: number): this {
-    this.#offset = this.#bytes.writeUInt16LE(value, this.#offset);
+    if ((value & 0xffff) !== value) throw outOfRange(value, 16);
+    this.#view.setUint16(this.#offset, value, true);
+    this.#offset += 2;
     return this;
   }
 
   u32(value: number): this {
-    this.#offset = this.#bytes.writeUInt32LE(value, this.#offset);
+    if (value >>> 0 !== value) throw outOfRange(value, 32);
+    this.#view.setUint32(this.#offset, value, true);
+    this.#offset += 4;
     return this;
   }
 
   /** Writes an integer from 0 to 2^53 - 1 in eight bytes. */
   count(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`not a count: ${value}`);
-    return this.u32(value % HIGH_WORD).u32(Math.floor(value / HIGH_WORD));
+    this.#view.setUint32(this.#offset, value >>> 0, true);
+    this.#view.setUint32(this.#offset + 4, (value / HIGH_WORD) >>> 0, true);
+    this.#offset += 8;
+    return this;
   }
 
   f64(value: number): this {
-    this.#offset = this.#bytes.writeDoubleLE(value, this.#offset);
+    this.#view.setFloat64(this.#offset, value, true);
+    this.#offset += 8;
     return this;
   }
 
@@ -56,12 +78,14 @@ export class ByteWriter {
 /** Reads fields written by {@link ByteWriter}. Malformed input throws a `PROTOCOL` error. */
 export class ByteReader {
   readonly #bytes: Buffer;
+  readonly #view: DataView;
   #offset = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = Buffer.isBuffer(bytes)
       ? bytes
       : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#view = viewOf(bytes);
   }
 
   get remaining(): number {
@@ -69,27 +93,27 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#bytes.readUInt8(this.#take(1));
+    return this.#view.getUint8(this.#take(1));
   }
 
   u16(): number {
-    return this.#bytes.readUInt16LE(this.#take(2));
+    return this.#view.getUint16(this.#take(2), true);
   }
 
   u32(): number {
-    return this.#bytes.readUInt32LE(this.#take(4));
+    return this.#view.getUint32(this.#take(4), true);
   }
 
   /** Reads an integer of {@link ByteWriter.count}. */
   count(): number {
-    const low = this.u32();
-    const value = this.u32() * HIGH_WORD + low;
+    const at = this.#take(8);
+    const value = this.#view.getUint32(at + 4, true) * HIGH_WORD + this.#view.getUint32(at, true);
     if (!Number.isSafeInteger(value)) throw protocolError('a number exceeds 2^53');
     return value;
   }
 
   f64(): number {
-    const value = this.#bytes.readDoubleLE(this.#take(8));
+    const value = this.#view.getFloat64(this.#take(8), true);
     if (!Number.isFinite(value)) throw protocolError('a time is not a finite number');
     return value;
   }
@@ -117,9 +141,10 @@ export class ByteReader {
   }
 
   #take(length: number): number {
-    if (length > this.remaining) throw protocolError(`${length - this.remaining} bytes too few`);
     const start = this.#offset;
-    this.#offset += length;
+    const missing = start + length - this.#bytes.length;
+    if (missing > 0) throw protocolError(`${missing} bytes too few`);
+    this.#offset = start + length;
     return start;
   }
 }

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { type HoldfastError, isProtocolError, protocolError } from '../errors.js';
 import { clearTimeout, nextTick, performance, setTimeout } from '../timers.js';
 import { encodeFrame, type Frame, FrameDecoder, FrameKind, noShard } from './codec/frame.js';
+import { writeAtOnce } from './socket-io.js';
 import { socketError } from './tls.js';
 
 /** Receives the frames and events of a connection. */
@@ -22,6 +23,9 @@ export interface Traffic {
   framesReceived: number;
 }
 
+/** Allocates the memory for received bytes. Entries stay in the log as views of it, so it must not belong to a pool. */
+export const allocateReceived = (bytes: number): Buffer => Buffer.allocUnsafeSlow(bytes);
+
 const pingFrame = encodeFrame(FrameKind.ping, noShard, Buffer.alloc(0));
 
 /** A TCP connection that carries frames. It ends when the other side closes it or sends malformed data. */
@@ -33,7 +37,10 @@ export class Connection {
   readonly #decoder: FrameDecoder;
   #owner: ConnectionOwner;
   #closed = false;
-  #corked = false;
+  /** The frames that wait for `#flush`, their callbacks, and their size. */
+  #unsent: Uint8Array[] = [];
+  #callbacks: ((() => void) | undefined)[] = [];
+  #unsentBytes = 0;
   #receivedAt = performance.now();
   #sentAt = 0;
 
@@ -51,7 +58,7 @@ export class Connection {
 
   /** Bytes queued in this process. */
   get queuedBytes(): number {
-    return this.#socket.writableLength;
+    return this.#unsentBytes + this.#socket.writableLength;
   }
 
   get closed(): boolean {
@@ -74,21 +81,42 @@ export class Connection {
       done?.();
       return;
     }
-    if (!this.#corked) {
-      this.#corked = true;
-      this.#socket.cork();
-      nextTick(() => {
-        this.#corked = false;
-        this.#socket.uncork();
-      });
-    }
+    if (this.#unsent.push(frame) === 1) nextTick(this.#flush);
+    this.#callbacks.push(done);
+    this.#unsentBytes += frame.length;
     this.traffic.framesSent += 1;
     this.traffic.bytesSent += frame.length;
+  }
+
+  /** Writes the queued frames with one system call. Only what the system does not accept at once goes to the stream. */
+  readonly #flush = (): void => {
+    const frames = this.#unsent;
+    const callbacks = this.#callbacks;
+    const bytes = this.#unsentBytes;
+    if (frames.length === 0) return;
+    this.#unsent = [];
+    this.#callbacks = [];
+    this.#unsentBytes = 0;
     this.#sentAt = performance.now();
-    this.#socket.write(frame, () => {
-      done?.();
-      if (!this.#closed && this.#socket.writableLength === 0) this.#owner.drained();
-    });
+    const written = this.#socket.destroyed ? bytes : writeAtOnce(this.#socket, frames);
+    if (written === bytes) this.#written(callbacks);
+    else this.#writeRest(frames, written, () => this.#written(callbacks));
+  };
+
+  #writeRest(frames: readonly Uint8Array[], written: number, done: () => void): void {
+    let skipped = written;
+    this.#socket.cork();
+    for (const [at, frame] of frames.entries()) {
+      if (skipped < frame.length)
+        this.#socket.write(frame.subarray(skipped), at === frames.length - 1 ? done : undefined);
+      skipped = Math.max(0, skipped - frame.length);
+    }
+    this.#socket.uncork();
+  }
+
+  #written(callbacks: readonly ((() => void) | undefined)[]): void {
+    for (const done of callbacks) done?.();
+    if (!this.#closed && this.queuedBytes === 0) this.#owner.drained();
   }
 
   /** Sends a ping if nothing was sent for `idleMs`. */
@@ -114,6 +142,7 @@ export class Connection {
     if (this.#closed) return Promise.resolve();
     this.send(last);
     this.#closed = true;
+    this.#flush();
     const socket = this.#socket;
     return new Promise((resolve) => {
       const timer = setTimeout(() => socket.destroy(), waitMs);
@@ -130,7 +159,7 @@ export class Connection {
     this.#receivedAt = performance.now();
     this.traffic.bytesReceived += chunk.length;
     try {
-      this.#decoder.push(chunk, (frame) => this.#deliver(frame));
+      this.#decoder.push(chunk, this.#deliver);
     } catch (error) {
       if (!isProtocolError(error)) throw error;
       const named = error.message.startsWith(`${this.label}: `)
@@ -140,11 +169,11 @@ export class Connection {
     }
   }
 
-  #deliver(frame: Frame): void {
+  readonly #deliver = (frame: Frame): void => {
     if (this.#closed) return;
     this.traffic.framesReceived += 1;
     if (frame.kind !== FrameKind.ping) this.#owner.frame(frame);
-  }
+  };
 
   #end(error: HoldfastError | undefined): void {
     if (this.#closed) return;

@@ -1,13 +1,15 @@
+import type { Socket } from 'node:net';
 import { backoffMs } from '../backoff.js';
 import { HoldfastError } from '../errors.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import { type Address, formatAddress } from './address.js';
-import type { Connection } from './connection.js';
+import { allocateReceived, type Connection } from './connection.js';
 import type { Hello } from './handshake.js';
 import { hostLookup } from './host-lookup.js';
 import { PathProbe } from './path-probe.js';
 import type { PeerConnection, PeerLinkHost } from './peer-link.js';
 import { performHandshake } from './socket-handshake.js';
+import { sharedReading } from './socket-io.js';
 import { connectTo, lacksTls } from './tls.js';
 
 /** Receives the results of a {@link Dialer}. */
@@ -81,7 +83,8 @@ export class Dialer {
   #connect(role: PeerConnection, address: Address, triesTls: boolean): void {
     const { limits, secret } = this.#host;
     const tls = triesTls ? this.#host.tls() : undefined;
-    const socket = connectTo(address, tls, this.#lookup).setKeepAlive(true, limits.linkPingMs);
+    const options = { lookup: this.#lookup, onread: sharedReading(() => socket, allocateReceived) };
+    const socket: Socket = connectTo(address, tls, options).setKeepAlive(true, limits.linkPingMs);
     const label = `peer ${this.#name} at ${formatAddress(address)}`;
     const reached = () => ({ ...address, host: socket.remoteAddress ?? address.host });
     const attempt: Connection = performHandshake(socket, {

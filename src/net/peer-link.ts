@@ -161,26 +161,28 @@ export class PeerLink {
   /** Queues a frame that is already counted in `slot` of the backlog. */
   pass(role: PeerConnection, frame: Uint8Array, slot: number): void {
     const { length } = frame;
-    const done = (): void => this.#host.backlog.remove(slot, role, length);
-    if (role === 'control') {
-      this.#control?.send(frame, done);
-    } else {
+    const done = (): void => {
+      this.#host.backlog.remove(slot, role, length);
+      if (role === 'bulk') this.#sendBulk();
+    };
+    if (role === 'control') this.#control?.send(frame, done);
+    else if (this.#waiting.bytes === 0 && this.#isBulkFree) this.#bulk?.send(frame, done);
+    else {
       this.#waiting.add({ frame, done });
       this.#sendBulk();
     }
   }
 
-  /** Writes few bytes to the socket at a time, because they cannot be reordered any more. */
+  /** The socket receives few bytes at a time, because they cannot be reordered any more. */
+  get #isBulkFree(): boolean {
+    return this.#bulk?.closed === false && this.#bulk.queuedBytes < this.#host.limits.linkTurnBytes;
+  }
+
   #sendBulk(): void {
-    const { linkTurnBytes } = this.#host.limits;
-    const bulk = this.#bulk;
-    while (this.#waiting.bytes > 0 && bulk?.closed === false && bulk.queuedBytes < linkTurnBytes) {
+    while (this.#waiting.bytes > 0 && this.#isBulkFree) {
       const next = this.#waiting.take();
       if (next === undefined) return;
-      bulk.send(next.frame, () => {
-        next.done();
-        this.#sendBulk();
-      });
+      this.#bulk?.send(next.frame, next.done);
     }
   }
 

@@ -1,11 +1,10 @@
+import { shardOfFrame } from './codec/frame.js';
+
 /** A frame, and a function that is called when it is written or lost. */
 export interface QueuedFrame {
   readonly frame: Uint8Array;
   readonly done: () => void;
 }
-
-/** Position of the shard number in a frame. */
-const SHARD_OFFSET = 6;
 
 /**
  * A queue of frames for one connection, in which the shards take turns. So a shard never waits until all frames
@@ -23,7 +22,7 @@ export class RoundRobinQueue {
 
   add(queued: QueuedFrame): void {
     const { frame } = queued;
-    const shard = (frame[SHARD_OFFSET] ?? 0) + 256 * (frame[SHARD_OFFSET + 1] ?? 0);
+    const shard = shardOfFrame(frame);
     const waiting = this.#shards.get(shard);
     if (waiting === undefined) this.#shards.set(shard, [queued]);
     else waiting.push(queued);

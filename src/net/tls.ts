@@ -1,6 +1,6 @@
 /** Outgoing connections with or without TLS, and the reasons for which a certificate is refused. */
 import { X509Certificate } from 'node:crypto';
-import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
+import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
 import {
   connect as connectTls,
   createSecureContext,
@@ -54,13 +54,13 @@ export function contextOf(tls: TlsMaterial): SecureContext {
   return context;
 }
 
-/** Opens a connection. With `tls`, written data leaves the process only after the server is verified. */
+/** Opens a connection. With `tls`, written data leaves the process only after the server is verified, and `onread` is ignored. */
 export function connectTo(
   { host, port }: Address,
   tls: TlsMaterial | undefined,
-  lookup?: LookupFunction,
+  { lookup, onread }: Pick<TcpNetConnectOpts, 'lookup' | 'onread'> = {},
 ): Socket {
-  if (tls === undefined) return connect({ host, port, lookup, noDelay: true });
+  if (tls === undefined) return connect({ host, port, lookup, onread, noDelay: true });
   const { peerName, serverName = host } = tls;
   return connectTls({
     host,

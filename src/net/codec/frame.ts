@@ -73,7 +73,8 @@ const LENGTH_BYTES = 4;
 /** Size of a frame before its body. */
 export const frameHeaderBytes = 12;
 const CRC_OFFSET = 8;
-const SEALED_OFFSET = 5;
+const KIND_OFFSET = 5;
+const SHARD_OFFSET = 6;
 
 /**
  * Starts a frame with a body of exactly `bodyBytes`. The caller writes the body, then calls {@link endFrame}.
@@ -95,7 +96,7 @@ export function beginFrame(kind: FrameKind, shard: number, bodyBytes: number): B
 /** Writes the checksum and returns the frame. */
 export function endFrame(writer: ByteWriter): Buffer {
   const frame = writer.finish();
-  frame.writeUInt32LE(checksum(frame), CRC_OFFSET);
+  frame.writeUInt32LE(checksum(frame, 0, frame.subarray(frameHeaderBytes)), CRC_OFFSET);
   return frame;
 }
 
@@ -104,9 +105,31 @@ export function encodeFrame(kind: FrameKind, shard: number, body: Uint8Array): B
   return endFrame(beginFrame(kind, shard, body.length).bytes(body));
 }
 
-function checksum(frame: Buffer): number {
-  const head = crc32(frame.subarray(SEALED_OFFSET, CRC_OFFSET));
-  return crc32(frame.subarray(frameHeaderBytes), head);
+/** The checksums of kind and shard, by these three bytes. Few combinations occur, unless the sender is hostile. */
+const headChecksums = new Map<number, number>();
+const HEAD_CHECKSUMS_MAX = 1024;
+
+/** Returns the checksum of the frame that starts at `start`, and has this body. */
+function checksum(bytes: Buffer, start: number, body: Buffer): number {
+  const head = wordAt(bytes, start + LENGTH_BYTES) >>> 8;
+  let initial = headChecksums.get(head);
+  if (initial === undefined) {
+    initial = crc32(bytes.subarray(start + KIND_OFFSET, start + CRC_OFFSET));
+    if (headChecksums.size >= HEAD_CHECKSUMS_MAX) headChecksums.clear();
+    headChecksums.set(head, initial);
+  }
+  return crc32(body, initial);
+}
+
+/** Reads a `u32`. The methods of `Buffer` check their arguments, which is slow until V8 has optimized the caller. */
+function wordAt(bytes: Uint8Array, at: number): number {
+  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+  return (low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24)) >>> 0;
+}
+
+/** Returns the shard number of the encoded frame that starts at `start`. */
+export function shardOfFrame(bytes: Uint8Array, start = 0): number {
+  return wordAt(bytes, start + SHARD_OFFSET) & 0xffff;
 }
 
 /**
@@ -119,7 +142,7 @@ export class FrameDecoder {
   #frameBytesMax: number;
   #chunks: Buffer[] = [];
   #pendingBytes = 0;
-  /** Size of the current frame, or of its length field while the length is unknown. */
+  /** Size of the frame in `#chunks`, or of its length field while the length is unknown. */
   #neededBytes = LENGTH_BYTES;
 
   /** `peer` describes the sender in errors. */
@@ -139,45 +162,42 @@ export class FrameDecoder {
    * @throws HoldfastError `PROTOCOL` if the stream is malformed. The decoder must not be used again.
    */
   push(chunk: Buffer, onFrame: (frame: Frame) => void): void {
-    let rest = chunk;
-    while (rest.length > 0) {
-      const frame = this.#take(rest);
-      if (frame === undefined) return;
-      rest = frame.rest;
-      onFrame(this.#open(frame.bytes));
+    let at = this.#pendingBytes === 0 ? 0 : this.#continue(chunk, onFrame);
+    while (at < chunk.length) {
+      const left = chunk.length - at;
+      const needed = left < LENGTH_BYTES ? LENGTH_BYTES : this.#frameBytes(chunk, at);
+      if (left < needed) {
+        this.#chunks = [chunk.subarray(at)];
+        this.#pendingBytes = left;
+        this.#neededBytes = needed;
+        return;
+      }
+      onFrame(this.#open(chunk, at, at + needed));
+      at += needed;
     }
   }
 
-  /**
-   * Returns the next complete frame and the rest of `chunk`, or undefined if all of `chunk` was kept for
-   * later.
-   */
-  #take(chunk: Buffer): { bytes: Buffer; rest: Buffer } | undefined {
-    for (;;) {
-      const missing = this.#neededBytes - this.#pendingBytes;
-      if (chunk.length < missing) {
-        this.#chunks.push(chunk);
-        this.#pendingBytes += chunk.length;
-        return undefined;
-      }
-      if (this.#neededBytes > LENGTH_BYTES) {
-        return { bytes: this.#joined(chunk.subarray(0, missing)), rest: chunk.subarray(missing) };
-      }
-      this.#neededBytes = this.#frameBytes(chunk.subarray(0, missing));
+  /** Continues the frame that an earlier chunk has begun. Returns the number of bytes of `chunk` that belong to it. */
+  #continue(chunk: Buffer, onFrame: (frame: Frame) => void): number {
+    const available = this.#pendingBytes + chunk.length;
+    if (this.#neededBytes === LENGTH_BYTES && available >= LENGTH_BYTES)
+      this.#neededBytes = this.#frameBytes(Buffer.concat([...this.#chunks, chunk], LENGTH_BYTES), 0);
+    this.#chunks.push(chunk);
+    if (available < this.#neededBytes) {
+      this.#pendingBytes = available;
+      return chunk.length;
     }
-  }
-
-  #joined(last: Buffer): Buffer {
-    const bytes = this.#chunks.length === 0 ? last : Buffer.concat([...this.#chunks, last]);
+    const bytes = Buffer.concat(this.#chunks, this.#neededBytes);
+    const taken = bytes.length - this.#pendingBytes;
     this.#chunks = [];
     this.#pendingBytes = 0;
-    this.#neededBytes = LENGTH_BYTES;
-    return bytes;
+    onFrame(this.#open(bytes, 0, bytes.length));
+    return taken;
   }
 
-  #frameBytes(last: Buffer): number {
-    const length = this.#chunks.length === 0 ? last : Buffer.concat([...this.#chunks, last]);
-    const frameBytes = length.readUInt32LE(0) + LENGTH_BYTES;
+  /** Returns the size of the frame that starts at `at`. */
+  #frameBytes(bytes: Buffer, at: number): number {
+    const frameBytes = wordAt(bytes, at) + LENGTH_BYTES;
     if (frameBytes < frameHeaderBytes)
       throw protocolError(`a frame of ${frameBytes} bytes has no complete header`, this.#peer());
     if (frameBytes > this.#frameBytesMax) {
@@ -189,20 +209,21 @@ export class FrameDecoder {
     return frameBytes;
   }
 
-  #open(bytes: Buffer): Frame {
-    const version = bytes.readUInt8(LENGTH_BYTES);
+  #open(bytes: Buffer, start: number, end: number): Frame {
+    const version = bytes[start + LENGTH_BYTES];
     if (version !== frameVersion) {
       throw protocolError(
         `frame version ${version} is not supported, expected ${frameVersion}`,
         this.#peer(),
       );
     }
-    if (bytes.readUInt32LE(CRC_OFFSET) !== checksum(bytes)) {
+    const body = bytes.subarray(start + frameHeaderBytes, end);
+    if (wordAt(bytes, start + CRC_OFFSET) !== checksum(bytes, start, body)) {
       throw protocolError('a frame has a wrong checksum', this.#peer());
     }
-    const kind = bytes.readUInt8(SEALED_OFFSET);
+    const kind = bytes[start + KIND_OFFSET] ?? 0;
     if (!isKind(kind)) throw protocolError(`frame kind ${kind} is unknown`, this.#peer());
-    return { kind, shard: bytes.readUInt16LE(SEALED_OFFSET + 1), body: bytes.subarray(frameHeaderBytes) };
+    return { kind, shard: shardOfFrame(bytes, start), body };
   }
 }
 

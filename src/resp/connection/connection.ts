@@ -6,13 +6,13 @@ import type { Duplex } from 'node:stream';
 import type { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { type Encoded, native } from '../../native/addon.js';
+import { descriptorOf, unwrittenBytesOf, writeText } from '../../net/socket-io.js';
 import * as encode from '../../resp-codec/encode.js';
 import { ProtocolError } from '../../resp-codec/protocol-error.js';
 import { RequestParser } from '../../resp-codec/request-parser.js';
 import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
 import type { ClientConnection } from '../client.js';
 import type { Dispatcher } from './dispatcher.js';
-import { descriptorOf, unwrittenBytesOf, writeText } from './socket-io.js';
 
 /** The replies to a request or a pipeline that cannot be sent yet. `undefined` until they have run. */
 interface PendingReply {

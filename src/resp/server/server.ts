@@ -6,6 +6,7 @@ import type { StoreStatus } from '../../engine/engine.js';
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
+import { descriptorOf, writeText } from '../../net/socket-io.js';
 import type { Discovery } from '../../options/resp.js';
 import * as encode from '../../resp-codec/encode.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
@@ -19,7 +20,6 @@ import { ReplicaOfSettings } from '../commands/replicaof.js';
 import { activityId } from '../commands/statistics.js';
 import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
-import { descriptorOf, writeText } from '../connection/socket-io.js';
 import type { SharedCounters } from '../shared-counters.js';
 import { runTask } from '../threads.js';
 

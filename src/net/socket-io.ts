@@ -1,0 +1,90 @@
+/**
+ * Reads and writes that bypass the streams of Node.js. For a short message, these streams take more time than its
+ * handling: they allocate memory for each read, and an object for each write.
+ */
+import { writeSync, writevSync } from 'node:fs';
+import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
+
+/** Node.js has no public access to the handle of a socket. */
+type WithHandle = Duplex & { _handle?: { fd: number; writeQueueSize: number } | null };
+
+/** All sockets of a thread read into this buffer. */
+const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
+
+/** Returns the file descriptor of an open socket, or a negative number. */
+export function descriptorOf(socket: WithHandle): number {
+  return socket._handle?.fd ?? -1;
+}
+
+/** Returns the bytes of a started write that the system has not taken. `writableLength` only falls when the write ends. */
+export function unwrittenBytesOf(socket: WithHandle): number {
+  return socket._handle?.writeQueueSize ?? 0;
+}
+
+/**
+ * Returns the option `onread` for the socket that `socketOf` will return. The socket still emits `data`, with copies in
+ * memory of `allocate`.
+ */
+export function sharedReading(socketOf: () => Socket, allocate: (bytes: number) => Buffer): OnReadOpts {
+  const callback = (length: number): boolean => {
+    const piece = allocate(length);
+    READ_BUFFER.copy(piece, 0, 0, length);
+    socketOf().emit('data', piece);
+    return true;
+  };
+  return { buffer: READ_BUFFER, callback };
+}
+
+/** Replaces a socket without unread bytes by one with {@link sharedReading}, which servers do not offer. */
+export function withSharedReadBuffer(
+  accepted: Socket & WithHandle,
+  allocate: (bytes: number) => Buffer = Buffer.allocUnsafe,
+): Socket {
+  const { _handle: handle } = accepted;
+  if (!handle) return accepted;
+  accepted._handle = null;
+  accepted.destroy();
+  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket, allocate) };
+  const socket: Socket = new Socket(options as SocketConstructorOpts);
+  return socket;
+}
+
+/** Returns the descriptor if a write to it has the same effect as one to the stream, and otherwise a negative number. */
+function directDescriptorOf(socket: Duplex): number {
+  // A write to the descriptor would bypass the encryption, or overtake the bytes that wait in the stream.
+  const needsStream = socket instanceof TLSSocket || socket.writableLength > 0 || socket.writableCorked > 0;
+  return needsStream ? -1 : descriptorOf(socket);
+}
+
+/**
+ * Writes as much of `pieces` as the system accepts at once, and returns the number of bytes. The caller passes the
+ * rest to the stream, which waits for capacity or reports the error.
+ */
+export function writeAtOnce(socket: Socket, pieces: readonly Uint8Array[]): number {
+  const descriptor = socket.connecting ? -1 : directDescriptorOf(socket);
+  const first = pieces[0];
+  if (descriptor < 0 || first === undefined) return 0;
+  try {
+    return pieces.length === 1
+      ? writeSync(descriptor, first, 0, first.length)
+      : writevSync(descriptor, pieces);
+  } catch {
+    return 0;
+  }
+}
+
+/** Writes a text with one character for each byte. The stream takes the bytes that the system does not accept at once. */
+export function writeText(socket: Duplex, text: string): void {
+  const descriptor = directDescriptorOf(socket);
+  let written = 0;
+  if (descriptor >= 0) {
+    try {
+      written = writeSync(descriptor, text, null, 'latin1');
+    } catch {
+      // The stream waits for capacity, or reports the error.
+    }
+  }
+  if (written < text.length) socket.write(text.slice(written), 'latin1');
+}
