@@ -4,7 +4,7 @@
  */
 
 import type { ShardId } from '../engine/router.js';
-import { decodeOutcomes } from './entry-payload.js';
+import type { RequestOutcome } from './entry-payload.js';
 import type { FromWorker, ToShard } from './protocol.js';
 import type { Abandoned } from './shard/session.js';
 
@@ -71,9 +71,9 @@ export class Callers {
     return { ...message, ids };
   }
 
-  /** Sends each part of a message to its caller. */
-  deliver(message: ShardReply): void {
-    if (message.type === 'outcomes') this.#outcomes(message.outcomes, message.base);
+  /** Sends each part of a message to its caller. `decoded`: the outcomes of the message, if it has any. */
+  deliver(message: ShardReply, decoded: readonly RequestOutcome[] = []): void {
+    if (message.type === 'outcomes') this.#outcomes(message.outcomes, decoded, message.base);
     else if (message.type === 'abandoned') for (const one of message.abandoned) this.#abandoned(one);
     else {
       const ended = this.#barriers.splice(0, message.count);
@@ -96,10 +96,11 @@ export class Callers {
    * Requests are applied in order, so each outcome belongs to the first range or is a repetition. A repetition
    * is translated to an id that the caller has already settled, and is ignored there.
    */
-  #outcomes(outcomes: Uint8Array, base: number): void {
-    let [start, end] = [0, 0];
+  #outcomes(outcomes: Uint8Array, decoded: readonly RequestOutcome[], base: number): void {
+    let start = 0;
+    let end = 0;
     const sendUpTo = (position: number): void => {
-      const [range] = this.#ranges;
+      const range = this.#ranges[0];
       if (range === undefined || position === start) return;
       // `postMessage` copies the whole memory of a view, so a part is first copied to memory of its own.
       const isWhole = position - start === outcomes.length;
@@ -107,7 +108,7 @@ export class Callers {
       range.caller({ type: 'outcomes', shard: this.#shard, base: base - range.offset, outcomes: part });
       start = position;
     };
-    for (const { kind, seq, replyEnd } of this.#ranges.length > 1 ? decodeOutcomes(outcomes) : []) {
+    for (const { kind, seq, replyEnd } of decoded) {
       const next = this.#ranges[1];
       if (next === undefined) break;
       if ((kind === 'reply' || kind === 'gone') && seq + base >= next.firstId) {

@@ -10,6 +10,7 @@ import type { FoundingRecord } from '../log/identity.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
+import type { RequestOutcome } from './entry-payload.js';
 import type { Abandoned } from './shard/session.js';
 import type { ShardTimings } from './timings.js';
 
@@ -185,6 +186,12 @@ export type FromWorker =
   | { readonly type: 'drained' }
   /** `clean`: the logs of this thread contain everything that was acknowledged. */
   | { readonly type: 'stopped'; readonly clean: boolean };
+
+/**
+ * Sends a message of a shard to the threads of its callers. `decoded` accompanies the type `outcomes`, so that the
+ * worker decodes them only once.
+ */
+export type PostFromShard = (message: FromWorker, decoded?: readonly RequestOutcome[]) => void;
 
 /** An error that is sent to another thread. */
 export interface Failure {

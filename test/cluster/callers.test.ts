@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import { decodeText, ShardClient } from '../../src/cluster/app/client.js';
 import { type Caller, Callers, isShardReply } from '../../src/cluster/callers.js';
+import { decodeOutcomes } from '../../src/cluster/entry-payload.js';
 import type { ToShard } from '../../src/cluster/protocol.js';
 import { Attempt } from '../../src/commands/executor.js';
 import { SeededRandom } from '../support/random.js';
@@ -39,7 +40,8 @@ test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (se
     const first = Math.max(1, settled - random.pick([-1, 0, 5]));
     settled = replies.length;
     const outcomes = Array.from({ length: settled - first + 1 }, (_, i) => outcome(first + i));
-    callers.deliver({ type: 'outcomes', shard: 0, base: 0, outcomes: Buffer.concat(outcomes) });
+    const bytes = Buffer.concat(outcomes);
+    callers.deliver({ type: 'outcomes', shard: 0, base: 0, outcomes: bytes }, decodeOutcomes(bytes));
   };
   for (let id = 1; id <= 500; id++) {
     const attempt = new Attempt();

@@ -129,13 +129,14 @@ export class OwnRequests {
     const base = session.requestIdOf(0);
     const { id, pending } = session;
     const abandoned: Abandoned[] = [];
-    for (const outcome of decodeOutcomes(outcomes)) {
+    const decoded = decodeOutcomes(outcomes);
+    for (const outcome of decoded) {
       // The remaining sequence numbers belong to the previous session.
       if (session.id !== id) break;
-      abandoned.push(...session.settle(outcome));
+      for (const requests of session.settle(outcome)) abandoned.push(requests);
     }
     if (session.pending < pending) this.#inquiries.restart(this.#deps.clock.now());
-    post({ type: 'outcomes', shard: this.#deps.shard, base, outcomes });
+    post({ type: 'outcomes', shard: this.#deps.shard, base, outcomes }, decoded);
     this.#abandoned(abandoned);
     if (session.unsent) this.#sendRequests(this.#deps.clock.now());
   }

@@ -38,8 +38,12 @@ export class Proposals {
   /** Adds runs. Returns false if it is {@link full}, without adding any. */
   add(from: MemberId, runs: readonly Uint8Array[]): boolean {
     if (this.full) return false;
-    if (runs.length > 0) this.#runs.set(from, [...(this.#runs.get(from) ?? []), ...runs]);
-    for (const run of runs) this.#bytes += run.byteLength;
+    const waiting = this.#runs.get(from) ?? [];
+    for (const run of runs) {
+      waiting.push(run);
+      this.#bytes += run.byteLength;
+    }
+    if (waiting.length > 0) this.#runs.set(from, waiting);
     return true;
   }
 
@@ -48,26 +52,21 @@ export class Proposals {
    * {@link taken}.
    */
   next(entriesUnderWay: number): readonly Uint8Array[] {
-    if (entriesUnderWay >= ENTRIES_UNDER_WAY_MAX) return [];
     const runs: Uint8Array[] = [];
+    if (entriesUnderWay >= ENTRIES_UNDER_WAY_MAX || !this.waiting) return runs;
     let bytes = 0;
-    for (const run of this.#inTurns()) {
-      if (bytes > 0 && bytes + run.byteLength > ENTRY_BYTES_MAX) break;
-      runs.push(run);
-      bytes += run.byteLength;
-    }
-    return runs;
-  }
-
-  /** Yields one run of each sender, then the next one of each. */
-  *#inTurns(): Generator<Uint8Array> {
-    const queues = [...this.#runs.values()];
-    for (let at = 0; queues.some((runs) => at < runs.length); at++) {
-      for (const runs of queues) {
-        const run = runs[at];
-        if (run !== undefined) yield run;
+    // Each round takes one run of each sender, until a round finds none.
+    for (let round = 0, before = -1; runs.length > before; round++) {
+      before = runs.length;
+      for (const waiting of this.#runs.values()) {
+        const run = waiting[round];
+        if (run === undefined) continue;
+        if (bytes > 0 && bytes + run.byteLength > ENTRY_BYTES_MAX) return runs;
+        runs.push(run);
+        bytes += run.byteLength;
       }
     }
+    return runs;
   }
 
   /**

@@ -22,7 +22,7 @@ import {
 } from '../comparison.js';
 import { encodeComparison, isComparison, newestTime, timeOf } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
-import type { FromWorker, HostStatus } from '../protocol.js';
+import type { HostStatus, PostFromShard } from '../protocol.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
@@ -54,7 +54,7 @@ export interface ShardHostDeps {
   readonly alarm: Pick<Alarm, 'set' | 'changed'>;
   /** Also used by `raft`, for the times in entries and heartbeats. */
   readonly groupClock: GroupClock;
-  readonly post: (message: FromWorker) => void;
+  readonly post: PostFromShard;
   /** For the application's thread: until when the memory of each shard is known to be complete. */
   readonly freshness: Float64Array;
   /** How long a request may wait for its outcome. */

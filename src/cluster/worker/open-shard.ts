@@ -8,7 +8,7 @@ import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
-import type { Failure, FromWorker, WorkerSetup } from '../protocol.js';
+import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
@@ -40,7 +40,7 @@ export interface ShardDeps {
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
-  readonly post: (message: FromWorker) => void;
+  readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
 }

@@ -18,8 +18,8 @@ import { LOST_COMMIT } from '../members/repair.js';
 import type {
   Failure,
   Founded,
-  FromWorker,
   HostStatus,
+  PostFromShard,
   ShardReport,
   ToShard,
   WorkerSetup,
@@ -42,7 +42,7 @@ export class ShardWorker {
   readonly alarm: Alarm;
   readonly #setup: WorkerSetup;
   readonly #network: Network;
-  readonly #post: (message: FromWorker) => void;
+  readonly #post: PostFromShard;
   readonly #reports = new Map<ShardId, ShardReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
@@ -61,7 +61,7 @@ export class ShardWorker {
   constructor(
     setup: WorkerSetup,
     network: Network,
-    post: (message: FromWorker) => void,
+    post: PostFromShard,
     onFault: (failure: Failure) => void = () => {},
     platform: Platform = processPlatform,
   ) {

@@ -16,6 +16,7 @@ import { type Configuration, memberIdOf, versionOf } from '../../raft/configurat
 import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
 import { type Caller, Callers, isShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
+import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
 import type { FromWorker, SocketsSetup, ToWorker, WorkerSetup } from '../protocol.js';
@@ -65,8 +66,8 @@ const thread = setup.sockets === undefined ? withRelay() : withSockets(setup.soc
 port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
 
-function post(message: FromWorker): void {
-  if (isShardReply(message)) callers.get(message.shard)?.deliver(message);
+function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
+  if (isShardReply(message)) callers.get(message.shard)?.deliver(message, decoded);
   else toApplication(message);
   const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
   if (isLeaderEvent || message.type === 'peers' || message.type === 'fault') toRespWorker(message);
