@@ -71,6 +71,8 @@ describe('demo', () => {
     expect(result.acknowledged).toBeGreaterThan(100);
     expect(result.newLeader).not.toBe(result.killed);
     expect(result.unavailableMs).toBeGreaterThan(0);
+    for (const ms of [result.startMs, result.catchUpMs]) expect(ms).toBeGreaterThan(0);
+    expect(result.cpuUsPerWrite).toBeGreaterThan(0);
     expect(new Set(Object.values(result.digests)).size).toBe(1);
     expect(ended.exitCode).toBe(0);
     expect(await readdir(tmp)).toEqual([]);

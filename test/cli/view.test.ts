@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import type { PeerView } from '../../src/cli/demo/cluster.js';
-import { type DemoResult, resultTable } from '../../src/cli/demo/result.js';
+import { type DemoResult, rateExplanation, resultTable } from '../../src/cli/demo/result.js';
 import { TerminalView } from '../../src/cli/demo/terminal-view.js';
 import { type Picture, PlainView, roleText } from '../../src/cli/demo/view.js';
 
@@ -31,6 +31,8 @@ const result: DemoResult = {
   unknown: 12,
   refused: 0,
   writesPerSecond: 9_000,
+  lastWritesPerSecond: 12_000,
+  cpuUsPerWrite: 125,
   lost: 0,
   duplicated: 0,
   stray: 0,
@@ -39,6 +41,7 @@ const result: DemoResult = {
   newLeader: 'b',
   term: 2,
   unavailableMs: 340,
+  startMs: 600,
   catchUpMs: 800,
   digestsEqual: true,
   digests: { a: 'one', b: 'one', c: 'one' },
@@ -103,10 +106,16 @@ describe('table of the result', () => {
       /lost +│ +0 /,
       /duplicated +│ +0 /,
       /unavailable +│ +340 ms /,
+      /CPU time of a write +│ +125 µs /,
+      /start of the process +│ +600 ms /,
       /catch-up +│ +800 ms /,
       /digest of c +│ +one /,
     ]) {
       expect(table).toMatch(row);
     }
+  });
+
+  it('is followed by the reasons for the rate', () => {
+    expect(rateExplanation(result, 16, 2)).toMatch(/1\.5 of its 2 processors busy.+16 writes/);
   });
 });

@@ -1,8 +1,9 @@
 import { access, constants } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import { HoldfastError } from '../../errors.js';
 import { Interrupted, onInterrupt } from '../interrupt.js';
 import { exitWhenStdoutCloses, printLine } from '../output.js';
-import { resultTable } from './result.js';
+import { rateExplanation, resultTable } from './result.js';
 import { Demo } from './run.js';
 import { TerminalView } from './terminal-view.js';
 import { PlainView, silentView, type View } from './view.js';
@@ -50,6 +51,7 @@ export async function demoCommand(options: DemoCommandOptions): Promise<number> 
     if (json) printLine(JSON.stringify(result, null, 2));
     else {
       printLine(resultTable(result));
+      printLine(rateExplanation(result, inFlight, availableParallelism()));
       for (const example of result.examples) printLine(example);
       if (keep) printLine(`the data is in ${demo.dir}`);
     }

@@ -26,6 +26,8 @@ export interface PeerCalls {
   write: { params: { writer: string; inFlight: number }; answer: null };
   /** Stops the workload after its pending writes, and returns the number of writes. */
   stop: { params: null; answer: { writer: string; issued: number } };
+  /** Returns the processor time that the process has used, in microseconds. */
+  cpu: { params: null; answer: number };
   status: { params: null; answer: ShardView[] };
   digest: { params: null; answer: string };
   trace: { params: null; answer: Trace };
@@ -40,6 +42,8 @@ export type ToPeer = {
 
 /** Events of a peer process. */
 export type PeerEvent =
+  /** The process has started its threads, and has reached its first peer. */
+  | { type: 'started' }
   /** Sequence numbers below `below` may be used from now on. */
   | { type: 'issuing'; writer: string; below: number }
   | { type: 'written'; writer: string; acknowledged: number[]; refused: number[]; spans: AckSpan[] }

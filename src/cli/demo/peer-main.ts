@@ -45,7 +45,12 @@ async function shardViews(store: Store): Promise<ShardView[]> {
 async function openStore(options: PeerOptions): Promise<null> {
   const { name, peers, secret, shards, dir } = options;
   orphanedDir = options.orphanedDir;
-  const store = await open({ name, peers, secret, shards, dir });
+  let hasStarted = false;
+  const peer = (): void => {
+    if (!hasStarted) void send({ type: 'started' });
+    hasStarted = true;
+  };
+  const store = await open({ name, peers, secret, shards, dir, on: { peer } });
   opened = { store, shards };
   store.on('failover', ({ shard, leader, term, unavailableMs }) => {
     void send({ type: 'failover', shard, leader, term, unavailableMs });
@@ -84,6 +89,10 @@ const calls: { [C in PeerCall]: (params: PeerCalls[C]['params']) => Promise<Peer
   stop: async () => {
     if (workload === undefined) throw new HoldfastError('NOT_READY', 'nothing is being written');
     return workload.stop();
+  },
+  cpu: async () => {
+    const { user, system } = process.cpuUsage();
+    return user + system;
   },
   status: async () => shardViews(current().store),
   digest: async () => current().store.digest(),

@@ -15,8 +15,12 @@ export interface DemoResult {
   unknown: number;
   /** Number of writes that failed without taking effect. */
   refused: number;
-  /** Acknowledged writes per second. */
+  /** Acknowledged writes per second, over the whole workload with its failover and restart. */
   writesPerSecond: number;
+  /** The same in the last phase, in which all three peers write. */
+  lastWritesPerSecond: number;
+  /** The processor time of the three peers together for each write of that phase, in microseconds. */
+  cpuUsPerWrite: number;
   /**
    * Acknowledged writes that are missing on a peer. This and the next three are the highest number of a peer.
    */
@@ -31,7 +35,9 @@ export interface DemoResult {
   term: number;
   /** The longest time without an acknowledged write after the leader was killed. */
   unavailableMs: number;
-  /** The time from the restart of the killed peer until it had caught up. */
+  /** The time in which the killed peer's new process has loaded its code, started its threads and reached a peer. */
+  startMs: number;
+  /** The time after that until it had replayed its own log, and had applied the writes that it had missed. */
   catchUpMs: number;
   digests: Record<PeerName, string>;
   digestsEqual: boolean;
@@ -50,6 +56,8 @@ export function resultTable(result: DemoResult): string {
     ['restore', `${number(result.restoreMs)} ms`],
     ['writes acknowledged', number(result.acknowledged)],
     ['writes per second', number(result.writesPerSecond)],
+    ['  in the last phase', number(result.lastWritesPerSecond)],
+    ['CPU time of a write', `${number(result.cpuUsPerWrite)} µs`],
     ['outcome unknown', number(result.unknown)],
     ['lost', number(result.lost)],
     ['duplicated', number(result.duplicated)],
@@ -57,8 +65,20 @@ export function resultTable(result: DemoResult): string {
     ['killed leader', result.killed],
     ['new leader', `${result.newLeader}, term ${result.term}`],
     ['unavailable', `${number(result.unavailableMs)} ms`],
+    ['start of the process', `${number(result.startMs)} ms`],
     ['catch-up', `${number(result.catchUpMs)} ms`],
     ...Object.entries(result.digests).map(([name, digest]) => [`digest of ${name}`, digest]),
   ];
   return tableOf(rows, { align: ['left', 'right'] });
+}
+
+/** Explains why the rate of the demo is below that of the benchmark, in lines for a terminal. */
+export function rateExplanation(result: DemoResult, inFlight: number, processors: number): string {
+  const busy = (result.lastWritesPerSecond * result.cpuUsPerWrite) / 1_000_000;
+  return [
+    'This rate is not the limit of holdfast. The three peers share one machine and its disk:',
+    `in the last phase, they kept ${busy.toFixed(1)} of its ${processors} processors busy. Each peer has ${inFlight} writes`,
+    'under way (--in-flight), and each write waits for the disks of a majority. A new process also',
+    'needs about twice the CPU time, until Node.js has optimized its code (--seconds).',
+  ].join('\n');
 }

@@ -28,6 +28,9 @@ interface Failover {
   unavailableMs: number;
 }
 
+type Restart = Pick<DemoResult, 'startMs' | 'catchUpMs'>;
+type Cost = Pick<DemoResult, 'lastWritesPerSecond' | 'cpuUsPerWrite'>;
+
 /** The file with the demo's own data. */
 const DEMO_RDB = 'demo.rdb';
 const DRAW_EVERY_MS = 100;
@@ -53,6 +56,8 @@ export class Demo {
   #restore: Picture['restore'];
   #writing = false;
   #writingMs = 0;
+  /** When the newest peer process has reached its first peer. */
+  #peerStartedMs = 0;
 
   /** `signal` aborts the demo. `run` then rejects with its reason. */
   constructor(options: DemoOptions, view: View, signal: AbortSignal) {
@@ -93,12 +98,12 @@ export class Demo {
     await this.#pass(phaseMs);
     const failover = await this.#killLeader();
     await this.#pass(phaseMs);
-    const catchUpMs = await this.#restart(failover.killed);
+    const restart = await this.#restart(failover.killed);
     await this.#write([failover.killed], 2);
-    await this.#pass(phaseMs);
+    const cost = await this.#measure(phaseMs);
     await this.#stopWriting();
     this.#writingMs = monotonicMs() - startedMs;
-    return { ...(await this.#check()), ...restored, ...failover, catchUpMs };
+    return { ...(await this.#check()), ...restored, ...failover, ...restart, ...cost };
   }
 
   async #start(): Promise<void> {
@@ -164,7 +169,7 @@ export class Demo {
     return shards.filter((shard) => this.#cluster.leader(shard)?.name === name);
   }
 
-  async #restart(name: PeerName): Promise<number> {
+  async #restart(name: PeerName): Promise<Restart> {
     this.#view.note(`starting ${name} again`);
     const startedMs = monotonicMs();
     await this.#interruptible(this.#cluster.start(name));
@@ -175,9 +180,29 @@ export class Demo {
       if (shards.length < this.#options.shards) return false;
       return shards.every((shard, at) => goals.every((goal) => shard.applied >= (goal[at] ?? 0)));
     });
-    const catchUpMs = Math.round(monotonicMs() - startedMs);
-    this.#view.note(`${name} has caught up after ${number(catchUpMs)} ms`);
-    return catchUpMs;
+    const startMs = Math.round(this.#peerStartedMs - startedMs);
+    const catchUpMs = Math.round(monotonicMs() - this.#peerStartedMs);
+    this.#view.note(
+      `${name} started in ${number(startMs)} ms, and has caught up after ${number(catchUpMs)} ms more`,
+    );
+    return { startMs, catchUpMs };
+  }
+
+  /** Lets all peers write for `durationMs`, and returns their rate and its cost. */
+  async #measure(durationMs: number): Promise<Cost> {
+    const sample = async () => {
+      const asked = PEER_NAMES.map((name) => this.#cluster.peer(name).call('cpu', null));
+      const cpuUs = (await this.#interruptible(Promise.all(asked))).reduce((sum, us) => sum + us);
+      return { cpuUs, atMs: monotonicMs(), writes: this.#ledger.acknowledged };
+    };
+    const before = await sample();
+    await this.#pass(durationMs);
+    const after = await sample();
+    const writes = after.writes - before.writes;
+    return {
+      lastWritesPerSecond: Math.round((writes * 1_000) / (after.atMs - before.atMs)),
+      cpuUsPerWrite: Math.round((after.cpuUs - before.cpuUs) / Math.max(1, writes)),
+    };
   }
 
   async #stopWriting(): Promise<void> {
@@ -205,7 +230,9 @@ export class Demo {
     }
   }
 
-  async #check(): Promise<Omit<DemoResult, keyof Failover | 'keysRestored' | 'restoreMs' | 'catchUpMs'>> {
+  async #check(): Promise<
+    Omit<DemoResult, keyof (Failover & Restart & Cost) | 'keysRestored' | 'restoreMs'>
+  > {
     this.#view.note('checking every peer');
     const digests = await this.#digests();
     const ask = async (name: PeerName) => {
@@ -241,6 +268,7 @@ export class Demo {
   }
 
   #receive(news: PeerEvent): void {
+    if (news.type === 'started') this.#peerStartedMs = monotonicMs();
     if (news.type === 'issuing') this.#ledger.issue(news.writer, news.below);
     if (news.type === 'restored') this.#restore = news;
     if (news.type !== 'written') return;
