@@ -41,6 +41,7 @@ export class Connection {
   #unsent: Uint8Array[] = [];
   #callbacks: ((() => void) | undefined)[] = [];
   #unsentBytes = 0;
+  #queuedBytes = 0;
   #receivedAt = performance.now();
   #sentAt = 0;
 
@@ -56,9 +57,9 @@ export class Connection {
     socket.on('error', (error) => this.#end(socketError(socket, error, this.label)));
   }
 
-  /** Bytes queued in this process. */
+  /** The size of the frames that the system has not taken completely. */
   get queuedBytes(): number {
-    return this.#unsentBytes + this.#socket.writableLength;
+    return this.#queuedBytes;
   }
 
   get closed(): boolean {
@@ -84,6 +85,7 @@ export class Connection {
     if (this.#unsent.push(frame) === 1) nextTick(this.#flush);
     this.#callbacks.push(done);
     this.#unsentBytes += frame.length;
+    this.#queuedBytes += frame.length;
     this.traffic.framesSent += 1;
     this.traffic.bytesSent += frame.length;
   }
@@ -99,8 +101,8 @@ export class Connection {
     this.#unsentBytes = 0;
     this.#sentAt = performance.now();
     const written = this.#socket.destroyed ? bytes : writeAtOnce(this.#socket, frames);
-    if (written === bytes) this.#written(callbacks);
-    else this.#writeRest(frames, written, () => this.#written(callbacks));
+    if (written === bytes) this.#written(bytes, callbacks);
+    else this.#writeRest(frames, written, () => this.#written(bytes, callbacks));
   };
 
   #writeRest(frames: readonly Uint8Array[], written: number, done: () => void): void {
@@ -114,9 +116,10 @@ export class Connection {
     this.#socket.uncork();
   }
 
-  #written(callbacks: readonly ((() => void) | undefined)[]): void {
+  #written(bytes: number, callbacks: readonly ((() => void) | undefined)[]): void {
+    this.#queuedBytes -= bytes;
     for (const done of callbacks) done?.();
-    if (!this.#closed && this.queuedBytes === 0) this.#owner.drained();
+    if (!this.#closed && this.#queuedBytes === 0) this.#owner.drained();
   }
 
   /** Sends a ping if nothing was sent for `idleMs`. */
