@@ -141,6 +141,8 @@ export interface Machine {
   readonly cores: number;
   readonly memoryBytes: number;
   readonly os: string;
+  /** Whether the temporary directory is in memory, where a sync of a log costs nothing. */
+  readonly scratchInMemory: boolean;
   /** The load average of the minute before the run. Other work on the machine distorts all figures. */
   readonly loadBefore: number;
   /** The part of the CPU time that a hypervisor withheld during the run. */

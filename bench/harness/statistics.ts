@@ -1,4 +1,5 @@
 /** Quantiles of several values. */
+import type { Quantity } from './result.js';
 
 /** The median and the quartiles. */
 export interface Quartiles {
@@ -28,3 +29,8 @@ export function quartiles(values: ArrayLike<number>): Quartiles {
 
 /** Returns the median, or NaN without values. */
 export const median = (values: ArrayLike<number>): number => quantile(values, 0.5);
+
+/** Returns the largest sample, or the smallest one if higher values of `quantity` are better. */
+export function worstOf(samples: readonly number[], quantity: Quantity): number {
+  return quantile(samples, quantity.better === 'higher' ? 0 : 1);
+}

@@ -1,0 +1,41 @@
+/** Numbers, durations and quantities as text, for the terminal, the plots and the page. */
+import type { Quantity } from '../harness/result.js';
+
+const ROUNDED = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });
+const WHOLE = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
+const COMPACT = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
+
+/** Rounds to three digits, because no measurement is more exact. Integers are counts, and stay exact. */
+export function formatNumber(value: number): string {
+  if (!Number.isFinite(value)) return '–';
+  return Number.isInteger(value) ? WHOLE.format(value) : ROUNDED.format(value);
+}
+
+/** Returns a short label for an axis, such as "10K". */
+export function formatTick(value: number): string {
+  return Math.abs(value) >= 10_000 ? COMPACT.format(value) : ROUNDED.format(value);
+}
+
+/** Returns a text such as "45 s" or "14 min 5 s". */
+export function formatDuration(seconds: number): string {
+  const whole = Math.round(seconds);
+  if (whole < 60) return `${whole} s`;
+  return `${Math.floor(whole / 60)} min${whole % 60 === 0 ? '' : ` ${whole % 60} s`}`;
+}
+
+/** Returns a text such as "latency (ms)". */
+export function nameWithUnit({ name, unit }: Quantity): string {
+  return unit === '' ? name : `${name} (${unit})`;
+}
+
+/** Returns a text such as "latency (ms), lower is better". */
+export function describeQuantity(quantity: Quantity): string {
+  return `${nameWithUnit(quantity)}${quantity.better === undefined ? '' : `, ${quantity.better} is better`}`;
+}
+
+/** Returns the rows of each group, in the order in which the groups first occur. Rows without one are in ''. */
+export function byGroup<Row extends { readonly group?: string }>(rows: readonly Row[]): Map<string, Row[]> {
+  const groups = new Map<string, Row[]>();
+  for (const row of rows) groups.set(row.group ?? '', [...(groups.get(row.group ?? '') ?? []), row]);
+  return groups;
+}
