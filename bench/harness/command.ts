@@ -1,0 +1,149 @@
+/** The command line of the suite. */
+import { mkdirSync } from 'node:fs';
+import { constants } from 'node:os';
+import { join, resolve } from 'node:path';
+import { Command, Option } from 'commander';
+import { compareBuilds } from '../builds/compare.js';
+import { readResult, writeReport, writeResult } from '../report/files.js';
+import { answerText, closingText, comparisonText, listText, runText } from '../report/text.js';
+import { describeCheckout, observeMachine } from './machine.js';
+import { Progress } from './progress.js';
+import type { Question } from './question.js';
+import type { Answer, Result, Size } from './result.js';
+import { runQuestion } from './run.js';
+import { expectedSeconds, limitSeconds, select } from './selection.js';
+
+const EXIT_FAILED = 1;
+const EXIT_USAGE = 2;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const SIZES = ['quick', 'full', 'tiny'] as const;
+
+interface Flags extends Partial<Record<(typeof SIZES)[number], true>> {
+  readonly list?: true;
+  readonly report: string;
+  readonly from?: string;
+  readonly compare?: string;
+  readonly builds?: string;
+}
+
+function parse(): { names: string[]; flags: Flags } {
+  const size = (name: string, help: string) =>
+    new Option(`--${name}`, help).conflicts(['from', ...SIZES.filter((other) => other !== name)]);
+  const command = new Command('npm run bench --')
+    .description('Measures holdfast beside its rivals, in about 15 minutes.')
+    .argument('[questions...]', 'names from --list (default: all)')
+    .addOption(size('quick', 'fewer keys, faults and repetitions: about 3 minutes'))
+    .addOption(size('full', 'up to 10 million keys, and more faults and repetitions'))
+    .addOption(size('tiny', 'only check that the questions work; the figures mean nothing'))
+    .option('--list', 'list the questions with their durations')
+    .option('--report <dir>', 'where index.html, result.json and the SVG files are written', 'build/bench')
+    .option('--from <result>', 'measure nothing, and report an earlier result.json or its directory')
+    .option('--compare <result>', 'show the changes since an earlier result.json or its directory')
+    .option(
+      '--builds <checkout>',
+      'compare single calls with those of another built checkout; names select calls',
+    )
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
+    .parse();
+  return { names: command.args, flags: command.opts<Flags>() };
+}
+
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
+
+/** Returns a signal that aborts with the exit code as its reason. */
+function interruption(): AbortSignal {
+  const controller = new AbortController();
+  for (const name of SIGNALS) process.on(name, () => controller.abort(128 + constants.signals[name]));
+  // After `| head` or a closed terminal, a write fails. An uncaught error would skip the cleanup.
+  for (const stream of [process.stdout, process.stderr])
+    stream.on('error', () => controller.abort(128 + constants.signals.SIGPIPE));
+  return controller.signal;
+}
+
+interface Run {
+  readonly catalogue: URL;
+  readonly questions: readonly Question[];
+  readonly size: Size;
+  readonly signal: AbortSignal;
+  /** Receives the result so far after each question, so that even a kill of this process loses only one answer. */
+  save(result: Result): void;
+}
+
+async function measure({ catalogue, questions, size, signal, save }: Run): Promise<Result> {
+  const machine = observeMachine();
+  const start = { date: new Date().toISOString(), size, node: process.version, holdfast: describeCheckout() };
+  const answers: Answer[] = [];
+  const result = (): Result => {
+    const interrupted = signal.aborted || answers.length < questions.length;
+    return { format: 1, ...start, machine: machine(), interrupted, answers };
+  };
+  const plan = questions.map((question) => ({ id: question.id, seconds: expectedSeconds(question, size) }));
+  const progress = new Progress(plan, process.stderr);
+  print(runText(result()));
+  for (const [index, question] of questions.entries()) {
+    if (signal.aborted) break;
+    progress.begin(index);
+    const answer = await runQuestion(question, {
+      catalogue,
+      size,
+      signal,
+      limitSeconds: limitSeconds(question, size),
+      onProgress: (step, done) => progress.step(step, done),
+      onOutput: (text) => progress.print(text),
+    }).finally(() => progress.end());
+    if (signal.aborted && answer.figures.length === 0) break;
+    answers.push(answer);
+    save(result());
+    print(answerText(answer));
+  }
+  return result();
+}
+
+async function execute(catalogue: URL, names: readonly string[], flags: Flags): Promise<number> {
+  if (flags.builds !== undefined) {
+    await compareBuilds(flags.builds, names, print);
+    return 0;
+  }
+  // It is read first, because the report of this run may replace it.
+  const before = flags.compare === undefined ? undefined : readResult(flags.compare);
+  const save = (result: Result) => writeResult(flags.report, result);
+  const finish = (result: Result) => {
+    if (before !== undefined) print(comparisonText(before, result));
+    print(closingText(result));
+    if (result.answers.length === 0) return;
+    writeReport(flags.report, result, before);
+    print(`Report: ${join(resolve(flags.report), 'index.html')}`);
+  };
+  if (flags.from !== undefined) {
+    if (names.length > 0) throw new RangeError('--from reports a whole result, so it takes no questions');
+    const result = readResult(flags.from);
+    print([runText(result), ...(before === undefined ? result.answers.map(answerText) : [])].join('\n'));
+    finish(result);
+    return 0;
+  }
+  const { questions }: { questions: readonly Question[] } = await import(catalogue.href);
+  if (flags.list) {
+    print(listText(select(questions, names, 'tiny')));
+    return 0;
+  }
+  const size = SIZES.find((name) => flags[name]) ?? 'default';
+  const selected = select(questions, names, size);
+  // A directory that cannot be created is reported now, and not after the first question.
+  mkdirSync(flags.report, { recursive: true });
+  const signal = interruption();
+  const result = await measure({ catalogue, questions: selected, size, signal, save });
+  finish(result);
+  if (signal.aborted) return signal.reason;
+  return result.answers.some(({ failures }) => failures.length > 0) ? EXIT_FAILED : 0;
+}
+
+/** Runs the command line of this process for the `questions` of the module `catalogue`, and returns the exit code. */
+export async function runCommand(catalogue: URL): Promise<number> {
+  const { names, flags } = parse();
+  try {
+    return await execute(catalogue, names, flags);
+  } catch (error) {
+    process.stderr.write(`bench: ${error instanceof Error ? error.message : error}\n`);
+    return error instanceof RangeError ? EXIT_USAGE : EXIT_FAILED;
+  }
+}

@@ -1,0 +1,78 @@
+/** The display of a running suite on stderr. Results go to stdout, so they can be redirected without it. */
+import { createLogUpdate } from 'log-update';
+import { formatDuration } from '../report/format.js';
+
+const BAR_WIDTH = 30;
+/** The display shares the processors with the measurement, so it is redrawn rarely. */
+const REDRAW_MS = 1_000;
+/** Without a terminal, each update is a new line of a log. */
+const LOG_EVERY_MS = 10_000;
+
+/** A question as the display needs it. */
+export interface Planned {
+  readonly id: string;
+  readonly seconds: number;
+}
+
+/** Shows the current question, its step, and the remaining time of the run. */
+export class Progress {
+  readonly #plan: readonly Planned[];
+  readonly #stream: NodeJS.WriteStream;
+  readonly #update: ReturnType<typeof createLogUpdate> | undefined;
+  readonly #runStartMs = performance.now();
+  #timer: NodeJS.Timeout | undefined;
+  #index = 0;
+  #startMs = 0;
+  #step = '';
+  #done: number | undefined;
+
+  constructor(plan: readonly Planned[], stream: NodeJS.WriteStream) {
+    this.#plan = plan;
+    this.#stream = stream;
+    this.#update = stream.isTTY ? createLogUpdate(stream, { showCursor: true }) : undefined;
+  }
+
+  /** Shows the question at `index` of the plan until {@link end}. */
+  begin(index: number): void {
+    this.#index = index;
+    this.#startMs = performance.now();
+    this.#step = 'starting';
+    this.#done = undefined;
+    this.#timer = setInterval(() => this.#draw(), this.#update === undefined ? LOG_EVERY_MS : REDRAW_MS);
+    this.#draw();
+  }
+
+  /** Sets the step for the next redraw. `done` is the finished part of the question. */
+  step(step: string, done: number | undefined): void {
+    this.#step = step;
+    this.#done = done ?? this.#done;
+  }
+
+  /** Prints the output of a child process above the display. */
+  print(text: string): void {
+    this.#update?.clear();
+    this.#stream.write(text.endsWith('\n') ? text : `${text}\n`);
+  }
+
+  /** Removes the display, so that results can be printed. */
+  end(): void {
+    clearInterval(this.#timer);
+    this.#update?.clear();
+  }
+
+  #draw(): void {
+    const { id = '', seconds = 0 } = this.#plan[this.#index] ?? {};
+    const nowMs = performance.now();
+    const own =
+      this.#done === undefined ? seconds - (nowMs - this.#startMs) / 1_000 : seconds * (1 - this.#done);
+    const left = this.#plan
+      .slice(this.#index + 1)
+      .reduce((sum, next) => sum + next.seconds, Math.max(1, own));
+    const spent = (nowMs - this.#runStartMs) / 1_000;
+    const place = `[${this.#index + 1}/${this.#plan.length}] ${id}: ${this.#step}`;
+    const time = `${formatDuration(spent)} spent, about ${formatDuration(left)} left`;
+    const bar = '█'.repeat(Math.round((BAR_WIDTH * spent) / (spent + left))).padEnd(BAR_WIDTH, '░');
+    if (this.#update === undefined) this.#stream.write(`${place} (${time})\n`);
+    else this.#update(`\n${place}\n${bar} ${time}`);
+  }
+}

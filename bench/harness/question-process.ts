@@ -1,0 +1,61 @@
+/** The process of one question. Its arguments are the URL of the catalogue, the id, the size and the scratch directory. */
+import { spawn } from 'node:child_process';
+import type { Context, Question } from './question.js';
+import type { Figure, Gap, Size } from './result.js';
+
+/** A message to the harness. `end` is the last one. */
+export type QuestionEvent =
+  | { readonly kind: 'progress'; readonly step: string; readonly done: number | undefined }
+  | { readonly kind: 'figure'; readonly figure: Figure }
+  | { readonly kind: 'missing' | 'failure'; readonly gap: Gap }
+  | { readonly kind: 'end' };
+
+const [catalogue = '', id = '', size, scratch = ''] = process.argv.slice(2);
+const controller = new AbortController();
+const { signal } = controller;
+
+function send(event: QuestionEvent): void {
+  // With a callback, a closed channel is no uncaught error. The handler of `disconnect` deals with it.
+  process.send?.(event, () => {});
+}
+
+function fail(name: string, error: unknown): void {
+  if (signal.aborted) return;
+  send({ kind: 'failure', gap: { name, reason: error instanceof Error ? error.message : String(error) } });
+}
+
+const context: Context = {
+  size: size as Size,
+  scratch,
+  signal,
+  progress: (step, done) => send({ kind: 'progress', step, done }),
+  show: (figure) => send({ kind: 'figure', figure }),
+  missing: (name, reason) => send({ kind: 'missing', gap: { name, reason } }),
+  async attempt(name, measure) {
+    signal.throwIfAborted();
+    try {
+      return await measure();
+    } catch (error) {
+      signal.throwIfAborted();
+      fail(name, error);
+      return undefined;
+    }
+  },
+};
+
+process.on('SIGTERM', () => controller.abort(new Error('the question was interrupted')));
+// A client of a server that has just failed may reject a promise without a handler. The other systems still count.
+process.on('unhandledRejection', (error) => fail('an unhandled rejection', error));
+// The harness was killed and cannot clean up. A process outside of this group has to do it, because it kills the group.
+process.on('disconnect', () => {
+  const cleanUp = 'kill -s KILL -- "-$0"; sleep 1; rm -rf "$1"';
+  spawn('sh', ['-c', cleanUp, String(process.pid), scratch], { detached: true, stdio: 'ignore' });
+});
+
+try {
+  const { questions }: { questions: readonly Question[] } = await import(catalogue);
+  await questions.find((question) => question.id === id)?.run(context);
+} catch (error) {
+  fail(id, error);
+}
+send({ kind: 'end' });

@@ -1,0 +1,145 @@
+/** Runs one question in a process group of its own, and collects what it reports. */
+import type { ChildProcess } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { forkScript, kill } from './processes.js';
+import type { Question } from './question.js';
+import type { QuestionEvent } from './question-process.js';
+import type { Answer, Figure, Gap, Point, Size } from './result.js';
+
+/** The time between the abort of `Context.signal` and the kill of the process group. */
+const GRACE_MS = 500;
+/** The end of stderr that explains a crash. */
+const KEPT_CHARACTERS = 1_500;
+
+/** How a question is run. */
+export interface RunOptions {
+  /** The module that exports the question in its array `questions`. */
+  readonly catalogue: URL;
+  readonly size: Size;
+  /** The time after which the question counts as hanging. */
+  readonly limitSeconds: number;
+  readonly signal: AbortSignal;
+  onProgress(step: string, done: number | undefined): void;
+  /** Receives what the processes of the question write to stderr. */
+  onOutput(text: string): void;
+}
+
+/** Removes NaN and infinities, and the rows that are then empty. JSON would store them as `null`, which counts as 0. */
+function withFiniteValues(figure: Figure): Figure {
+  const finite = <Row extends { points: readonly Point[] }>(rows: readonly Row[]): Row[] =>
+    rows
+      .map((row) => ({ ...row, points: row.points.filter((point) => point.every(Number.isFinite)) }))
+      .filter(({ points }) => points.length > 0);
+  if (figure.kind === 'curves') return { ...figure, rows: finite(figure.rows) };
+  if (figure.kind === 'timeline') return { ...figure, rows: finite(figure.rows) };
+  if (figure.kind === 'bars') {
+    const rows = figure.rows.map((row) => ({ ...row, samples: row.samples.filter(Number.isFinite) }));
+    return { ...figure, rows: rows.filter(({ samples }) => samples.length > 0) };
+  }
+  const rows = figure.rows.map((row) => ({
+    ...row,
+    cells: row.cells.map((cell) => (typeof cell === 'number' && !Number.isFinite(cell) ? null : cell)),
+  }));
+  return { ...figure, rows };
+}
+
+/** The reports of a question so far. */
+class Findings {
+  readonly #figures = new Map<string, Figure>();
+  readonly #gaps = { missing: new Map<string, Gap>(), failure: new Map<string, Gap>() };
+
+  add(event: Exclude<QuestionEvent, { kind: 'progress' | 'end' }>): void {
+    if (event.kind === 'figure') this.#figures.set(event.figure.id, withFiniteValues(event.figure));
+    // A rival that fails in the same way in each repetition is named once.
+    else this.#gaps[event.kind].set(JSON.stringify(event.gap), event.gap);
+  }
+
+  answer({ id, title, method }: Question, seconds: number): Answer {
+    const figures = [...this.#figures.values()].filter(({ rows }) => rows.length > 0);
+    const { missing, failure } = this.#gaps;
+    return {
+      id,
+      title,
+      method,
+      seconds,
+      figures,
+      missing: [...missing.values()],
+      failures: [...failure.values()],
+    };
+  }
+}
+
+/** Resolves when the process has nothing more to report: with the reason if that is a failure. */
+function watch(child: ChildProcess, findings: Findings, options: RunOptions): Promise<string | undefined> {
+  let resolve = (_failure: string | undefined): void => {};
+  const promise = new Promise<string | undefined>((settle) => {
+    resolve = settle;
+  });
+  const timers: NodeJS.Timeout[] = [];
+  let [output, isAborted] = ['', false];
+  let failure: string | undefined;
+  const abort = () => {
+    isAborted = true;
+    child.kill('SIGTERM');
+    timers.push(setTimeout(() => resolve(failure), GRACE_MS));
+  };
+  const expire = () => {
+    failure = `it was ended after ${options.limitSeconds} s, which is far more than it should need`;
+    abort();
+  };
+  timers.push(setTimeout(expire, options.limitSeconds * 1_000));
+  options.signal.addEventListener('abort', abort);
+  if (options.signal.aborted) abort();
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+    output = (output + text).slice(-KEPT_CHARACTERS);
+    if (!isAborted) options.onOutput(text);
+  });
+  child.on('message', (event: QuestionEvent) => {
+    if (event.kind === 'end') resolve(failure);
+    else if (event.kind === 'progress') options.onProgress(event.step, event.done);
+    else findings.add(event);
+  });
+  child.on('error', (error) => resolve(error.message));
+  // The last messages and output can arrive after `exit`. `close` is no option, because servers may hold stderr open.
+  child.on('exit', (code, signal) => {
+    const crash = () => `its process ended with ${signal ?? `code ${code}`}\n${output}`.trim();
+    timers.push(setTimeout(() => resolve(isAborted ? failure : crash()), GRACE_MS).unref());
+  });
+  return promise.finally(() => {
+    for (const timer of timers) clearTimeout(timer);
+    options.signal.removeEventListener('abort', abort);
+  });
+}
+
+async function killGroup(child: ChildProcess): Promise<void> {
+  try {
+    if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL');
+  } catch {
+    // All processes of the group have already ended.
+  }
+  await kill(child);
+  child.stderr?.destroy();
+}
+
+/** Resolves with all that the question has found, even after a crash. Its processes and files are gone by then. */
+export async function runQuestion(question: Question, options: RunOptions): Promise<Answer> {
+  const startMs = performance.now();
+  const findings = new Findings();
+  const scratch = await mkdtemp(join(tmpdir(), 'holdfast-bench-'));
+  const child = forkScript(new URL('./question-process.ts', import.meta.url), {
+    args: [options.catalogue.href, question.id, options.size, scratch],
+    env: { TMPDIR: scratch },
+    detached: true,
+  });
+  try {
+    const reason = await watch(child, findings, options);
+    if (reason !== undefined) findings.add({ kind: 'failure', gap: { name: question.id, reason } });
+  } finally {
+    await killGroup(child);
+    // A killed server can still create a file while the directory is removed.
+    await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
+  }
+  return findings.answer(question, (performance.now() - startMs) / 1_000);
+}

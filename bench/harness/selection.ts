@@ -1,0 +1,30 @@
+/** Which questions a run asks, and how long they should take. */
+import type { Question } from './question.js';
+import type { Size } from './result.js';
+
+/**
+ * Returns the questions with these names, or all that belong to `size` if `names` is empty. A name also selects the
+ * questions that continue it after a hyphen.
+ *
+ * @throws RangeError for an unknown name.
+ */
+export function select(questions: readonly Question[], names: readonly string[], size: Size): Question[] {
+  if (names.length === 0) return questions.filter(({ seconds }) => size === 'tiny' || size in seconds);
+  const matches = (name: string, { id }: Question) => id === name || id.startsWith(`${name}-`);
+  const unknown = names.find((name) => !questions.some((question) => matches(name, question)));
+  if (unknown !== undefined) {
+    const known = questions.map(({ id }) => id).join(', ');
+    throw new RangeError(`there is no question ${JSON.stringify(unknown)}; choose from ${known}`);
+  }
+  return questions.filter((question) => names.some((name) => matches(name, question)));
+}
+
+/** Returns the estimate of the question for `size`, or else the smallest estimate that it has. */
+export function expectedSeconds({ seconds }: Question, size: Size): number {
+  return seconds[size] ?? seconds.quick ?? seconds.default ?? seconds.full ?? 0;
+}
+
+/** Returns the time after which a question counts as hanging. It allows for a slow machine. */
+export function limitSeconds(question: Question, size: Size): number {
+  return 5 * expectedSeconds(question, size) + 120;
+}

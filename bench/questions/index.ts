@@ -1,0 +1,6 @@
+/** All questions of the suite. */
+import type { Question } from '../harness/question.js';
+import { processQuestions } from './process/index.js';
+
+/** In the order of the report. */
+export const questions: readonly Question[] = [...processQuestions];

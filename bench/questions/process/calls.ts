@@ -1,0 +1,59 @@
+/** The time of single calls in one process. */
+import type { Question } from '../../harness/question.js';
+import { availableStores, counted, Samples, withStore } from './measuring.js';
+import { STORES } from './stores.js';
+
+const PLANS = {
+  tiny: { keys: 1_000, calls: 1_000, rounds: 1 },
+  quick: { keys: 100_000, calls: 50_000, rounds: 1 },
+  default: { keys: 100_000, calls: 100_000, rounds: 3 },
+  full: { keys: 100_000, calls: 500_000, rounds: 7 },
+};
+
+const ON_STRINGS = [
+  ['get', 'get a string'],
+  ['set', 'set a string'],
+  ['getHot', 'get one of 1,000 hot keys'],
+] as const;
+
+/** Compares `get`, `set` and the read of a record with `Map`, lru-cache and lmdb. */
+export const calls: Question = {
+  id: 'calls',
+  title: 'How fast is a call inside one process?',
+  method:
+    'One caller reads and writes random keys with values of 100 bytes, and checks each value that it reads. ' +
+    'Each sample comes from a new process after a warm-up, and the stores take turns.',
+  seconds: { quick: 9, default: 35, full: 200 },
+  async run(context) {
+    const { keys, calls, rounds } = PLANS[context.size];
+    const names = await availableStores(context, ['keyspace', 'awaited', 'map', 'lruCache', 'lmdb']);
+    const turns = Array.from({ length: rounds }, () => names).flat();
+    const samples = new Samples();
+    for (const [turn, name] of turns.entries()) {
+      const { system } = STORES[name];
+      context.progress(system.name, turn / turns.length);
+      await withStore(context, name, keys, async (store) => {
+        await store.call('open', false);
+        await store.call('fill', 'strings', keys);
+        for (const [operation, group] of ON_STRINGS)
+          samples.add(system, group, await store.call('time', operation, calls));
+      });
+      await withStore(context, name, keys, async (store) => {
+        await store.call('open', false);
+        await store.call('fill', 'records', keys);
+        samples.add(system, 'get a record of 5 fields', await store.call('time', 'getRecord', calls));
+      });
+      context.show({
+        kind: 'bars',
+        id: 'time',
+        title: `Time of a call among ${counted(keys)} keys`,
+        note:
+          'Each key is built for its call, as if it came with a request, and that time is included. Only the hot keys ' +
+          'are reused strings, which is the best case for a Map. A Map and lru-cache return the stored record itself, ' +
+          'while the others build a copy.',
+        quantity: { name: 'time of a call', unit: 'ns', better: 'lower' },
+        rows: samples.rows,
+      });
+    }
+  },
+};

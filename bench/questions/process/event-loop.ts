@@ -1,0 +1,157 @@
+/** The delays that a large store causes in the HTTP server of its process. */
+import { Agent, get } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Script } from '../../harness/processes.js';
+import type { Context, Question } from '../../harness/question.js';
+import type { System } from '../../harness/result.js';
+import { quantile } from '../../harness/statistics.js';
+import { drawIndices } from './data.js';
+import type { LoopRecord } from './loop-watch.js';
+import { counted, fits, withStore } from './measuring.js';
+import type { StoreFunctions } from './store-process.js';
+import { STORES } from './stores.js';
+
+const PLANS = {
+  tiny: { keys: 2_000, seconds: 0.3, warmSeconds: 0.05, names: ['keyspace', 'map'] },
+  quick: { keys: 300_000, seconds: 2, warmSeconds: 0.5, names: ['keyspace', 'map'] },
+  default: { keys: 1_000_000, seconds: 10, warmSeconds: 2, names: ['keyspace', 'map', 'lruCache'] },
+  full: { keys: 10_000_000, seconds: 60, warmSeconds: 2, names: ['keyspace', 'map', 'lruCache'] },
+} as const;
+type Plan = (typeof PLANS)[keyof typeof PLANS];
+
+const REQUESTS_PER_SECOND = 1_000;
+const KEYS_PER_SECOND = 100_000;
+const FIRST_KEYS = 1_000;
+const CONNECTIONS = 64;
+
+/** A request, with its planned start in seconds since the start of the load. */
+interface Request {
+  readonly atSeconds: number;
+  readonly latencyMs: number;
+}
+
+/**
+ * Sends requests at a fixed rate until `end` has settled. Latency counts from the planned start of a request. A stop of
+ * the server therefore delays all requests that arrive during it, and not just one for each connection.
+ */
+async function load(port: number, agent: Agent, end: Promise<unknown>): Promise<Request[]> {
+  const indices = drawIndices(2 ** 31, 2 ** 18, 4);
+  const requests: Promise<Request>[] = [];
+  const startMs = performance.now();
+  const send = (number: number) =>
+    new Promise<Request>((resolve, reject) => {
+      const atSeconds = number / REQUESTS_PER_SECOND;
+      const done = () => resolve({ atSeconds, latencyMs: performance.now() - startMs - atSeconds * 1_000 });
+      const path = `/${indices[number % indices.length]}`;
+      get({ host: '127.0.0.1', port, path, agent }, (response) => {
+        response.on('end', done).on('error', reject).resume();
+      }).on('error', reject);
+    });
+  let hasEnded = false;
+  const stop = () => {
+    hasEnded = true;
+  };
+  end.then(stop, stop);
+  while (!hasEnded) {
+    while (requests.length <= ((performance.now() - startMs) * REQUESTS_PER_SECOND) / 1_000) {
+      const request = send(requests.length);
+      request.catch(stop);
+      requests.push(request);
+    }
+    await sleep(1);
+  }
+  return Promise.all(requests);
+}
+
+interface Measured extends LoopRecord {
+  readonly system: System;
+  readonly fullAtSeconds: number;
+  readonly requests: readonly Request[];
+}
+
+async function measure(store: Script<StoreFunctions>, system: System, plan: Plan): Promise<Measured> {
+  await store.call('open', false);
+  await store.call('fill', 'strings', FIRST_KEYS);
+  const port = await store.call('listen');
+  const agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS });
+  try {
+    await load(port, agent, sleep(plan.warmSeconds * 1_000));
+    const served = store.call('growAndServe', plan.keys, KEYS_PER_SECOND, plan.seconds);
+    const requests = await load(port, agent, served);
+    return { ...(await served), system, requests };
+  } finally {
+    agent.destroy();
+  }
+}
+
+const PHASES = [
+  { group: 'while it grows', has: (one: Measured, seconds: number) => seconds < one.fullAtSeconds },
+  { group: 'when it is full', has: (one: Measured, seconds: number) => seconds >= one.fullAtSeconds },
+];
+
+function show(context: Context, keys: number, all: readonly Measured[]): void {
+  const ms = (name: string) => ({ name, unit: 'ms', better: 'lower' }) as const;
+  context.show({
+    kind: 'timeline',
+    id: 'delay',
+    title: `Event-loop delay of an HTTP server that grows to ${counted(keys)} entries`,
+    note: 'A Map stops the thread whenever it doubles its table, and the garbage collector visits all of its entries.',
+    y: ms('longest delay in each quarter of a second'),
+    rows: all.map(({ system, delays, fullAtSeconds }) => ({
+      system,
+      points: delays,
+      marks: [{ label: 'full', atSeconds: fullAtSeconds }],
+    })),
+  });
+  context.show({
+    kind: 'table',
+    id: 'requests',
+    title: 'Latency of its requests',
+    note: 'Latency counts from the planned start of a request, so it includes up to 1 ms of the timer in the client.',
+    columns: ['median', '99th percentile', '99.9th percentile', 'slowest'].map(ms),
+    rows: PHASES.flatMap(({ group, has }) =>
+      all.map((one) => {
+        const latencies = one.requests.filter(({ atSeconds }) => has(one, atSeconds)).map((r) => r.latencyMs);
+        return { system: one.system, group, cells: [0.5, 0.99, 0.999, 1].map((p) => quantile(latencies, p)) };
+      }),
+    ),
+  });
+  const stops = {
+    'longest stop for any reason': ({ delays }: Measured) =>
+      Math.max(...delays.map(([, delayMs]) => delayMs)),
+    'longest garbage collection': ({ longestCollectionMs }: Measured) => longestCollectionMs,
+    'all garbage collections': ({ collectorMs }: Measured) => collectorMs,
+  };
+  context.show({
+    kind: 'bars',
+    id: 'stops',
+    title: `Stops of the event loop on the way to ${counted(keys)} entries`,
+    quantity: ms('duration'),
+    rows: Object.entries(stops).flatMap(([group, of]) =>
+      all.map((one) => ({ system: one.system, group, samples: [of(one)] })),
+    ),
+  });
+}
+
+/** Compares a server that keeps its sessions outside the JavaScript heap with one that keeps them in a `Map`. */
+export const eventLoop: Question = {
+  id: 'growth-event-loop',
+  title: 'Does a large store stall my HTTP server?',
+  method:
+    `An HTTP server receives ${counted(REQUESTS_PER_SECOND)} requests a second from another process, and each reads and ` +
+    `replaces a session of 100 bytes. Meanwhile the server adds ${counted(KEYS_PER_SECOND)} sessions a second until ` +
+    'the store is full. No garbage collection is forced.',
+  seconds: { quick: 12, default: 68, full: 490 },
+  async run(context) {
+    const plan = PLANS[context.size];
+    if (!fits(context, plan.keys)) return;
+    const all: Measured[] = [];
+    for (const [turn, name] of plan.names.entries()) {
+      const { system } = STORES[name];
+      context.progress(system.name, turn / plan.names.length);
+      const measured = await withStore(context, name, plan.keys, (store) => measure(store, system, plan));
+      if (measured !== undefined) all.push(measured);
+      show(context, plan.keys, all);
+    }
+  },
+};

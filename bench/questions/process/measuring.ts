@@ -1,0 +1,123 @@
+/** What the questions about one process share: fresh processes for stores, Redis beside them, and rows of samples. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { totalmem } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { Redis } from 'ioredis';
+import { redisVersion, startRedis } from '../../../test/support/redis.js';
+import { Script } from '../../harness/processes.js';
+import type { Context } from '../../harness/question.js';
+import type { Bar, System } from '../../harness/result.js';
+import type { StoreFunctions } from './store-process.js';
+import { STORES, type StoreName } from './stores.js';
+
+/** More than any of the stores needs for a key, with room for its garbage. */
+const BYTES_PER_KEY = 500;
+
+/** Returns a number with separators, for titles. */
+export const counted = (count: number): string => count.toLocaleString('en');
+
+/** Returns whether the machine has the memory for `keys` keys. If not, the measurement is named as missing. */
+export function fits(context: Context, keys: number): boolean {
+  const needed = keys * BYTES_PER_KEY;
+  if (needed < Math.min(totalmem(), process.constrainedMemory() || totalmem())) return true;
+  context.missing(`${counted(keys)} keys`, `they need a machine with more than ${needed / 1e9} GB of memory`);
+  return false;
+}
+
+/** Returns those of `names` that can run here. lmdb has a native part, which does not exist for each platform. */
+export async function availableStores(context: Context, names: readonly StoreName[]): Promise<StoreName[]> {
+  try {
+    await import('lmdb');
+    return [...names];
+  } catch (error) {
+    context.missing('lmdb', `its native part cannot be loaded: ${(error as Error).message.split('\n')[0]}`);
+    return names.filter((name) => name !== 'lmdb');
+  }
+}
+
+/**
+ * Runs `measure` with a new process for the store, so that no measurement inherits the heap or the compiled code of
+ * another. Returns undefined after a failure, which `context` has recorded.
+ */
+export function withStore<T>(
+  context: Context,
+  name: StoreName,
+  capacity: number,
+  measure: (store: Script<StoreFunctions>) => Promise<T>,
+): Promise<T | undefined> {
+  return context.attempt(STORES[name].system.name, async () => {
+    const directory = await mkdtemp(join(context.scratch, 'store-'));
+    // With the default limit of the heap, a large `Map` would be collected more often, or would not fit at all.
+    const heapMb = Math.max(4_096, Math.ceil((capacity * BYTES_PER_KEY) / 1e6));
+    const store = new Script<StoreFunctions>(new URL('./store-process.ts', import.meta.url), {
+      args: [name, String(capacity), directory],
+      nodeOptions: ['--expose-gc', `--max-old-space-size=${heapMb}`],
+    });
+    try {
+      return await measure(store);
+    } finally {
+      await store.stop();
+      await rm(directory, { recursive: true });
+    }
+  });
+}
+
+/** A single server of Redis or Valkey. */
+export interface Server {
+  readonly program: string;
+  readonly system: System;
+}
+
+/** Returns the newest installed Redis, and Valkey. Those that are not installed are named as missing. */
+export function availableServers(context: Context): Server[] {
+  const candidates = { Redis: ['redis-server-8', 'redis-server'], Valkey: ['valkey-server'] };
+  return Object.entries(candidates).flatMap(([product, programs]) => {
+    const program = programs.find((name) => redisVersion(name) !== undefined);
+    if (program === undefined) {
+      context.missing(product, `${programs.at(-1)} is not on the PATH`);
+      return [];
+    }
+    const system = {
+      name: `${product}, one server`,
+      version: redisVersion(program) ?? '',
+      setup: 'default settings without persistence; a record is a hash',
+      acknowledged: 'in the memory of one process',
+    };
+    return [{ program, system }];
+  });
+}
+
+/** Runs `measure` with a server that has loaded the RDB file at `path`, or is empty if there is no such file. */
+export async function withServer<T>(
+  { program }: Server,
+  path: string,
+  measure: (client: Redis, log: string) => Promise<T>,
+): Promise<T> {
+  await using server = await startRedis(
+    ['--dir', dirname(path), '--dbfilename', basename(path)],
+    undefined,
+    program,
+  );
+  const client = new Redis({ port: server.port, host: '127.0.0.1' });
+  try {
+    await client.ping();
+    return await measure(client, server.log);
+  } finally {
+    client.disconnect();
+  }
+}
+
+/** The bars of a figure, which grow by one sample at a time. */
+export class Samples {
+  readonly #bars = new Map<string, Bar>();
+
+  /** The bars in the order of their first samples. */
+  get rows(): Bar[] {
+    return [...this.#bars.values()];
+  }
+
+  add(system: System, group: string, sample: number): void {
+    const key = `${system.name}\n${group}`;
+    this.#bars.set(key, { system, group, samples: [...(this.#bars.get(key)?.samples ?? []), sample] });
+  }
+}

@@ -1,0 +1,142 @@
+/** The stores that live in one process, each with the same small interface. Only the measured one is imported. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { deserialize, serialize } from 'node:v8';
+import { holdfastVersion, packageVersion } from '../../harness/machine.js';
+import type { System } from '../../harness/result.js';
+import type { Fields } from './data.js';
+
+type Eventually<T> = T | Promise<T>;
+
+/** An open store. Its functions return promises only if `isAsync` is set. */
+export interface LocalStore {
+  readonly isAsync?: boolean;
+  get(key: string): Eventually<string | null | undefined>;
+  set(key: string, value: string): unknown;
+  getRecord(key: string): Eventually<Partial<Fields> | undefined>;
+  setRecord(key: string, record: Fields): unknown;
+  /** Runs many writes in the way that the store recommends for them. */
+  batch?(writes: () => void): void;
+  /** Writes all data to a file, and syncs it. */
+  save?(path: string): Eventually<unknown>;
+  load?(path: string): Eventually<unknown>;
+}
+
+interface Driver {
+  readonly system: System;
+  /** `capacity` is the largest number of keys, and `directory` is empty. */
+  open(capacity: number, directory: string): Promise<LocalStore>;
+}
+
+const IN_PROCESS = 'in the memory of one process';
+
+/** A `Map` and its relatives keep a record as the object itself, without a copy. */
+function overMap(map: {
+  get(key: string): unknown;
+  set(key: string, value: string | Fields): unknown;
+}): LocalStore {
+  return {
+    get: (key) => map.get(key) as string | undefined,
+    set: (key, value) => map.set(key, value),
+    getRecord: (key) => map.get(key) as Fields | undefined,
+    setRecord: (key, record) => map.set(key, record),
+  };
+}
+
+const keyspace: Driver = {
+  system: {
+    name: 'holdfast Keyspace',
+    version: holdfastVersion(),
+    setup: 'new Keyspace(), with synchronous calls; a record is a hash',
+    acknowledged: IN_PROCESS,
+  },
+  async open() {
+    const store = new (await import('holdfast')).Keyspace();
+    return {
+      get: (key) => store.get(key),
+      set: (key, value) => store.set(key, value),
+      getRecord: (key) => store.hgetall(key),
+      setRecord: (key, record) => store.hset(key, record),
+      save: (path) => store.save(path),
+      load: (path) => store.load(path),
+    };
+  },
+};
+
+const awaited: Driver = {
+  system: {
+    name: 'holdfast, await store',
+    version: holdfastVersion(),
+    setup: 'open() without peers or a log, with one awaited call at a time; a record is a hash',
+    acknowledged: IN_PROCESS,
+  },
+  async open() {
+    const store = await (await import('holdfast')).open();
+    return {
+      isAsync: true,
+      get: (key) => store.get(key),
+      set: (key, value) => store.set(key, value),
+      getRecord: (key) => store.hgetall(key),
+      setRecord: (key, record) => store.hset(key, record),
+    };
+  },
+};
+
+const map: Driver = {
+  system: {
+    name: 'Map',
+    version: `V8 ${process.versions.v8.split('-')[0]}`,
+    setup: 'a record is an object; a file is written with v8.serialize',
+    acknowledged: 'in the memory of one thread',
+  },
+  async open() {
+    let entries = new Map<string, string | Fields>();
+    return {
+      ...overMap({ get: (key) => entries.get(key), set: (key, value) => entries.set(key, value) }),
+      save: (path) => writeFileSync(path, serialize(entries), { flush: true }),
+      load(path) {
+        entries = deserialize(readFileSync(path));
+      },
+    };
+  },
+};
+
+const lruCache: Driver = {
+  system: {
+    name: 'lru-cache',
+    version: packageVersion('lru-cache'),
+    setup: 'max is the number of keys, so nothing is evicted; a record is an object',
+    acknowledged: 'in the memory of one thread',
+  },
+  async open(max) {
+    const { LRUCache } = await import('lru-cache');
+    return overMap(new LRUCache<string, string | Fields>({ max }));
+  },
+};
+
+const lmdb: Driver = {
+  system: {
+    name: 'lmdb',
+    version: packageVersion('lmdb'),
+    setup: 'noSync, 1,000 writes in each transaction; a record is MessagePack with shared structures',
+    acknowledged: 'in a file, not synced',
+  },
+  async open(_, directory) {
+    const root = (await import('lmdb')).open({ path: join(directory, 'lmdb'), noSync: true });
+    const strings = root.openDB<string, string>('strings', { encoding: 'string' });
+    const records = root.openDB<Fields, string>('records', { sharedStructuresKey: Symbol.for('structures') });
+    return {
+      get: (key) => strings.get(key),
+      set: (key, value) => strings.putSync(key, value),
+      getRecord: (key) => records.get(key),
+      setRecord: (key, record) => records.putSync(key, record),
+      batch: (writes) => root.transactionSync(writes),
+    };
+  },
+};
+
+/** All stores by the name that is passed to their process. */
+export const STORES = { keyspace, awaited, map, lruCache, lmdb };
+
+/** A key of {@link STORES}. */
+export type StoreName = keyof typeof STORES;

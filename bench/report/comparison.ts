@@ -1,0 +1,129 @@
+/** The changes between two results, and the standing of holdfast in one. */
+import type { Bar, Bars, Figure, Quantity, Result } from '../harness/result.js';
+import { median } from '../harness/statistics.js';
+import { byGroup, formatNumber } from './format.js';
+
+/**
+ * Two series of this length from the same distribution are disjoint in 1 of 10 cases, and in 1 of 126 with five
+ * samples each. With fewer samples, disjoint ranges mean nothing.
+ */
+const LEAST_SAMPLES = 3;
+
+/** One measured value with its repetitions. */
+interface Reading {
+  /** Identifies the value in any result. */
+  readonly key: string;
+  readonly figure: string;
+  readonly row: string;
+  readonly quantity: Quantity;
+  readonly samples: readonly number[];
+}
+
+/** A value that both results have. */
+export interface Change extends Pick<Reading, 'figure' | 'row' | 'quantity'> {
+  readonly before: number;
+  readonly after: number;
+  /** `better` and `worse` require that the ranges of the samples do not overlap. */
+  readonly verdict: 'better' | 'worse' | 'within the spread' | 'too few samples';
+}
+
+/** Timelines have no readings, because their points are not comparable one by one. */
+function readingsOf(question: string, figure: Figure): Reading[] {
+  const reading = (
+    of: Pick<Bar, 'system' | 'group'>,
+    part: string,
+    quantity: Quantity,
+    samples: readonly number[],
+  ) => {
+    const row = [of.system.name, of.group, part].filter(Boolean).join(' · ');
+    const key = JSON.stringify([question, figure.id, row, quantity.unit]);
+    return { key, figure: `${question}: ${figure.title}`, row, quantity, samples };
+  };
+  if (figure.kind === 'timeline') return [];
+  if (figure.kind === 'bars') return figure.rows.map((row) => reading(row, '', figure.quantity, row.samples));
+  if (figure.kind === 'curves') {
+    const at = (x: number) => `${formatNumber(x)} ${figure.x.unit || figure.x.name}`;
+    return figure.rows.flatMap((row) => row.points.map(([x, y]) => reading(row, at(x), figure.y, [y])));
+  }
+  return figure.rows.flatMap((row) =>
+    figure.columns.flatMap((column, at) => {
+      const cell = row.cells[at];
+      return typeof cell === 'number' ? [reading(row, column.name, column, [cell])] : [];
+    }),
+  );
+}
+
+function verdictOf(
+  before: readonly number[],
+  after: readonly number[],
+  quantity: Quantity,
+): Change['verdict'] {
+  if (Math.min(before.length, after.length) < LEAST_SAMPLES) return 'too few samples';
+  const hasRisen = Math.min(...after) > Math.max(...before);
+  if (!hasRisen && Math.max(...after) >= Math.min(...before)) return 'within the spread';
+  return hasRisen === (quantity.better === 'higher') ? 'better' : 'worse';
+}
+
+/** Returns the values of both results. Those of the rivals are included, because they show a change of the machine. */
+export function changesBetween(before: Result, after: Result): Change[] {
+  const readings = ({ answers }: Result) =>
+    answers.flatMap(({ id, figures }) => figures.flatMap((figure) => readingsOf(id, figure)));
+  const earlier = new Map(readings(before).map(({ key, samples }) => [key, samples]));
+  return readings(after).flatMap(({ key, figure, row, quantity, samples }) => {
+    const old = earlier.get(key);
+    if (old === undefined || quantity.better === undefined) return [];
+    const verdict = verdictOf(old, samples, quantity);
+    return [{ figure, row, quantity, before: median(old), after: median(samples), verdict }];
+  });
+}
+
+/** The heads of the columns of {@link cellsOf}. */
+export const CHANGE_HEADS = ['', 'before', 'after', 'unit', 'change', ''];
+
+/** Returns a change as the cells of a table. */
+export function cellsOf({ row, before, after, quantity, verdict }: Change): string[] {
+  const percent = Math.round((after / before - 1) * 100);
+  const change = Number.isFinite(percent) ? `${percent > 0 ? '+' : ''}${formatNumber(percent || 0)} %` : '';
+  return [row, formatNumber(before), formatNumber(after), quantity.unit, change, verdict];
+}
+
+/** Returns the changes of each figure under its title. */
+export const byFigure = (changes: readonly Change[]): Map<string, Change[]> =>
+  byGroup(changes.map((change) => ({ ...change, group: change.figure })));
+
+/** Returns a sentence on what is compared, and one for each difference that makes the comparison doubtful. */
+export function describeComparison(before: Result, after: Result): string[] {
+  const machineOf = ({ machine }: Result) => `${machine.cores} cores of ${machine.processor}`;
+  const differences = [
+    ['machine', machineOf(before), machineOf(after)],
+    ['size', before.size, after.size],
+    ['version of Node.js', before.node, after.node],
+  ].filter(([, old, now]) => old !== now);
+  return [
+    `Compared with holdfast ${before.holdfast}, measured on ${before.date.slice(0, 10)}.`,
+    ...differences.map(([name, old, now]) => `The ${name} differs: ${old} before, ${now} now.`),
+  ];
+}
+
+/** How holdfast compares with the best rival in one group of bars. */
+export interface Standing {
+  readonly group: string;
+  readonly own: Bar;
+  readonly rival: Bar;
+  /** Above 1 if holdfast is better. */
+  readonly advantage: number;
+}
+
+/** Compares the first configuration of holdfast in each group, and not its best one, with the best rival. */
+export function standingsIn({ rows, quantity }: Bars): Standing[] {
+  if (quantity.better === undefined) return [];
+  const isOwn = ({ system }: Bar) => system.name.startsWith('holdfast');
+  const merit = ({ samples }: Bar) => median(samples) ** (quantity.better === 'higher' ? 1 : -1);
+  return [...byGroup(rows)].flatMap(([group, bars]) => {
+    const own = bars.find(isOwn);
+    const [rival] = bars.filter((bar) => !isOwn(bar)).sort((a, b) => merit(b) - merit(a));
+    if (own === undefined || rival === undefined) return [];
+    const advantage = merit(own) / merit(rival);
+    return advantage > 0 && Number.isFinite(advantage) ? [{ group, own, rival, advantage }] : [];
+  });
+}

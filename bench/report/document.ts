@@ -1,0 +1,153 @@
+/** The page of a result. */
+import type { Answer, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
+import {
+  byFigure,
+  CHANGE_HEADS,
+  cellsOf,
+  changesBetween,
+  describeComparison,
+  type Standing,
+  standingsIn,
+} from './comparison.js';
+import { drawFigure } from './figures.js';
+import { formatDuration, formatNumber, nameWithUnit } from './format.js';
+import { type Content, callout, card, facts, html, page, type Section, table } from './page.js';
+import { colourOf, inline } from './plot.js';
+import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
+
+/** Two medians that differ by less than this factor count as equal. */
+const LEVEL = 1.1;
+
+const nameOf = ({ name }: System): Content =>
+  html`<span class="system"><span class="swatch" style="background:${colourOf(name)}"></span>${name}</span>`;
+
+function tableOf(figure: Bars | Curves | Table): Content {
+  const { heads, groups } = numbersOf(figure);
+  const rows = [...groups].flatMap(([group, members]) => [
+    ...(group === '' ? [] : [[html`<strong>${group}</strong>`]]),
+    ...members.map(({ system, cells }) => [
+      nameOf(system),
+      ...cells,
+      html`<span class="muted">${system.acknowledged}</span>`,
+    ]),
+  ]);
+  const corner = figure.kind === 'curves' ? nameWithUnit(figure.x) : '';
+  return table(
+    [corner, ...heads, 'An acknowledged write is'],
+    rows,
+    heads.map((_, at) => at + 1),
+  );
+}
+
+function figureCard(figure: Figure): Content {
+  if (figure.kind === 'table') return card(figure.title, tableOf(figure), figure.note);
+  const numbers =
+    figure.kind !== 'timeline' && html`<details><summary>Numbers</summary>${tableOf(figure)}</details>`;
+  return card(figure.title, [inline(drawFigure(figure), figure.title), numbers], figure.note);
+}
+
+function gapsOf(tone: 'warning' | 'bad', label: string, gaps: readonly Gap[]): Content {
+  const items = gaps.map(({ name, reason }) => html`<li>${name}: ${reason}</li>`);
+  return gaps.length > 0 && callout(tone, html`<strong>${label}</strong><ul>${items}</ul>`);
+}
+
+function answerSection({ id, title, method, seconds, figures, missing, failures }: Answer): Section {
+  const content = [
+    html`<p>${method}</p><p class="note"><code>npm run bench -- ${id}</code> took ${formatDuration(seconds)}.</p>`,
+    gapsOf('bad', 'Failed', failures),
+    gapsOf('warning', 'Not measured', missing),
+    figures.map(figureCard),
+  ];
+  return { id, title, content };
+}
+
+function standingCell({ group, own, rival, advantage }: Standing): Content {
+  const factor = Math.max(advantage, 1 / advantage);
+  const [tone, word] = advantage > 1 ? ['good', 'better'] : ['bad', 'worse'];
+  const verdict =
+    factor < LEVEL
+      ? html`<strong>level</strong> with`
+      : html`<strong class="${tone}">${formatNumber(Number(factor.toPrecision(2)))}× ${word}</strong> than`;
+  const details = [own.system.name, group].filter(Boolean).join(' · ');
+  return html`${verdict} ${rival.system.name}<br><span class="muted">${details}</span>`;
+}
+
+/** Lists the best and the worst case of each plot of bars, so that the overview cannot hide a loss. */
+function overview({ answers }: Result): Section[] {
+  const rows = answers.flatMap(({ id, figures }) =>
+    figures.flatMap((figure) => {
+      if (figure.kind !== 'bars') return [];
+      const [best, ...others] = standingsIn(figure).sort((a, b) => b.advantage - a.advantage);
+      if (best === undefined) return [];
+      const worst = others.at(-1);
+      const link = html`<a href="#${id}">${figure.title}</a>`;
+      return [
+        [
+          link,
+          standingCell(best),
+          worst === undefined ? html`<span class="muted">the only case</span>` : standingCell(worst),
+        ],
+      ];
+    }),
+  );
+  const note =
+    'Ratios of medians. The systems promise different things for an acknowledged write, and each plot states what.';
+  const content = card(
+    'holdfast beside the best rival in each case',
+    table(['', 'Best case', 'Worst case'], rows),
+    note,
+  );
+  return rows.length === 0 ? [] : [{ id: 'at-a-glance', title: 'At a glance', content }];
+}
+
+function changesSection(before: Result, after: Result): Section {
+  const [what, ...doubts] = describeComparison(before, after);
+  const cards = [...byFigure(changesBetween(before, after))].map(([figure, changes]) => {
+    const rows = changes.map((change) => {
+      const tone = change.verdict === 'better' ? 'good' : change.verdict === 'worse' ? 'bad' : 'muted';
+      return [...cellsOf(change).slice(0, -1), html`<span class="${tone}">${change.verdict}</span>`];
+    });
+    return card(figure, table(CHANGE_HEADS, rows, [1, 2, 4]));
+  });
+  const content = [
+    html`<p>${what} A value is better or worse only if the ranges of its samples do not overlap.
+If the rivals have changed too, the cause is probably the machine.</p>`,
+    doubts.map((doubt) => callout('warning', doubt)),
+    cards,
+  ];
+  return { id: 'changes-since', title: 'What has changed?', content };
+}
+
+function systemsSection(result: Result): Section {
+  const rows = systemsIn(result).map((system) => [
+    nameOf(system),
+    system.version,
+    system.setup,
+    system.acknowledged,
+  ]);
+  const content = card('Systems', table(['', 'Version', 'Setup', 'An acknowledged write is'], rows));
+  return { id: 'systems-and-setups', title: 'How was each system set up?', content };
+}
+
+/** Returns the HTML of a result, with its changes since `before` if there is an earlier result. */
+export function documentOf(result: Result, before?: Result): string {
+  const failed = result.answers.filter(({ failures }) => failures.length > 0);
+  const introduction = [
+    html`<p>holdfast and its rivals, measured in one run. All servers and clients shared one machine, so there is no
+network latency, and they competed for its ${result.machine.cores} cores. A bar or dot is the median of its samples, and
+its line spans from the smallest to the largest. All samples are in <a href="result.json">result.json</a>.</p>`,
+    facts(circumstancesOf(result)),
+    warningsOf(result).map((warning) => callout('warning', warning)),
+    failed.length > 0 &&
+      callout(
+        'bad',
+        html`Measurements failed in:${failed.map(({ id }) => html` <a href="#${id}">${id}</a>`)}`,
+      ),
+  ];
+  return page('holdfast benchmarks', introduction, [
+    ...overview(result),
+    ...result.answers.map(answerSection),
+    ...(before === undefined ? [] : [changesSection(before, result)]),
+    systemsSection(result),
+  ]);
+}

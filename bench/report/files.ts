@@ -1,0 +1,44 @@
+/** The files of a report: `result.json`, `index.html`, and `QUESTION-FIGURE.svg` for each plot. */
+import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Result } from '../harness/result.js';
+import { documentOf } from './document.js';
+import { drawFigure } from './figures.js';
+import { svgFile } from './plot.js';
+
+const RESULT = 'result.json';
+
+/** Writes only the JSON, from which all other files can be drawn. */
+export function writeResult(directory: string, result: Result): void {
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, RESULT), `${JSON.stringify(result)}\n`);
+}
+
+/** Writes the result with its page and plots. `before` is an earlier result, which the page compares with. */
+export function writeReport(directory: string, result: Result, before?: Result): void {
+  writeResult(directory, result);
+  writeFileSync(join(directory, 'index.html'), documentOf(result, before));
+  for (const { id, figures } of result.answers) {
+    for (const figure of figures) {
+      if (figure.kind === 'table') continue;
+      // The ids may come from the file of a stranger, and must not lead out of the directory.
+      const name = `${id}-${figure.id}`.replace(/[^\w-]/g, '-');
+      writeFileSync(join(directory, `${name}.svg`), svgFile(drawFigure(figure), figure.title));
+    }
+  }
+}
+
+/**
+ * Reads a result from its file or from the directory of its report.
+ *
+ * @throws RangeError if there is no result at `path`.
+ */
+export function readResult(path: string): Result {
+  try {
+    const result = JSON.parse(readFileSync(statSync(path).isDirectory() ? join(path, RESULT) : path, 'utf8'));
+    if (result?.format !== 1 || !Array.isArray(result.answers)) throw new Error('it has another format');
+    return result;
+  } catch (error) {
+    throw new RangeError(`${path} is no result of the benchmarks: ${(error as Error).message}`);
+  }
+}

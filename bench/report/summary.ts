@@ -1,0 +1,78 @@
+/** What the terminal and the page both state about a result: its circumstances, and its figures as tables. */
+import type { Bars, Curves, Result, System, Table } from '../harness/result.js';
+import { median } from '../harness/statistics.js';
+import { byGroup, formatNumber, nameWithUnit } from './format.js';
+
+const GIB = 2 ** 30;
+/** Above this, pauses of the virtual machine are visible in the slowest requests. */
+const NOTABLE_STOLEN_PERCENT = 5;
+
+/** Returns the machine and the versions under their labels. */
+export function circumstancesOf({ machine, node, holdfast, date, size }: Result): Record<string, string> {
+  const memory = `${formatNumber(machine.memoryBytes / GIB)} GiB`;
+  return {
+    Machine: `${machine.cores} cores of ${machine.processor}, ${memory}, ${machine.os}`,
+    Versions: `holdfast ${holdfast}, Node.js ${node.replace('v', '')}`,
+    Run: `${date.slice(0, 16).replace('T', ' ')} UTC, size "${size}"`,
+  };
+}
+
+/** Returns the reasons to distrust the figures of a result. */
+export function warningsOf({ machine, size, interrupted }: Result): string[] {
+  const { loadBefore, cores, stolenPercent, scratchInMemory } = machine;
+  return [
+    size === 'tiny' && 'This run only checked that the questions work. Its figures mean nothing.',
+    interrupted && 'The run did not reach its end, so questions or rows are missing.',
+    loadBefore > cores / 2 &&
+      `The machine was busy before the run: its load average was ${formatNumber(loadBefore)} on ${cores} cores.`,
+    stolenPercent > NOTABLE_STOLEN_PERCENT &&
+      `The hypervisor withheld ${formatNumber(stolenPercent)} % of the CPU time during the run.`,
+    scratchInMemory && 'The temporary directory is in memory, so syncs cost nothing. Set TMPDIR to a disk.',
+  ].filter((warning) => warning !== false);
+}
+
+/** Returns each configuration of a system that has a row in the result. */
+export function systemsIn({ answers }: Result): System[] {
+  const systems = answers.flatMap(({ figures }) =>
+    figures.flatMap(({ rows }) => rows.map((row) => row.system)),
+  );
+  const distinct = new Map(systems.map((system) => [`${system.name}\n${system.setup}`, system]));
+  return [...distinct.values()].sort((a, b) => a.name.localeCompare(b.name, 'en'));
+}
+
+/** The numbers of a figure as text. */
+export interface Numbers {
+  readonly heads: readonly string[];
+  /** The rows of each group. Each has one cell for each head. */
+  readonly groups: ReadonlyMap<
+    string,
+    readonly { readonly system: System; readonly cells: readonly string[] }[]
+  >;
+}
+
+/** Returns the numbers of a figure as a table. */
+export function numbersOf(figure: Bars | Curves | Table): Numbers {
+  if (figure.kind === 'bars') {
+    const rows = figure.rows.map((row) => {
+      const { samples } = row;
+      const values = [median(samples), Math.min(...samples), Math.max(...samples), samples.length];
+      return { ...row, cells: values.map(formatNumber) };
+    });
+    return { heads: ['median', 'min', 'max', 'samples'], groups: byGroup(rows) };
+  }
+  if (figure.kind === 'curves') {
+    const xs = [...new Set(figure.rows.flatMap(({ points }) => points.map(([x]) => x)))].sort(
+      (a, b) => a - b,
+    );
+    const rows = figure.rows.map((row) => {
+      const ys = new Map(row.points);
+      return { ...row, cells: xs.map((x) => formatNumber(ys.get(x) ?? Number.NaN)) };
+    });
+    return { heads: xs.map(formatNumber), groups: byGroup(rows) };
+  }
+  const rows = figure.rows.map((row) => ({
+    ...row,
+    cells: row.cells.map((cell) => (typeof cell === 'string' ? cell : formatNumber(cell ?? Number.NaN))),
+  }));
+  return { heads: figure.columns.map(nameWithUnit), groups: byGroup(rows) };
+}
