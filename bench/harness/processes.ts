@@ -20,7 +20,9 @@ export interface ScriptOptions {
 /** Starts a TypeScript file with a channel for messages. The process shares only stderr with its parent. */
 export function forkScript(script: URL, options: ScriptOptions = {}): ChildProcess {
   const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false } = options;
-  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, '--import', LOADER];
+  // A compiled script needs no loader, which would add a thread and its memory to the figures.
+  const loader = script.pathname.endsWith('.ts') ? ['--import', LOADER] : [];
+  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, ...loader];
   return fork(fileURLToPath(script), args, {
     execPath,
     execArgv,
