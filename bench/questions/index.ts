@@ -1,6 +1,7 @@
 /** All questions of the suite. */
 import type { Question } from '../harness/question.js';
+import { clusterQuestions } from './cluster/index.js';
 import { processQuestions } from './process/index.js';
 
 /** In the order of the report. */
-export const questions: readonly Question[] = [...processQuestions];
+export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions];

@@ -1,0 +1,26 @@
+/** All applications, by the names with which a question starts them in a process. */
+import type { Application } from './application.js';
+import { cart } from './cart.js';
+import { leaderboard } from './leaderboard.js';
+import { push } from './push.js';
+import { jobQueue } from './queue.js';
+import { mostlyReads } from './reads.js';
+import { sessions } from './sessions.js';
+import { mixedWrites, sets } from './writes.js';
+import { ycsb } from './ycsb.js';
+
+/** The applications by name. */
+export const APPLICATIONS = {
+  mostlyReads,
+  sessions,
+  cart,
+  leaderboard,
+  push,
+  jobQueue,
+  sets,
+  mixedWrites,
+  ...ycsb,
+} satisfies Record<string, Application>;
+
+/** A key of {@link APPLICATIONS}. */
+export type ApplicationName = keyof typeof APPLICATIONS;

@@ -1,0 +1,87 @@
+/** The program of an application process. A question controls it through these functions. */
+import { SeededRandom } from '../../test/support/random.js';
+import { serve } from '../harness/processes.js';
+import type { Client, Connection } from '../systems/clients/client.js';
+import { connect } from '../systems/clients/connect.js';
+import type { Application, Instance, Listener, Place, Tally } from './application.js';
+import { APPLICATIONS, type ApplicationName } from './index.js';
+import { clockMs, type Load, runLoad } from './load.js';
+import { Probe } from './probe.js';
+import { fillAndEmpty } from './queue.js';
+
+/** The number of keys that are read at a time after a fault. */
+const READS_AT_A_TIME = 100;
+/** Keeps the arrival times independent of the choices of the application, which has the seeds from 1. */
+const ARRIVAL_SEED = 1_000;
+
+const state: { client?: Client; running?: { instance: Instance; arrivals: SeededRandom }; probe?: Probe } =
+  {};
+
+function need<Part extends keyof typeof state>(part: Part): NonNullable<(typeof state)[Part]> {
+  const value = state[part];
+  if (value === undefined) throw new Error(`the process has no ${part} yet`);
+  return value;
+}
+
+const applicationOf = (name: ApplicationName): Application => APPLICATIONS[name];
+
+function adopt(instance: Instance, { index }: Place): void {
+  state.running = { instance, arrivals: new SeededRandom(ARRIVAL_SEED + index) };
+}
+
+const functions = {
+  async connect(connection: Connection): Promise<void> {
+    await state.client?.close();
+    state.client = await connect(connection);
+  },
+  close: () => need('client').close(),
+  leads: async () => (await need('client').leads?.()) ?? false,
+  isSettled: () => need('client').isSettled(),
+
+  prepare: async (name: ApplicationName) => applicationOf(name).prepare?.(need('client')),
+  /** Starts an application. Returns its port if the requests must come from a process that has called `visit`. */
+  async start(name: ApplicationName, place: Place): Promise<Listener | undefined> {
+    const started = await applicationOf(name).start(need('client'), place);
+    if ('port' in started) return started;
+    adopt(started, place);
+    return undefined;
+  },
+  visit(name: ApplicationName, place: Place, listener: Listener): void {
+    const instance = applicationOf(name).visit?.(listener, place);
+    if (instance === undefined) throw new TypeError(`the application ${name} has no visitors`);
+    adopt(instance, place);
+  },
+  async run(load: Load) {
+    const { instance, arrivals } = need('running');
+    const startMs = clockMs();
+    const latenciesMs = await runLoad(load, instance.request, arrivals);
+    return { startMs, endMs: clockMs(), latenciesMs: Float64Array.from(latenciesMs) };
+  },
+  tally: (): Tally => need('running').instance.tally ?? {},
+  /** Returns the latencies of the deliveries since the last call. */
+  takeDeliveries: () => Float64Array.from(need('running').instance.deliveries?.splice(0) ?? []),
+  check: async (name: ApplicationName, total: Tally) => applicationOf(name).check?.(need('client'), total),
+
+  fillAndEmptyQueue: (jobs: number) => fillAndEmpty(need('client'), jobs),
+
+  startProbe(place: Place, journal: string): void {
+    state.probe = new Probe(need('client'), place, journal);
+  },
+  /** Returns whether a write that was sent after `atMs` has been acknowledged. */
+  hasWrittenSince: (atMs: number) => need('probe').newestAcknowledgedMs > atMs,
+  stopProbe: () => need('probe').stop(),
+  /** Returns how often the write of each key has taken effect. */
+  async countsOf(keys: readonly string[]): Promise<number[]> {
+    const counts: number[] = [];
+    for (let from = 0; from < keys.length; from += READS_AT_A_TIME) {
+      const some = keys.slice(from, from + READS_AT_A_TIME);
+      counts.push(...(await Promise.all(some.map((key) => need('client').countOf(key)))));
+    }
+    return counts;
+  },
+};
+
+/** The functions that the parent can call. */
+export type ProcessFunctions = typeof functions;
+
+serve(functions);

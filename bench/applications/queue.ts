@@ -1,0 +1,80 @@
+/** A job queue of BullMQ. The jobs do nothing, so the figures are those of the queue. */
+import type { Client } from '../systems/clients/client.js';
+import { type Application, dataTypesOf, expectEqual } from './application.js';
+import { atFullSpeed, clockMs } from './load.js';
+
+/** The number of jobs that a worker runs at a time. */
+export const JOBS_AT_A_TIME = 64;
+
+/** The braces put all keys of the queue into one slot, which BullMQ needs in a Redis Cluster. */
+const NAME = '{jobs}';
+const JOB_OPTIONS = { removeOnComplete: true };
+
+interface JobData {
+  /** Unique among the jobs of all processes. */
+  readonly number: number;
+  readonly arrivalMs: number;
+}
+
+/** Returns the queue, and a worker that does not run yet. */
+async function openQueue(client: Client, work: (data: JobData) => void) {
+  const { Queue, Worker } = await import('bullmq');
+  const { queueConnection } = dataTypesOf(client);
+  const queue = new Queue<JobData>(NAME, { connection: await queueConnection() });
+  const options = { connection: await queueConnection(), concurrency: JOBS_AT_A_TIME, autorun: false };
+  const worker = new Worker<JobData>(NAME, async ({ data }) => work(data), options);
+  await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
+  return { queue, worker };
+}
+
+/** Each request adds a job, and each process has a worker. Each job must run exactly once. */
+export const jobQueue: Application = {
+  async start(client, { index, count }) {
+    const tally = { due: 0, delivered: 0, dueNumbers: 0, deliveredNumbers: 0 };
+    const deliveries: number[] = [];
+    const { queue, worker } = await openQueue(client, ({ number, arrivalMs }) => {
+      deliveries.push(clockMs() - arrivalMs);
+      tally.deliveredNumbers += number;
+    });
+    worker.on('completed', () => tally.delivered++);
+    void worker.run();
+    const request = async (arrivalMs: number): Promise<void> => {
+      const number = ++tally.due * count + index;
+      tally.dueNumbers += number;
+      await queue.add('job', { number, arrivalMs }, JOB_OPTIONS);
+    };
+    return { request, tally, deliveries };
+  },
+  async check(_, { due, delivered, dueNumbers, deliveredNumbers }) {
+    expectEqual('the number of completed jobs', delivered, due);
+    expectEqual('the sum of their numbers', deliveredNumbers, dueNumbers);
+  },
+};
+
+/** Jobs per second. */
+export interface QueueRates {
+  readonly added: number;
+  readonly processed: number;
+}
+
+/** Fills the queue with `jobs` jobs, and then empties it. No other process may have a worker. */
+export async function fillAndEmpty(client: Client, jobs: number): Promise<QueueRates> {
+  const seen = new Set<number>();
+  const { queue, worker } = await openQueue(client, ({ number }) => seen.add(number));
+  let [added, completed] = [0, 0];
+  const add = async (arrivalMs: number) =>
+    void (await queue.add('job', { number: added++, arrivalMs }, JOB_OPTIONS));
+  const startMs = clockMs();
+  await atFullSpeed({ inFlight: JOBS_AT_A_TIME, requests: jobs }, add);
+  const filledMs = clockMs();
+  await new Promise<void>((resolve, reject) => {
+    worker.on('error', reject).on('completed', () => ++completed === jobs && resolve());
+    worker.run().catch(reject);
+  });
+  const emptiedMs = clockMs();
+  expectEqual('the number of different jobs that ran', seen.size, jobs);
+  expectEqual('the number of waiting jobs', await queue.count(), 0);
+  await worker.close();
+  await queue.close();
+  return { added: (1_000 * jobs) / (filledMs - startMs), processed: (1_000 * jobs) / (emptiedMs - filledMs) };
+}

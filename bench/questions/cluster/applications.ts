@@ -1,0 +1,175 @@
+/** The questions about whole applications in three processes. */
+import type { Question } from '../../harness/question.js';
+import type { Size } from '../../harness/result.js';
+import { type ContenderName, MAIN_PAIR, USUAL } from '../../systems/index.js';
+import { available, type Turn, takeTurns } from './contenders.js';
+import { ApplicationFigures, COMMON_METHOD, type Plan, type Subject } from './measure-application.js';
+
+/** What a run of one size measures. */
+interface Extent extends Plan {
+  readonly contenders: readonly ContenderName[];
+  readonly rounds?: number;
+}
+
+const TINY: Extent = { contenders: USUAL, seconds: 0.1, samples: 1 };
+const FULL: Extent = { contenders: USUAL, seconds: 2, samples: 2, stepSeconds: 1, rounds: 3 };
+
+const EXTENTS: Readonly<Record<Size, Extent>> = {
+  tiny: TINY,
+  quick: { contenders: MAIN_PAIR, seconds: 0.5, samples: 1 },
+  default: { contenders: USUAL, seconds: 0.5, samples: 2 },
+  full: FULL,
+};
+
+interface Definition extends Omit<Question, 'run'>, Subject {
+  readonly needsDataTypes: boolean;
+  readonly extents?: Readonly<Record<Size, Extent>>;
+}
+
+function define({
+  id,
+  title,
+  method,
+  seconds,
+  needsDataTypes,
+  extents = EXTENTS,
+  ...subject
+}: Definition): Question {
+  return {
+    id,
+    title,
+    method: `${method} ${COMMON_METHOD}`,
+    seconds,
+    async run(context) {
+      const extent = extents[context.size];
+      const figures = new ApplicationFigures(context, extent, `${subject.perSecond} requests/s`);
+      const turns = available(context, extent.contenders, needsDataTypes).map(
+        (contender): Turn => ({ contender, measure: (deployment) => figures.measure(deployment, subject) }),
+      );
+      await takeTurns(context, turns, extent.rounds);
+    },
+  };
+}
+
+/** The application by which reads from memory on every peer are judged. It is measured longer than the others. */
+export const typicalRequest = define({
+  id: 'app-reads',
+  title: 'How fast is a typical request in each process of my application?',
+  method:
+    'A request reads three of 20,000 keys one after the other, and every tenth request also writes one. The values ' +
+    'have 100 bytes, and a few keys receive most requests.',
+  application: 'mostlyReads',
+  perSecond: 170,
+  needsDataTypes: false,
+  seconds: { quick: 25, default: 70, full: 450 },
+  extents: {
+    tiny: { ...TINY, stepSeconds: 0.1 },
+    quick: { contenders: [...MAIN_PAIR, 'etcd'], seconds: 0.6, samples: 2, stepSeconds: 0.25 },
+    default: { contenders: USUAL, seconds: 0.7, samples: 3, stepSeconds: 0.4 },
+    full: FULL,
+  },
+});
+
+/** Five further applications. */
+export const applications: readonly Question[] = [
+  define({
+    id: 'app-sessions',
+    title: 'How fast is an HTTP server with sessions and a cache?',
+    method:
+      'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached pages of 2 kB. Of 100 requests, five ' +
+      'change the session, and one removes a page from the cache and renders it again. Three further processes send ' +
+      'the requests and check each response.',
+    application: 'sessions',
+    perSecond: 150,
+    needsDataTypes: false,
+    seconds: { quick: 8, default: 33, full: 380 },
+  }),
+  define({
+    id: 'app-cart',
+    title: 'How fast is a shop with carts and a stock?',
+    method:
+      'Of 100 requests, 60 show a product and a cart, 30 add to a cart, and 10 order one with a Lua script. Some ' +
+      'products sell out. The run checks that none is oversold, and that each item is accounted for.',
+    application: 'cart',
+    perSecond: 150,
+    needsDataTypes: true,
+    seconds: { quick: 7, default: 25, full: 330 },
+  }),
+  define({
+    id: 'app-leaderboard',
+    title: 'How fast is a leaderboard?',
+    method:
+      'A sorted set has 20,000 players. One request of five adds points, and the others read the ten best players and ' +
+      'one rank. The run checks the order of each list, and the sum of all scores.',
+    application: 'leaderboard',
+    perSecond: 150,
+    needsDataTypes: true,
+    seconds: { quick: 7, default: 25, full: 330 },
+  }),
+  define({
+    id: 'app-push',
+    title: 'How soon does a message reach the other processes?',
+    method:
+      'Each request publishes a message, and each process subscribes. The latency lasts until a process receives the ' +
+      'message. The run checks that each process has received each message once.',
+    application: 'push',
+    perSecond: 150,
+    needsDataTypes: true,
+    seconds: { quick: 7, default: 25, full: 300 },
+  }),
+  define({
+    id: 'app-bullmq',
+    title: 'How soon does a job of BullMQ start?',
+    method:
+      'Each request adds a job, and each process has a worker. The latency lasts until a worker starts the job, and ' +
+      'the throughput counts completed jobs. The run checks that each job has run once.',
+    application: 'jobQueue',
+    perSecond: 50,
+    needsDataTypes: true,
+    seconds: { quick: 9, default: 30, full: 330 },
+  }),
+];
+
+const MIXES: readonly Subject[] = [
+  { group: 'A: 50 % updates', application: 'ycsbA', perSecond: 150 },
+  { group: 'B: 5 % updates', application: 'ycsbB', perSecond: 150 },
+  { group: 'C: only reads', application: 'ycsbC', perSecond: 150 },
+  { group: 'D: newest records', application: 'ycsbD', perSecond: 150 },
+  { group: 'E: short scans', application: 'ycsbE', perSecond: 50 },
+  { group: 'F: read, then write', application: 'ycsbF', perSecond: 150 },
+];
+
+const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
+  tiny: TINY,
+  quick: { contenders: MAIN_PAIR, seconds: 0.2, samples: 1 },
+  default: { contenders: USUAL, seconds: 0.4, samples: 1 },
+  full: { contenders: USUAL, seconds: 1.5, samples: 3 },
+};
+
+/** The mixes of YCSB. */
+export const ycsb: Question = {
+  id: 'ycsb',
+  title: 'How fast are the standard mixes of reads and writes?',
+  method:
+    'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
+    'of E, all systems but etcd keep the keys in a sorted set. Only a full run starts new processes for each mix. ' +
+    `Other runs have cold figures for A alone. ${COMMON_METHOD}`,
+  seconds: { quick: 11, default: 62, full: 560 },
+  async run(context) {
+    const extent = MIX_EXTENTS[context.size];
+    const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');
+    const contenders = available(context, extent.contenders);
+    const batches = context.size === 'full' ? MIXES.map((mix) => [mix]) : [MIXES];
+    const turns = batches.flatMap((mixes) =>
+      contenders.map(
+        (contender): Turn => ({
+          contender,
+          async measure(deployment) {
+            for (const [at, mix] of mixes.entries()) await figures.measure(deployment, mix, at === 0);
+          },
+        }),
+      ),
+    );
+    await takeTurns(context, turns);
+  },
+};

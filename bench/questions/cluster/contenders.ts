@@ -1,0 +1,50 @@
+/** Runs a measurement on each system that this computer has. */
+import type { Context } from '../../harness/question.js';
+import type { Contender } from '../../systems/contender.js';
+import { Deployment } from '../../systems/deployment.js';
+import { CONTENDERS, type ContenderName } from '../../systems/index.js';
+import type { Needs } from '../../systems/site.js';
+
+/** Returns the name of a system in messages. */
+export const nameOf = (contender: Contender): string => contender.describe(3).name;
+
+/** Returns the systems that can run, and names the others as missing. */
+export function available(
+  context: Context,
+  names: readonly ContenderName[],
+  needsDataTypes = false,
+): Contender[] {
+  return names
+    .map((name) => CONTENDERS[name])
+    .filter((contender) => {
+      const isUnfit = needsDataTypes && !contender.hasDataTypes;
+      const reason = isUnfit ? 'it lacks the data types and commands of Redis' : contender.unavailable();
+      if (reason !== undefined) context.missing(nameOf(contender), reason);
+      return reason === undefined;
+    });
+}
+
+/** One measurement on newly started processes. */
+export interface Turn {
+  readonly contender: Contender;
+  readonly needs?: Needs;
+  /** Distinguishes the turns of one system in messages. */
+  readonly label?: string;
+  measure(deployment: Deployment): Promise<void>;
+}
+
+/**
+ * Runs the turns one after the other, because systems that ran together would share the processors. With several
+ * `rounds` the systems alternate, so that a slow minute of the computer affects each of them.
+ */
+export async function takeTurns(context: Context, turns: readonly Turn[], rounds = 1): Promise<void> {
+  const all = Array.from({ length: rounds }, () => turns).flat();
+  for (const [at, { contender, needs, label, measure }] of all.entries()) {
+    const name = label === undefined ? nameOf(contender) : `${nameOf(contender)}, ${label}`;
+    context.progress(name, at / all.length);
+    await context.attempt(name, async () => {
+      await using deployment = await Deployment.start(contender, context.scratch, needs);
+      await measure(deployment);
+    });
+  }
+}

@@ -1,0 +1,22 @@
+/** The questions about several processes, in the order of the report. */
+import type { Question } from '../../harness/question.js';
+import { applications, typicalRequest, ycsb } from './applications.js';
+import { availability } from './availability.js';
+import { peers } from './peers.js';
+import { port, queueThroughput } from './redis-clients.js';
+import { start } from './start.js';
+import { manyWrites, singleWrite } from './writes.js';
+
+/** All questions of this folder. */
+export const clusterQuestions: readonly Question[] = [
+  typicalRequest,
+  ...availability,
+  ...applications,
+  queueThroughput,
+  ycsb,
+  singleWrite,
+  manyWrites,
+  port,
+  peers,
+  start,
+];

@@ -1,0 +1,161 @@
+/** The measurement that all applications share: cold, at full speed, warm, and at rising rates. */
+import type { ApplicationName } from '../../applications/index.js';
+import { EARLY_MS } from '../../applications/load.js';
+import type { Context } from '../../harness/question.js';
+import type { Curve, Point, System } from '../../harness/result.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { HAS_USAGE, residentMb } from '../../systems/usage.js';
+import { bars, cost, latency, rate, table } from './figures.js';
+import { cpuPerRequestMs, slowestMs, slowestRate, totalRate, Workload } from './workload.js';
+
+/** The requests that each process has at a time at full speed. */
+const IN_FLIGHT = 8;
+/** The rate of each step of a curve is this multiple of the one before. */
+const STEP_FACTOR = 2.5;
+/** With a higher median, a system no longer keeps up with the arrivals. */
+const OVERLOAD_MS = 30;
+
+/** The part of the method that is the same for all applications. */
+export const COMMON_METHOD =
+  'The application runs in three processes, and each figure is that of the slowest one. Requests arrive at random ' +
+  'times with a fixed mean rate, and their latency counts from the planned arrival, so that waiting counts. Because ' +
+  `timers are coarse, a request may start up to ${EARLY_MS} ms early, and then counts from its start. Cold is the ` +
+  'first load of new processes, and warm follows the run at full speed.';
+
+/** The durations of one measurement. */
+export interface Plan {
+  /** The seconds of the cold load, of the warm-up, and of each sample. */
+  readonly seconds: number;
+  readonly samples: number;
+  /** The seconds of each step of the curve of latency against load. Without it, there is no curve. */
+  readonly stepSeconds?: number;
+}
+
+/** An application with its load. */
+export interface Subject {
+  readonly application: ApplicationName;
+  /** The fixed arrival rate in each process. */
+  readonly perSecond: number;
+  /** The heading of its rows, if the question has several applications. */
+  readonly group?: string;
+}
+
+/** The figures of a question about applications. */
+export class ApplicationFigures {
+  readonly #context: Context;
+  readonly #plan: Plan;
+  readonly #latency;
+  readonly #throughput;
+  readonly #details;
+  readonly #curves = new Map<string, Curve[]>();
+
+  /** `rates` describes the fixed arrival rates, such as "170 requests/s". */
+  constructor(context: Context, plan: Plan, rates: string) {
+    this.#context = context;
+    this.#plan = plan;
+    if (!HAS_USAGE) context.missing('CPU time and memory', 'they are read from /proc, which only Linux has');
+    this.#latency = bars(context, {
+      id: 'latency',
+      title: 'Median latency in the slowest process',
+      note: `Each process receives ${rates}.`,
+      quantity: latency('median latency'),
+    });
+    this.#throughput = bars(context, {
+      id: 'throughput',
+      title: 'Requests per second of the slowest process',
+      note: `All processes run at full speed, each with ${IN_FLIGHT} requests at a time.`,
+      quantity: rate('requests'),
+    });
+    this.#details = table(context, {
+      id: 'details',
+      title: 'Slow requests, CPU time and memory',
+      note: `Each process receives ${rates}. CPU time and memory are the sums over all application processes and servers.`,
+      columns: [
+        latency('99th percentile, cold'),
+        latency('99th percentile, warm'),
+        cost('CPU time per request, cold', 'ms'),
+        cost('CPU time per request, warm', 'ms'),
+        cost('resident memory, cold', 'MB'),
+        cost('resident memory, warm', 'MB'),
+        { ...rate('requests'), name: 'all processes at full speed' },
+      ],
+    });
+  }
+
+  /** Measures an application. `isCold` is false if the processes have already run another one. */
+  async measure(
+    deployment: Deployment,
+    { application, perSecond, group }: Subject,
+    isCold = true,
+  ): Promise<void> {
+    const { seconds, samples, stepSeconds } = this.#plan;
+    const workload = await Workload.start(deployment, application);
+    const cold = isCold ? [await workload.run({ perSecond, seconds })] : undefined;
+    const coldMb = isCold ? residentMb(deployment.pids) : null;
+    const fullSpeed = { inFlight: IN_FLIGHT, seconds };
+    await workload.run(fullSpeed);
+    const fast = await workload.repeat(samples, fullSpeed);
+    const warm = await workload.repeat(samples, { perSecond, seconds });
+    const memory = [coldMb, residentMb(deployment.pids)];
+    const rates = { first: perSecond, sustained: Math.min(...fast.map(slowestRate)) };
+    const steps = stepSeconds === undefined ? [] : await climb(workload, rates, stepSeconds);
+    // A system with wrong results gets no figures.
+    await workload.check();
+
+    const { system } = deployment;
+    const heading = (state: string) => (group === undefined ? state : `${group}, ${state}`);
+    this.#latency(system, heading('warm'), ...warm.map((phase) => slowestMs([phase], 0.5)));
+    if (cold) this.#latency(system, heading('cold'), slowestMs(cold, 0.5));
+    this.#throughput(system, group, ...fast.map(slowestRate));
+    for (const phase of fast) {
+      const p99 = [cold ? slowestMs(cold, 0.99) : null, slowestMs(warm, 0.99)];
+      const cpu = [cold ? cpuPerRequestMs(cold) : null, cpuPerRequestMs(warm)];
+      this.#details(system, group, [...p99, ...cpu, ...memory, totalRate(phase)]);
+    }
+    if (steps.length > 0) this.#showCurves(system, steps);
+  }
+
+  /** Shows the curves of a system. Those of a later round replace them. */
+  #showCurves(system: System, steps: readonly Step[]): void {
+    const points = (y: 'medianMs' | 'p99Ms') => steps.map((step): Point => [step.perSecond, step[y]]);
+    this.#curves.set(system.name, [
+      { system, group: 'median', points: points('medianMs') },
+      { system, group: '99th percentile', points: points('p99Ms') },
+    ]);
+    this.#context.show({
+      kind: 'curves',
+      id: 'load',
+      title: 'Latency against load, in the slowest process',
+      note: `A curve ends where the system is overloaded, with a median above ${OVERLOAD_MS} ms.`,
+      x: { name: 'arrivals in each process', unit: 'requests/s', log: true },
+      y: latency('latency'),
+      rows: [...this.#curves.values()].flat(),
+    });
+  }
+}
+
+/** The latencies at one arrival rate. */
+interface Step {
+  readonly perSecond: number;
+  readonly medianMs: number;
+  readonly p99Ms: number;
+}
+
+/**
+ * Raises the arrival rate from `first` until the system is overloaded. Below half of the rate that it has `sustained` at
+ * full speed, a high latency is a passing stall, so the curve continues.
+ */
+async function climb(
+  workload: Workload,
+  rates: { first: number; sustained: number },
+  seconds: number,
+): Promise<Step[]> {
+  const steps: Step[] = [];
+  for (;;) {
+    const perSecond = Math.round(rates.first * STEP_FACTOR ** steps.length);
+    const phases = [await workload.run({ perSecond, seconds })];
+    const medianMs = slowestMs(phases, 0.5);
+    steps.push({ perSecond, medianMs, p99Ms: slowestMs(phases, 0.99) });
+    if (medianMs > OVERLOAD_MS && perSecond > rates.sustained / 2) return steps;
+  }
+}

@@ -1,0 +1,89 @@
+/** The question about clusters of 3, 5 and 7 machines. */
+import type { Question } from '../../harness/question.js';
+import type { Size } from '../../harness/result.js';
+import type { Deployment } from '../../systems/deployment.js';
+import type { ContenderName } from '../../systems/index.js';
+import { residentMb } from '../../systems/usage.js';
+import { available, takeTurns } from './contenders.js';
+import { bars, cost, latency, table } from './figures.js';
+import { cpuPerRequestMs, slowestMs, Workload } from './workload.js';
+
+const CLUSTER_SIZES = [3, 5, 7];
+/** The arrival rate of all processes together. It is the same for each size, because they share one computer. */
+const TOTAL_PER_SECOND = 420;
+
+/** What a run of one size measures. `seconds` is the duration of each sample. */
+interface Extent {
+  readonly contenders: readonly ContenderName[];
+  readonly warmUpSeconds: number;
+  readonly seconds: number;
+  readonly samples: number;
+}
+
+const ALL: readonly ContenderName[] = ['holdfast', 'redisWithWait', 'etcd'];
+
+const EXTENTS: Readonly<Record<Size, Extent>> = {
+  tiny: { contenders: ALL, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
+  quick: { contenders: ['holdfast', 'redisWithWait'], warmUpSeconds: 0.3, seconds: 0.3, samples: 1 },
+  default: { contenders: ALL, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
+  full: { contenders: [...ALL, 'holdfastOnDisk'], warmUpSeconds: 5, seconds: 2, samples: 3 },
+};
+
+/** Latency and cost against the number of machines. */
+export const peers: Question = {
+  id: 'peers',
+  title: 'What do five or seven peers cost, compared with three?',
+  method:
+    `Each machine runs an application process. First they share ${TOTAL_PER_SECOND} requests/s with three reads, of ` +
+    'which every tenth also writes. Then one process on a follower makes one write at a time, which waits for a ' +
+    'majority in each system. All machines are processes on this computer, so larger clusters also compete for its cores.',
+  seconds: { default: 45, full: 320 },
+  async run(context) {
+    const { contenders, warmUpSeconds, seconds, samples } = EXTENTS[context.size];
+    const quantity = latency('median latency');
+    const addRequest = bars(context, {
+      id: 'request',
+      title: 'A typical request in the slowest process',
+      quantity,
+    });
+    const addWrite = bars(context, { id: 'write', title: 'One write at a time on a follower', quantity });
+    const addCosts = table(context, {
+      id: 'costs',
+      title: 'CPU time and memory of all processes together',
+      columns: [
+        cost('CPU time per request', 'ms'),
+        cost('CPU time per write', 'ms'),
+        cost('resident memory', 'MB'),
+      ],
+    });
+    const measure = async (deployment: Deployment): Promise<void> => {
+      const { system, site } = deployment;
+      const group = `${site.names.length} machines`;
+      const reading = await Workload.start(deployment, 'mostlyReads');
+      const memoryMb = residentMb(deployment.pids);
+      await reading.run({ inFlight: 1, seconds: warmUpSeconds });
+      const requests = await reading.repeat(samples, {
+        perSecond: TOTAL_PER_SECOND / site.names.length,
+        seconds,
+      });
+      const { follower } = await deployment.places();
+      const writing = await Workload.start(deployment, 'sets');
+      await writing.run({ inFlight: 1, seconds: warmUpSeconds }, follower);
+      const writes = await writing.repeat(samples, { inFlight: 1, seconds }, follower);
+      await writing.check();
+      addRequest(system, group, ...requests.map((phase) => slowestMs([phase], 0.5)));
+      addWrite(system, group, ...writes.map((phase) => slowestMs([phase], 0.5)));
+      addCosts(system, group, [cpuPerRequestMs(requests), cpuPerRequestMs(writes), memoryMb]);
+    };
+    const systems = available(context, contenders);
+    const turns = CLUSTER_SIZES.flatMap((machines) =>
+      systems.map((contender) => ({
+        contender,
+        needs: { machines },
+        label: `${machines} machines`,
+        measure,
+      })),
+    );
+    await takeTurns(context, turns);
+  },
+};

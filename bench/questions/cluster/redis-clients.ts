@@ -1,0 +1,151 @@
+/** The questions about programs that were written for Redis: its benchmark tool on the port, and BullMQ. */
+import { JOBS_AT_A_TIME } from '../../applications/queue.js';
+import type { Question } from '../../harness/question.js';
+import type { Size } from '../../harness/result.js';
+import type { Deployment } from '../../systems/deployment.js';
+import { type ContenderName, MAIN_PAIR } from '../../systems/index.js';
+import { toolOf } from '../../systems/redis-server.js';
+import { available, takeTurns } from './contenders.js';
+import { bars, rate } from './figures.js';
+
+const KEYS = 10_000;
+const PIPELINE = 16;
+/** The requests of the run that estimates the rate, for each request in a pipeline. */
+const ESTIMATE_REQUESTS = 2_000;
+
+/** A test of redis-benchmark. `pipeline` is the number of requests that a connection sends at a time. */
+interface PortTest {
+  readonly test: 'get' | 'set';
+  readonly pipeline: number;
+}
+
+/** The tests by their headings. */
+const PORT_TESTS: Readonly<Record<string, PortTest>> = {
+  [`GET, ${PIPELINE} in a pipeline`]: { test: 'get', pipeline: PIPELINE },
+  GET: { test: 'get', pipeline: 1 },
+  [`SET, ${PIPELINE} in a pipeline`]: { test: 'set', pipeline: PIPELINE },
+};
+
+const WITH_VALKEY: readonly ContenderName[] = [...MAIN_PAIR, 'valkey'];
+
+const PORT_EXTENTS: Readonly<
+  Record<Size, { contenders: readonly ContenderName[]; seconds: number; samples: number }>
+> = {
+  tiny: { contenders: WITH_VALKEY, seconds: 0.05, samples: 1 },
+  quick: { contenders: MAIN_PAIR, seconds: 0.3, samples: 1 },
+  default: { contenders: WITH_VALKEY, seconds: 0.4, samples: 2 },
+  full: { contenders: WITH_VALKEY, seconds: 2, samples: 5 },
+};
+
+/** Runs redis-benchmark with its 50 connections against the server on `machine`. Returns the requests per second. */
+async function benchmark(
+  { site, servers }: Deployment,
+  machine: string,
+  { test, pipeline }: PortTest,
+  requests: number,
+) {
+  const { host, port } = servers.address(machine);
+  const args = [
+    '-h',
+    host,
+    '-p',
+    port,
+    '-t',
+    test,
+    '-n',
+    Math.ceil(requests),
+    '-P',
+    pipeline,
+    '-r',
+    KEYS,
+    '-d',
+    100,
+  ];
+  const output = await site.run(machine, [toolOf('benchmark') ?? '', ...args.map(String), '--csv']);
+  const perSecond = Number(output.trim().split('\n').at(-1)?.split('","')[1]);
+  if (!(perSecond > 0 && Number.isFinite(perSecond)))
+    throw new Error(`redis-benchmark printed no rate: ${output}`);
+  return perSecond;
+}
+
+/** The throughput of the port for Redis clients. */
+export const port: Question = {
+  id: 'port',
+  title: 'How fast are clients in other languages, on the port of each peer?',
+  method:
+    'redis-benchmark uses 50 connections and 10,000 keys with values of 100 bytes. Each peer of holdfast returns ' +
+    'current data and accepts writes. A replica of Redis does neither, so its primary stands beside both kinds of peers.',
+  seconds: { quick: 7, default: 16, full: 135 },
+  async run(context) {
+    if (toolOf('benchmark') === undefined) {
+      return context.missing('redis-benchmark', 'install it on the PATH (Debian: redis-tools)');
+    }
+    const { contenders, seconds, samples } = PORT_EXTENTS[context.size];
+    const add = bars(context, {
+      id: 'throughput',
+      title: 'Requests per second on one port',
+      quantity: rate('requests'),
+    });
+    const measure = async (deployment: Deployment): Promise<void> => {
+      const { leader, follower } = await deployment.places();
+      const sample = async (machine: string, test: PortTest): Promise<number[]> => {
+        const estimate = await benchmark(deployment, machine, test, ESTIMATE_REQUESTS * test.pipeline);
+        const requests = Math.max(estimate * seconds, ESTIMATE_REQUESTS);
+        const rates: number[] = [];
+        while (rates.length < samples) rates.push(await benchmark(deployment, machine, test, requests));
+        return rates;
+      };
+      // The keys are drawn at random, so several times their number are needed to write nearly all of them.
+      await benchmark(deployment, leader, { test: 'set', pipeline: PIPELINE }, 5 * KEYS);
+      for (const [heading, test] of Object.entries(PORT_TESTS)) {
+        const onLeader = await sample(leader, test);
+        const onFollower = deployment.contender.isEmbedded ? await sample(follower, test) : onLeader;
+        add(deployment.system, `${heading}, leader`, ...onLeader);
+        add(deployment.system, `${heading}, follower`, ...onFollower);
+      }
+    };
+    const turns = available(context, contenders).map((contender) => ({
+      contender,
+      needs: { port: true },
+      measure,
+    }));
+    await takeTurns(context, turns);
+  },
+};
+
+const QUEUE_EXTENTS: Readonly<
+  Record<Size, { contenders: readonly ContenderName[]; jobs: number; samples: number }>
+> = {
+  tiny: { contenders: WITH_VALKEY, jobs: 100, samples: 1 },
+  quick: { contenders: MAIN_PAIR, jobs: 600, samples: 1 },
+  default: { contenders: [...MAIN_PAIR, 'holdfastOnDisk'], jobs: 1_000, samples: 2 },
+  full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk', 'redisCluster'], jobs: 5_000, samples: 5 },
+};
+
+/** The throughput of BullMQ in one of the three processes. */
+export const queueThroughput: Question = {
+  id: 'bullmq-throughput',
+  title: 'How many jobs per second does BullMQ add and process?',
+  method:
+    `One of three processes fills a queue, and then empties it with jobs that do nothing, both with ${JOBS_AT_A_TIME} ` +
+    'jobs at a time. The first pass warms it up. Redis has no follower: its client is remote in both rows.',
+  seconds: { quick: 9, default: 22, full: 240 },
+  async run(context) {
+    const { contenders, jobs, samples } = QUEUE_EXTENTS[context.size];
+    const title = `Jobs per second, ${JOBS_AT_A_TIME} at a time`;
+    const add = bars(context, { id: 'jobs', title, quantity: rate('jobs') });
+    const measure = async (deployment: Deployment): Promise<void> => {
+      for (const [place, machine] of Object.entries(await deployment.places())) {
+        const pass = () => deployment.application(machine).call('fillAndEmptyQueue', jobs);
+        await pass();
+        for (let sample = 0; sample < samples; sample++) {
+          const { added, processed } = await pass();
+          add(deployment.system, `processed, ${place}`, processed);
+          add(deployment.system, `added, ${place}`, added);
+        }
+      }
+    };
+    const turns = available(context, contenders).map((contender) => ({ contender, measure }));
+    await takeTurns(context, turns);
+  },
+};

@@ -1,0 +1,125 @@
+/** An application that runs in all processes of a deployment, and the figures of its slowest process. */
+import type { Tally } from '../../applications/application.js';
+import type { ApplicationName } from '../../applications/index.js';
+import { clockMs, type Load } from '../../applications/load.js';
+import { quantile } from '../../harness/statistics.js';
+import type { ApplicationProcess, Deployment } from '../../systems/deployment.js';
+import { until } from '../../systems/until.js';
+import { watchCpu } from '../../systems/usage.js';
+
+const DELIVERY_POLL_MS = 5;
+
+/** What one process did under a load. */
+interface Share {
+  readonly requests: number;
+  readonly perSecond: number;
+  readonly latenciesMs: Float64Array;
+}
+
+/** The result of one load. */
+export interface Phase {
+  /** One share for each process that had load. */
+  readonly shares: readonly Share[];
+  /** The CPU time of all application processes and servers, or null if this computer does not report it. */
+  readonly cpuMs: number | null;
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+
+/** Returns the quantile `p` of the latencies in the process in which it is highest, over all `phases` together. */
+export function slowestMs(phases: readonly Phase[], p: number): number {
+  const latenciesOf = (at: number) => phases.flatMap(({ shares }) => [...(shares[at]?.latenciesMs ?? [])]);
+  // The workers of a queue take jobs as they come, so one of them may have had none.
+  const processes = (phases[0]?.shares ?? []).map((_, at) => latenciesOf(at)).filter((all) => all.length > 0);
+  return Math.max(...processes.map((latenciesMs) => quantile(latenciesMs, p)));
+}
+
+/** Returns the requests per second of the slowest process. */
+export const slowestRate = ({ shares }: Phase): number =>
+  Math.min(...shares.map(({ perSecond }) => perSecond));
+
+/** Returns the requests per second of all processes together. */
+export const totalRate = ({ shares }: Phase): number => sum(shares.map(({ perSecond }) => perSecond));
+
+/** Returns the CPU time of all processes for each request, in milliseconds. */
+export function cpuPerRequestMs(phases: readonly Phase[]): number | null {
+  if (phases.some(({ cpuMs }) => cpuMs === null)) return null;
+  const requests = sum(phases.flatMap(({ shares }) => shares.map((share) => share.requests)));
+  return sum(phases.map(({ cpuMs }) => cpuMs ?? 0)) / requests;
+}
+
+/** A started application. */
+export class Workload {
+  readonly #deployment: Deployment;
+  readonly #name: ApplicationName;
+  /** The processes that create the requests, by machine: the application processes, or their visitors. */
+  readonly #callers: readonly ApplicationProcess[];
+
+  private constructor(deployment: Deployment, name: ApplicationName, callers: readonly ApplicationProcess[]) {
+    this.#deployment = deployment;
+    this.#name = name;
+    this.#callers = callers;
+  }
+
+  /** Loads the data, and starts the application in each process. */
+  static async start(deployment: Deployment, name: ApplicationName): Promise<Workload> {
+    const { applications } = deployment;
+    await applications[0]?.call('prepare', name);
+    const callers = applications.map(async (application, index) => {
+      const place = { index, count: applications.length };
+      const listener = await application.call('start', name, place);
+      if (listener === undefined) return application;
+      const visitor = deployment.startVisitor();
+      await visitor.call('visit', name, place, listener);
+      return visitor;
+    });
+    return new Workload(deployment, name, await Promise.all(callers));
+  }
+
+  /** Runs `load` in each process at the same time, or only in that of `machine`. */
+  async run(load: Load, machine?: string): Promise<Phase> {
+    const { names } = this.#deployment.site;
+    const callers = this.#callers.filter((_, at) => machine === undefined || names[at] === machine);
+    const cpuMs = watchCpu(this.#deployment.pids);
+    const runs = await Promise.all(callers.map((caller) => caller.call('run', load)));
+    const deliveredMs = await this.#untilDelivered();
+    const usedMs = cpuMs();
+    const shares = runs.map(async ({ startMs, endMs, latenciesMs }, at) => ({
+      requests: latenciesMs.length,
+      perSecond: (1_000 * latenciesMs.length) / ((deliveredMs ?? endMs) - startMs),
+      latenciesMs: (deliveredMs && (await callers[at]?.call('takeDeliveries'))) || latenciesMs,
+    }));
+    return { shares: await Promise.all(shares), cpuMs: usedMs };
+  }
+
+  /** Runs `load` several times. */
+  async repeat(times: number, load: Load, machine?: string): Promise<Phase[]> {
+    const phases: Phase[] = [];
+    while (phases.length < times) phases.push(await this.run(load, machine));
+    return phases;
+  }
+
+  /** Rejects unless the data agrees with what the processes have done. */
+  async check(): Promise<void> {
+    await this.#deployment.applications.at(-1)?.call('check', this.#name, await this.#total());
+  }
+
+  /** Returns when the last message or job was delivered, or undefined for an application without deliveries. */
+  async #untilDelivered(): Promise<number | undefined> {
+    if ((await this.#total()).due === undefined) return undefined;
+    const isDelivered = async () => {
+      const { due = 0, delivered = 0 } = await this.#total();
+      return delivered >= due;
+    };
+    await until('each message or job is delivered', isDelivered, DELIVERY_POLL_MS);
+    return clockMs();
+  }
+
+  async #total(): Promise<Tally> {
+    const total: Tally = {};
+    for (const tally of await Promise.all(this.#callers.map((caller) => caller.call('tally')))) {
+      for (const [name, count] of Object.entries(tally)) total[name] = (total[name] ?? 0) + count;
+    }
+    return total;
+  }
+}

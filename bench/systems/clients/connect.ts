@@ -1,0 +1,16 @@
+/** Selects the client of a system. */
+import type { Client, Connection } from './client.js';
+
+/** Connects to a store. It loads only the package of that system, so that the others add nothing to the memory. */
+export async function connect(connection: Connection): Promise<Client> {
+  switch (connection.kind) {
+    case 'holdfast':
+      return (await import('./holdfast.js')).openPeer(connection.options);
+    case 'sentinel':
+      return (await import('./redis.js')).connectToPrimary(connection);
+    case 'cluster':
+      return (await import('./redis.js')).connectToCluster(connection);
+    case 'etcd':
+      return (await import('./etcd.js')).connectToMember(connection);
+  }
+}

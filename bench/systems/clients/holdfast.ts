@@ -1,0 +1,50 @@
+/** The client for holdfast: the methods of the `Store` in this process. All reads are linearizable. */
+import { type OpenOptions, open, type Store } from 'holdfast';
+import { type Client, type DataTypes, type Entry, ORDER_KEY } from './client.js';
+
+function dataTypesOf(store: Store): DataTypes {
+  return {
+    commands: store,
+    addMembers: (key, members) => store.zadd(key, Object.fromEntries(members.map((member) => [member, 0]))),
+    top: (key, count) => store.zrange(key, 0, count - 1, { rev: true, withScores: true }),
+    async script(lua) {
+      const sha = await store.scriptLoad(lua);
+      return (keys, args) => store.evalsha(sha, { keys, args });
+    },
+    async subscribe(channel, receive) {
+      const messages = await store.subscribe(channel);
+      // An error of the feed ends the process, which fails the measurement.
+      void (async () => {
+        for await (const { message } of messages) receive(message);
+      })();
+    },
+    queueConnection: async () => (await import('holdfast/ioredis')).redisOptions(store),
+  };
+}
+
+/** Opens a peer. */
+export async function openPeer(options: OpenOptions): Promise<Client> {
+  const store = await open(options);
+  const dataTypes = dataTypesOf(store);
+  const setMany = (entries: readonly Entry[]) => store.mset(Object.fromEntries(entries));
+  return {
+    dataTypes,
+    get: (key) => store.get(key),
+    set: (key, value, ex) => (ex === undefined ? store.set(key, value) : store.set(key, value, { ex })),
+    delete: (key) => store.del(key),
+    setMany,
+    insertOrdered(entries) {
+      const keys = entries.map(([key]) => key);
+      return Promise.all([setMany(entries), dataTypes.addMembers(ORDER_KEY, keys)]);
+    },
+    async scan(from, count) {
+      const keys = await store.zrange(ORDER_KEY, `[${from}`, '+', { by: 'lex', limit: { offset: 0, count } });
+      return store.mget(keys);
+    },
+    count: (key) => store.incr(key),
+    countOf: async (key) => Number(await store.get(key)),
+    leads: async () => (await store.status()).shards[0]?.role === 'leader',
+    isSettled: () => store.safeToStop(),
+    close: () => store.close(),
+  };
+}

@@ -1,0 +1,129 @@
+/** The client for Redis and Valkey: ioredis. Reads go to the primary, because a replica can have older data. */
+import { Cluster, Redis } from 'ioredis';
+import {
+  type Client,
+  type ClusterConnection,
+  type DataTypes,
+  type Entry,
+  ORDER_KEY,
+  type SentinelConnection,
+} from './client.js';
+
+/** A client tries again after this delay, for as long as a failover takes. */
+const RETRY_MS = 20;
+/** During faults, a cluster client asks this often for the masters. A master that hangs never replies with MOVED. */
+const SLOTS_REFRESH_MS = 200;
+
+/** The events of a lost connection need a listener. The client connects again, and commands report their own errors. */
+function quiet<C extends Redis | Cluster>(client: C): C {
+  client.on('error', () => {});
+  return client;
+}
+
+function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): DataTypes {
+  let scripts = 0;
+  return {
+    commands: redis,
+    addMembers: (key, members) => redis.zadd(key, ...members.flatMap((member) => [0, member])),
+    async top(key, count) {
+      const flat = await redis.zrevrange(key, 0, count - 1, 'WITHSCORES');
+      return Array.from({ length: flat.length / 2 }, (_, at) => ({
+        member: flat[2 * at] ?? '',
+        score: Number(flat[2 * at + 1]),
+      }));
+    },
+    async script(lua) {
+      const name = `script${scripts++}`;
+      redis.defineCommand(name, { lua });
+      const run: (...args: unknown[]) => Promise<unknown> = Reflect.get(redis, name).bind(redis);
+      return (keys, args) => run(keys.length, ...keys, ...args);
+    },
+    async subscribe(channel, receive) {
+      const subscriber = another();
+      subscriber.on('message', (_: string, message: string) => receive(message));
+      await subscriber.subscribe(channel);
+    },
+    queueConnection: async () => another(),
+  };
+}
+
+function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Client {
+  const dataTypes = dataTypesOf(redis, another);
+  // The keys of one command must have the same slot in a cluster.
+  const setMany = (entries: readonly Entry[]): Promise<unknown> =>
+    redis.isCluster
+      ? Promise.all(entries.map(([key, value]) => redis.set(key, value)))
+      : redis.mset(Object.fromEntries(entries));
+  return {
+    dataTypes,
+    get: (key) => redis.get(key),
+    set: (key, value, ttl) => (ttl === undefined ? redis.set(key, value) : redis.set(key, value, 'EX', ttl)),
+    delete: (key) => redis.del(key),
+    setMany,
+    async insertOrdered(entries) {
+      const keys = entries.map(([key]) => key);
+      // One connection keeps the order. With several masters, a scan could find a key before its value exists.
+      const values = setMany(entries);
+      if (redis.isCluster) await values;
+      await Promise.all([values, dataTypes.addMembers(ORDER_KEY, keys)]);
+    },
+    async scan(from, count) {
+      const keys = await redis.zrangebylex(ORDER_KEY, `[${from}`, '+', 'LIMIT', 0, count);
+      return redis.isCluster ? Promise.all(keys.map((key) => redis.get(key))) : redis.mget(keys);
+    },
+    count: (key) => redis.incr(key),
+    countOf: async (key) => Number(await redis.get(key)),
+    isSettled: async () => (await redis.ping()) === 'PONG',
+    close: async () => redis.disconnect(),
+  };
+}
+
+/** Connects to the primary that the Sentinels name, and follows their failovers. */
+export function connectToPrimary(connection: SentinelConnection): Client {
+  const { name, sentinels, replicasToWaitFor, expectsFaults } = connection;
+  const create = (enableAutoPipelining = false) =>
+    quiet(
+      new Redis({
+        name,
+        sentinels: [...sentinels],
+        enableAutoPipelining,
+        maxRetriesPerRequest: null,
+        retryStrategy: () => RETRY_MS,
+        sentinelRetryStrategy: () => RETRY_MS,
+        // Without these two, the client stays with a primary that hangs until TCP gives up.
+        failoverDetector: true,
+        disconnectTimeout: 1,
+      }),
+    );
+  const redis = create(!expectsFaults && replicasToWaitFor === 0);
+  const client = clientOf(redis, create);
+  if (replicasToWaitFor === 0) return client;
+  return {
+    ...client,
+    // Both commands are in one packet, so the write costs one round trip to the primary.
+    async set(key, value, ttl) {
+      const pipeline = redis.pipeline();
+      const write = ttl === undefined ? pipeline.set(key, value) : pipeline.set(key, value, 'EX', ttl);
+      for (const [error] of (await write.wait(replicasToWaitFor, 0).exec()) ?? []) if (error) throw error;
+    },
+  };
+}
+
+/** Connects to all masters of a cluster. */
+export function connectToCluster({ nodes, expectsFaults }: ClusterConnection): Client {
+  const forFaults = {
+    slotsRefreshInterval: SLOTS_REFRESH_MS,
+    slotsRefreshTimeout: SLOTS_REFRESH_MS,
+    maxRedirections: 100,
+  };
+  const create = (enableAutoPipelining = false) =>
+    quiet(
+      new Cluster([...nodes], {
+        enableAutoPipelining,
+        clusterRetryStrategy: () => RETRY_MS,
+        redisOptions: { maxRetriesPerRequest: null, disconnectTimeout: 1 },
+        ...(expectsFaults && forFaults),
+      }),
+    );
+  return clientOf(create(!expectsFaults), create);
+}

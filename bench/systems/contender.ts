@@ -1,0 +1,42 @@
+/** What the cluster questions need to know about a system. holdfast and each rival implement it. */
+import type { ChildProcess } from 'node:child_process';
+import type { System } from '../harness/result.js';
+import type { Connection } from './clients/client.js';
+import type { Site } from './site.js';
+
+/** A TCP address. */
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** The running part of a system outside of the application processes. For holdfast, it is only a configuration. */
+export interface Servers {
+  /** Returns how the application process on `machine` reaches the data. */
+  connection(machine: string): Connection;
+  /** Returns the address for clients of the server on `machine`. */
+  address(machine: string): Address;
+  /** Returns the server processes on `machine`. */
+  processes(machine: string): readonly ChildProcess[];
+  /** Returns the machine that accepts writes. It is absent if the client knows, by `Client.leads`. */
+  primary?(): Promise<string>;
+  /** Brings back the full set of servers after a fault on `machine`. The data may be lost. */
+  restore(machine: string): Promise<void>;
+}
+
+/** A system in one configuration. */
+export interface Contender {
+  /** Whether the data is in the application processes, so that a fault of the store is a fault of the application. */
+  readonly isEmbedded: boolean;
+  /** Whether the system has the data types, scripts and channels of Redis. */
+  readonly hasDataTypes: boolean;
+  /** Returns the description for the rows of a cluster on `machines` machines. */
+  describe(machines: number): System;
+  /** Returns why the system cannot run here, or undefined if it can. */
+  unavailable(): string | undefined;
+  /** Starts the servers with {@link Site.spawn}, and resolves when they could survive a fault. */
+  start(site: Site): Promise<Servers>;
+}
+
+/** Returns the number of copies that is a majority. */
+export const majorityOf = (machines: number): number => Math.floor(machines / 2) + 1;

@@ -1,0 +1,126 @@
+/** A running system with an application process on each of its machines. */
+import type { ChildProcess } from 'node:child_process';
+import type { ProcessFunctions } from '../applications/process.js';
+import { Script } from '../harness/processes.js';
+import type { System } from '../harness/result.js';
+import { applicationProgram } from './compile.js';
+import type { Contender, Servers } from './contender.js';
+import { type Needs, Site } from './site.js';
+import { until } from './until.js';
+
+/** A process that runs `applications/process.ts`. */
+export type ApplicationProcess = Script<ProcessFunctions>;
+
+/** The servers and application processes of one system. Disposing of it kills them and removes their files. */
+export class Deployment implements AsyncDisposable {
+  readonly contender: Contender;
+  readonly system: System;
+  readonly site: Site;
+  readonly servers: Servers;
+  readonly #program: URL;
+  readonly #applications = new Map<string, ApplicationProcess>();
+  readonly #visitors: ApplicationProcess[] = [];
+
+  private constructor(contender: Contender, site: Site, servers: Servers, program: URL) {
+    this.contender = contender;
+    this.system = contender.describe(site.names.length);
+    this.site = site;
+    this.servers = servers;
+    this.#program = program;
+  }
+
+  /** Starts the servers and the application processes, and resolves when all of them are connected. */
+  static async start(contender: Contender, scratch: string, needs: Needs = {}): Promise<Deployment> {
+    const program = await applicationProgram(scratch);
+    const site = await Site.open(scratch, needs);
+    let deployment: Deployment | undefined;
+    try {
+      const started = new Deployment(contender, site, await contender.start(site), program);
+      deployment = started;
+      await Promise.all(site.names.map((name) => started.startApplication(name)));
+      await started.untilSettled();
+      return started;
+    } catch (error) {
+      await (deployment ?? site)[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** The application processes, in the order of their machines. */
+  get applications(): ApplicationProcess[] {
+    return this.site.names.map((name) => this.application(name));
+  }
+
+  /** The ids of all application processes and servers. */
+  get pids(): number[] {
+    const servers = this.site.names.flatMap((name) => this.servers.processes(name));
+    return [...this.applications.map(({ process }) => process), ...servers].flatMap(({ pid }) => pid ?? []);
+  }
+
+  application(machine: string): ApplicationProcess {
+    const application = this.#applications.get(machine);
+    if (application === undefined) throw new RangeError(`machine ${machine} has no application process`);
+    return application;
+  }
+
+  /** Starts the application process of a machine, after it has killed the previous one. */
+  async startApplication(machine: string): Promise<void> {
+    await this.#applications.get(machine)?.stop();
+    this.#applications.set(machine, new Script(this.#program, { prefix: this.site.prefix(machine) }));
+    await this.#connect(machine);
+  }
+
+  /** Starts a process without a connection to the store, which can send HTTP requests. It does not count in `pids`. */
+  startVisitor(): ApplicationProcess {
+    const visitor: ApplicationProcess = new Script(this.#program);
+    this.#visitors.push(visitor);
+    return visitor;
+  }
+
+  /** Returns the processes that hold the data on a machine, or that take part in a failover there. */
+  storeProcesses(machine: string): readonly ChildProcess[] {
+    return this.contender.isEmbedded ? [this.application(machine).process] : this.servers.processes(machine);
+  }
+
+  /** Returns the machine of the leader or primary. */
+  async leader(): Promise<string> {
+    if (this.servers.primary !== undefined) return this.servers.primary();
+    let leader: string | undefined;
+    await until('there is a leader', async () => {
+      const leads = await Promise.all(this.applications.map((application) => application.call('leads')));
+      leader = this.site.names[leads.indexOf(true)];
+      return leader !== undefined;
+    });
+    return leader ?? '';
+  }
+
+  /** Returns the machine of the leader, and another one. */
+  async places(): Promise<{ leader: string; follower: string }> {
+    const leader = await this.leader();
+    return { leader, follower: this.site.names.find((name) => name !== leader) ?? leader };
+  }
+
+  /** Brings back all processes after a fault on `machine`, so that the system can survive the next one. */
+  async restore(machine: string): Promise<void> {
+    await this.servers.restore(machine);
+    if (!this.contender.isEmbedded) await Promise.all(this.site.names.map((name) => this.#connect(name)));
+    else if (this.application(machine).process.signalCode !== null) await this.startApplication(machine);
+    await this.untilSettled();
+  }
+
+  /** Resolves when each application process can use the store, and the store could lose any machine. */
+  async untilSettled(): Promise<void> {
+    for (const name of this.site.names) {
+      await this.site.until(`machine ${name} is ready`, () => this.application(name).call('isSettled'));
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#applications.values(), ...this.#visitors].map((script) => script.stop()));
+    await this.site[Symbol.asyncDispose]();
+  }
+
+  #connect(machine: string): Promise<void> {
+    return this.application(machine).call('connect', this.servers.connection(machine));
+  }
+}

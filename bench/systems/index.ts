@@ -1,0 +1,33 @@
+/** The systems that the cluster questions compare. */
+import { etcd } from './etcd.js';
+import { holdfast } from './holdfast.js';
+import { redisCluster } from './redis-cluster.js';
+import { withSentinel } from './sentinel.js';
+
+/** Each system in each configuration that a question uses. */
+export const CONTENDERS = {
+  holdfast: holdfast(false),
+  holdfastOnDisk: holdfast(true),
+  redis: withSentinel('Redis', 'primary'),
+  redisWithWait: withSentinel('Redis', 'replicas'),
+  redisOnDisk: withSentinel('Redis', 'disk'),
+  redisCluster,
+  valkey: withSentinel('Valkey', 'primary'),
+  etcd,
+};
+
+/** A key of {@link CONTENDERS}. */
+export type ContenderName = keyof typeof CONTENDERS;
+
+/** The systems as an application would usually run them. */
+export const USUAL: readonly ContenderName[] = [
+  'holdfast',
+  'holdfastOnDisk',
+  'redis',
+  'valkey',
+  'redisCluster',
+  'etcd',
+];
+
+/** The two systems of a short run. */
+export const MAIN_PAIR: readonly ContenderName[] = ['holdfast', 'redis'];

@@ -1,0 +1,34 @@
+/** CPU time and memory of other processes, from `/proc` of Linux. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+
+/** Whether this computer reports the CPU time of each thread. */
+export const HAS_USAGE = existsSync('/proc/self/schedstat');
+
+/** Returns the text of a file, or nothing if its thread has ended meanwhile. */
+function read(path: string): string {
+  try {
+    return readFileSync(path, 'latin1');
+  } catch {
+    return '';
+  }
+}
+
+/**
+ * Starts to measure the CPU time of all threads of the processes. The result returns the milliseconds since then.
+ * `schedstat` counts nanoseconds, whereas the totals of a process count ticks of 10 ms.
+ */
+export function watchCpu(pids: readonly number[]): () => number | null {
+  if (!HAS_USAGE) return () => null;
+  const files = () =>
+    pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `/proc/${pid}/task/${id}/schedstat`));
+  const ms = (file: string) => (Number.parseInt(read(file), 10) || 0) / 1e6;
+  const before = new Map(files().map((file) => [file, ms(file)]));
+  return () => files().reduce((sum, file) => sum + Math.max(0, ms(file) - (before.get(file) ?? 0)), 0);
+}
+
+/** Returns the resident memory of the processes together, in MB. */
+export function residentMb(pids: readonly number[]): number | null {
+  if (!HAS_USAGE) return null;
+  const kibibytes = (pid: number) => Number(/^VmRSS:\s*(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1]);
+  return (pids.reduce((sum, pid) => sum + kibibytes(pid), 0) * 1_024) / 1e6;
+}
