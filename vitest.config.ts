@@ -9,7 +9,7 @@ const SLOW = [
   'test/api/{hammer,loading}.test.ts',
   'test/api/no-memory.test.ts',
   'test/api/refusing.test.ts',
-  'test/bench/bench.test.ts',
+  'test/bench/{faults,harness}.test.ts',
   'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/deploy/*.test.ts',
   'test/failover/blocking.test.ts',

@@ -107,18 +107,18 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   // It is read first, because the report of this run may replace it.
   const before = flags.compare === undefined ? undefined : readResult(flags.compare);
   const save = (result: Result) => writeResult(flags.report, result);
-  const finish = (result: Result) => {
+  const finish = async (result: Result) => {
     if (before !== undefined) print(comparisonText(before, result));
     print(closingText(result));
     if (result.answers.length === 0) return;
-    writeReport(flags.report, result, before);
+    await writeReport(flags.report, result, before);
     print(`Report: ${join(resolve(flags.report), 'index.html')}`);
   };
   if (flags.from !== undefined) {
     if (names.length > 0) throw new RangeError('--from reports a whole result, so it takes no questions');
     const result = readResult(flags.from);
     print([runText(result), ...(before === undefined ? result.answers.map(answerText) : [])].join('\n'));
-    finish(result);
+    await finish(result);
     return 0;
   }
   const { questions }: { questions: readonly Question[] } = await import(catalogue.href);
@@ -132,7 +132,7 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
   mkdirSync(flags.report, { recursive: true });
   const signal = interruption();
   const result = await measure({ catalogue, questions: selected, size, signal, save });
-  finish(result);
+  await finish(result);
   if (signal.aborted) return signal.reason;
   return result.answers.some(({ failures }) => failures.length > 0) ? EXIT_FAILED : 0;
 }

@@ -2,8 +2,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-const LOADER = import.meta.resolve('tsx');
-
 /** How a script is started. */
 export interface ScriptOptions {
   readonly args?: readonly string[];
@@ -21,7 +19,7 @@ export interface ScriptOptions {
 export function forkScript(script: URL, options: ScriptOptions = {}): ChildProcess {
   const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false } = options;
   // A compiled script needs no loader, which would add a thread and its memory to the figures.
-  const loader = script.pathname.endsWith('.ts') ? ['--import', LOADER] : [];
+  const loader = script.pathname.endsWith('.ts') ? ['--import', import.meta.resolve('tsx')] : [];
   const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, ...loader];
   return fork(fileURLToPath(script), args, {
     execPath,

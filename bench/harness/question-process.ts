@@ -11,6 +11,8 @@ export type QuestionEvent =
   | { readonly kind: 'end' };
 
 const [catalogue = '', id = '', size, scratch = ''] = process.argv.slice(2);
+// The harness does not pass this variable, because the loader of TypeScript would then start with an empty cache.
+process.env.TMPDIR = scratch;
 const controller = new AbortController();
 const { signal } = controller;
 

@@ -130,7 +130,6 @@ export async function runQuestion(question: Question, options: RunOptions): Prom
   const scratch = await mkdtemp(join(tmpdir(), 'holdfast-bench-'));
   const child = forkScript(new URL('./question-process.ts', import.meta.url), {
     args: [options.catalogue.href, question.id, options.size, scratch],
-    env: { TMPDIR: scratch },
     detached: true,
   });
   try {

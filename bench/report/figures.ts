@@ -13,6 +13,13 @@ const ACKNOWLEDGED = 'An acknowledged write is';
 const CHARACTER_WIDTH = 6.7;
 /** Distinguishes the curves of systems with the same colour. */
 const DASHES = ['none', '7 4', '2 3', '10 3 2 3'];
+/** The ticks in each decade of a logarithmic axis whose ends differ by more than `ratio`. */
+const LOG_STEPS = [
+  { ratio: 300, steps: [1] },
+  { ratio: 30, steps: [1, 3] },
+  { ratio: 5, steps: [1, 2, 5] },
+  { ratio: 0, steps: [1, 1.5, 2, 3, 5, 7] },
+];
 
 const widthOf = (texts: readonly string[]): number =>
   Math.ceil(CHARACTER_WIDTH * Math.max(0, ...texts.map((text) => text.length)));
@@ -25,7 +32,7 @@ function scaleOf(quantity: Quantity, values: readonly number[], ticks: number): 
   if (quantity.log !== true || !(low > 0 && high > 0))
     return { ...axis, ticks, domain: [Math.min(0, low), high || 1] };
   const domain = [low / 1.25, high * 1.25] as const;
-  const steps = high / low > 300 ? [1] : high / low > 20 ? [1, 3] : [1, 2, 5];
+  const steps = LOG_STEPS.find(({ ratio }) => high / low > ratio)?.steps ?? [1];
   const marks: number[] = [];
   for (let power = Math.floor(Math.log10(domain[0])); 10 ** power <= domain[1]; power++)
     marks.push(...steps.map((step) => step * 10 ** power));

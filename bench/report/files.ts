@@ -2,9 +2,6 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Result } from '../harness/result.js';
-import { documentOf } from './document.js';
-import { drawFigure } from './figures.js';
-import { svgFile } from './plot.js';
 
 const RESULT = 'result.json';
 
@@ -15,8 +12,12 @@ export function writeResult(directory: string, result: Result): void {
 }
 
 /** Writes the result with its page and plots. `before` is an earlier result, which the page compares with. */
-export function writeReport(directory: string, result: Result, before?: Result): void {
+export async function writeReport(directory: string, result: Result, before?: Result): Promise<void> {
   writeResult(directory, result);
+  // The plotting library consists of hundreds of modules, which would delay `--help` and the first question.
+  const { documentOf } = await import('./document.js');
+  const { drawFigure } = await import('./figures.js');
+  const { svgFile } = await import('./plot.js');
   writeFileSync(join(directory, 'index.html'), documentOf(result, before));
   for (const { id, figures } of result.answers) {
     for (const figure of figures) {

@@ -13,7 +13,7 @@ export function formatNumber(value: number): string {
 
 /** Returns a short label for an axis, such as "10K". */
 export function formatTick(value: number): string {
-  return Math.abs(value) >= 10_000 ? COMPACT.format(value) : ROUNDED.format(value);
+  return Math.abs(value) >= 1_000 ? COMPACT.format(value) : ROUNDED.format(value);
 }
 
 /** Returns a text such as "45 s" or "14 min 5 s". */

@@ -1,12 +1,12 @@
 /** The time of single calls in one process. */
 import type { Question } from '../../harness/question.js';
 import { availableStores, counted, Samples, withStore } from './measuring.js';
-import { STORES } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
 const PLANS = {
   tiny: { keys: 1_000, calls: 1_000, rounds: 1 },
-  quick: { keys: 100_000, calls: 50_000, rounds: 1 },
-  default: { keys: 100_000, calls: 100_000, rounds: 3 },
+  quick: { keys: 100_000, calls: 50_000, rounds: 2 },
+  default: { keys: 100_000, calls: 100_000, rounds: 5 },
   full: { keys: 100_000, calls: 500_000, rounds: 7 },
 };
 
@@ -30,15 +30,13 @@ export const calls: Question = {
     const turns = Array.from({ length: rounds }, () => names).flat();
     const samples = new Samples();
     for (const [turn, name] of turns.entries()) {
-      const { system } = STORES[name];
+      const system = SYSTEMS[name];
       context.progress(system.name, turn / turns.length);
       await withStore(context, name, keys, async (store) => {
         await store.call('open', false);
         await store.call('fill', 'strings', keys);
         for (const [operation, group] of ON_STRINGS)
           samples.add(system, group, await store.call('time', operation, calls));
-      });
-      await withStore(context, name, keys, async (store) => {
         await store.call('open', false);
         await store.call('fill', 'records', keys);
         samples.add(system, 'get a record of 5 fields', await store.call('time', 'getRecord', calls));

@@ -9,7 +9,7 @@ import { drawIndices } from './data.js';
 import type { LoopRecord } from './loop-watch.js';
 import { counted, fits, withStore } from './measuring.js';
 import type { StoreFunctions } from './store-process.js';
-import { STORES } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
 const PLANS = {
   tiny: { keys: 2_000, seconds: 0.3, warmSeconds: 0.05, names: ['keyspace', 'map'] },
@@ -147,7 +147,7 @@ export const eventLoop: Question = {
     if (!fits(context, plan.keys)) return;
     const all: Measured[] = [];
     for (const [turn, name] of plan.names.entries()) {
-      const { system } = STORES[name];
+      const system = SYSTEMS[name];
       context.progress(system.name, turn / plan.names.length);
       const measured = await withStore(context, name, plan.keys, (store) => measure(store, system, plan));
       if (measured !== undefined) all.push(measured);

@@ -3,7 +3,7 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Context, Question } from '../../harness/question.js';
 import { availableServers, counted, Samples, type Server, withServer, withStore } from './measuring.js';
-import { STORES } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
 const PLANS = {
   tiny: { keys: 1_000, rounds: 1 },
@@ -27,8 +27,8 @@ class Files {
   /** Saves in one process and loads in another, as after a restart. */
   async measureStore(name: 'keyspace' | 'map', path: string): Promise<void> {
     const add = (group: string, { ms, blockedMs }: { ms: number; blockedMs: number }) => {
-      this.#durations.add(STORES[name].system, group, ms);
-      this.#blocked.add(STORES[name].system, group, blockedMs);
+      this.#durations.add(SYSTEMS[name], group, ms);
+      this.#blocked.add(SYSTEMS[name], group, blockedMs);
       this.#show();
     };
     await rm(path, { force: true });

@@ -2,7 +2,8 @@
 import type { Context, Question } from '../../harness/question.js';
 import type { Curve, Point } from '../../harness/result.js';
 import { availableStores, counted, fits, withStore } from './measuring.js';
-import { STORES, type StoreName } from './stores.js';
+import type { StoreName } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
 const PLANS = {
   tiny: { sizes: [2_000], calls: 1_000 },
@@ -22,7 +23,7 @@ interface Measured {
 function show(context: Context, names: readonly StoreName[], all: readonly Measured[]): void {
   const curves = (field: 'get' | 'set' | 'megabytes'): Curve[] =>
     names.map((name) => ({
-      system: STORES[name].system,
+      system: SYSTEMS[name],
       points: all.filter((one) => one.name === name).map((one): Point => [one.keys, one[field]]),
     }));
   const x = { name: 'keys', unit: '', log: true };
@@ -64,7 +65,7 @@ export const growth: Question = {
     const all: Measured[] = [];
     for (const [turn, { name, keys }] of turns.entries()) {
       context.progress(
-        `${STORES[name].system.name}, ${counted(keys)} keys`,
+        `${SYSTEMS[name].name}, ${counted(keys)} keys`,
         workOf(turns.slice(0, turn)) / workOf(turns),
       );
       await withStore(context, name, keys, async (store) => {

@@ -4,12 +4,15 @@ import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
 import { redisVersion, startRedis } from '../../../test/support/redis.js';
+import { compiled } from '../../harness/compile.js';
 import { Script } from '../../harness/processes.js';
 import type { Context } from '../../harness/question.js';
 import type { Bar, System } from '../../harness/result.js';
 import type { StoreFunctions } from './store-process.js';
-import { STORES, type StoreName } from './stores.js';
+import type { StoreName } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
+const PROGRAM = new URL('./store-process.ts', import.meta.url);
 /** More than any of the stores needs for a key, with room for its garbage. */
 const BYTES_PER_KEY = 500;
 
@@ -45,11 +48,11 @@ export function withStore<T>(
   capacity: number,
   measure: (store: Script<StoreFunctions>) => Promise<T>,
 ): Promise<T | undefined> {
-  return context.attempt(STORES[name].system.name, async () => {
+  return context.attempt(SYSTEMS[name].name, async () => {
     const directory = await mkdtemp(join(context.scratch, 'store-'));
     // With the default limit of the heap, a large `Map` would be collected more often, or would not fit at all.
     const heapMb = Math.max(4_096, Math.ceil((capacity * BYTES_PER_KEY) / 1e6));
-    const store = new Script<StoreFunctions>(new URL('./store-process.ts', import.meta.url), {
+    const store = new Script<StoreFunctions>(await compiled(PROGRAM, context.scratch), {
       args: [name, String(capacity), directory],
       nodeOptions: ['--expose-gc', `--max-old-space-size=${heapMb}`],
     });

@@ -12,7 +12,7 @@ import {
   withServer,
   withStore,
 } from './measuring.js';
-import { STORES } from './stores.js';
+import { SYSTEMS } from './systems.js';
 
 const PLANS = {
   tiny: { keys: 1_000, shapes: ['records'], rounds: 1 },
@@ -69,7 +69,7 @@ export const memory: Question = {
     for (const [turn, shape] of turns.entries()) {
       await rm(path, { force: true });
       for (const name of names) {
-        const { system } = STORES[name];
+        const system = SYSTEMS[name];
         context.progress(`${system.name}, ${shape}`, turn / turns.length);
         await withStore(context, name, keys, async (store) => {
           const empty = await store.call('open', true);

@@ -1,7 +1,9 @@
 /** A process with one store, which a question controls. Its arguments are the name, the capacity and a directory. */
 import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serve } from '../../harness/processes.js';
 import { check, keyAt, valueAt } from './data.js';
@@ -17,6 +19,8 @@ const driver = STORES[name as StoreName];
 let store: LocalStore;
 /** The keys below this index exist. */
 let filled = 0;
+
+const newDirectory = (): string => mkdtempSync(join(directory, 'data-'));
 
 async function residentBytes(): Promise<number> {
   for (let round = 0; round < 2; round++) {
@@ -48,12 +52,12 @@ async function grow(keys: number, perSecond: number): Promise<void> {
 }
 
 const functions = {
-  /** Opens the store, and returns the resident memory from before it reserved space for `capacity` keys. */
+  /** Opens a new store, and returns the resident memory from before it reserved space for `capacity` keys. */
   async open(measuresMemory: boolean): Promise<number> {
     // A first, small store loads the code of the library, which would otherwise count as memory of the keys.
-    if (measuresMemory) await fill(await driver.open(BLOCK, `${directory}/first`), 'strings', 0, BLOCK);
+    if (measuresMemory) await fill(await driver.open(BLOCK, newDirectory()), 'strings', 0, BLOCK);
     const bytes = measuresMemory ? await residentBytes() : 0;
-    store = await driver.open(Number(capacity), directory);
+    store = await driver.open(Number(capacity), newDirectory());
     return bytes;
   },
   async fill(shape: Shape, keys: number): Promise<void> {

@@ -2,8 +2,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
-import { holdfastVersion, packageVersion } from '../../harness/machine.js';
-import type { System } from '../../harness/result.js';
 import type { Fields } from './data.js';
 
 type Eventually<T> = T | Promise<T>;
@@ -23,12 +21,9 @@ export interface LocalStore {
 }
 
 interface Driver {
-  readonly system: System;
   /** `capacity` is the largest number of keys, and `directory` is empty. */
   open(capacity: number, directory: string): Promise<LocalStore>;
 }
-
-const IN_PROCESS = 'in the memory of one process';
 
 /** A `Map` and its relatives keep a record as the object itself, without a copy. */
 function overMap(map: {
@@ -44,12 +39,6 @@ function overMap(map: {
 }
 
 const keyspace: Driver = {
-  system: {
-    name: 'holdfast Keyspace',
-    version: holdfastVersion(),
-    setup: 'new Keyspace(), with synchronous calls; a record is a hash',
-    acknowledged: IN_PROCESS,
-  },
   async open() {
     const store = new (await import('holdfast')).Keyspace();
     return {
@@ -64,12 +53,6 @@ const keyspace: Driver = {
 };
 
 const awaited: Driver = {
-  system: {
-    name: 'holdfast, await store',
-    version: holdfastVersion(),
-    setup: 'open() without peers or a log, with one awaited call at a time; a record is a hash',
-    acknowledged: IN_PROCESS,
-  },
   async open() {
     const store = await (await import('holdfast')).open();
     return {
@@ -83,12 +66,6 @@ const awaited: Driver = {
 };
 
 const map: Driver = {
-  system: {
-    name: 'Map',
-    version: `V8 ${process.versions.v8.split('-')[0]}`,
-    setup: 'a record is an object; a file is written with v8.serialize',
-    acknowledged: 'in the memory of one thread',
-  },
   async open() {
     let entries = new Map<string, string | Fields>();
     return {
@@ -102,12 +79,6 @@ const map: Driver = {
 };
 
 const lruCache: Driver = {
-  system: {
-    name: 'lru-cache',
-    version: packageVersion('lru-cache'),
-    setup: 'max is the number of keys, so nothing is evicted; a record is an object',
-    acknowledged: 'in the memory of one thread',
-  },
   async open(max) {
     const { LRUCache } = await import('lru-cache');
     return overMap(new LRUCache<string, string | Fields>({ max }));
@@ -115,12 +86,6 @@ const lruCache: Driver = {
 };
 
 const lmdb: Driver = {
-  system: {
-    name: 'lmdb',
-    version: packageVersion('lmdb'),
-    setup: 'noSync, 1,000 writes in each transaction; a record is MessagePack with shared structures',
-    acknowledged: 'in a file, not synced',
-  },
   async open(_, directory) {
     const root = (await import('lmdb')).open({ path: join(directory, 'lmdb'), noSync: true });
     const strings = root.openDB<string, string>('strings', { encoding: 'string' });

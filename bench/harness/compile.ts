@@ -1,0 +1,49 @@
+/**
+ * Compiles the program of a measured process to JavaScript. With the loader of TypeScript, each process would
+ * have a further thread, more memory and a slower start than a deployed application.
+ */
+import { mkdtemp } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
+
+/** Packages are loaded as they are installed. The output is outside of the checkout, so it needs their full paths. */
+const installedPackages: Plugin = {
+  name: 'installed-packages',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^[\w@]/ }, ({ path }) => ({
+      path: import.meta.resolve(path),
+      external: true,
+    }));
+  },
+};
+
+async function compile(script: URL, scratch: string): Promise<URL> {
+  const outdir = await mkdtemp(join(scratch, 'program-'));
+  await build({
+    entryPoints: { main: fileURLToPath(script) },
+    outdir,
+    outExtension: { '.js': '.mjs' },
+    bundle: true,
+    // Each process loads only the client or store that it uses.
+    splitting: true,
+    format: 'esm',
+    platform: 'node',
+    target: 'node20',
+    plugins: [installedPackages],
+  });
+  return pathToFileURL(join(outdir, 'main.mjs'));
+}
+
+const programs = new Map<string, Promise<URL>>();
+
+/**
+ * Returns the compiled form of `script`, which the first call writes to `scratch`. The program must not locate files
+ * with `import.meta.url`, because it runs in another directory.
+ */
+export function compiled(script: URL, scratch: string): Promise<URL> {
+  const key = `${script.href}\n${scratch}`;
+  const program = programs.get(key) ?? compile(script, scratch);
+  programs.set(key, program);
+  return program;
+}

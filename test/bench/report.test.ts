@@ -1,0 +1,123 @@
+/** The statistics, plots and comparisons of the benchmarks. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseHTML } from 'linkedom';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Figure } from '../../bench/harness/result.js';
+import { quantile } from '../../bench/harness/statistics.js';
+import { changesBetween, describeComparison, standingsIn } from '../../bench/report/comparison.js';
+import { documentOf } from '../../bench/report/document.js';
+import { readResult, writeReport } from '../../bench/report/files.js';
+import { formatNumber } from '../../bench/report/format.js';
+import { bars, resultOf, system } from './fixtures/results.js';
+
+const ms = { name: 'latency', unit: 'ms', better: 'lower', log: true } as const;
+/** The 0 has no place on the logarithmic axis that `ms` asks for. */
+const points = [
+  [0, 0],
+  [2, 30],
+] as const;
+const FIGURES: readonly Figure[] = [
+  { ...bars({ holdfast: [100, 200, 900] }), worst: true },
+  { kind: 'curves', id: 'load', title: 'Load', x: ms, y: ms, rows: [{ system: system('Redis'), points }] },
+  {
+    kind: 'timeline',
+    id: '../failover',
+    title: 'Failover',
+    y: ms,
+    rows: [{ system: system('etcd'), points, marks: [{ label: 'cut', atSeconds: 1, untilSeconds: 2 }] }],
+  },
+  {
+    kind: 'table',
+    id: 'lost',
+    title: 'Lost',
+    columns: [ms],
+    rows: [{ system: system('Valkey'), cells: [7] }],
+  },
+];
+
+function temporaryDirectory(): string {
+  const directory = mkdtempSync(join(tmpdir(), 'bench-test-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  return directory;
+}
+
+test('quantiles interpolate between samples in any order', () => {
+  expect([0, 0.5, 0.75, 1].map((p) => quantile([30, 4, 100, 10], p))).toEqual([4, 20, 47.5, 100]);
+  expect(quantile([], 0.5)).toBeNaN();
+});
+
+test('measurements are rounded to three digits, and counts stay exact', () => {
+  expect([0.012345, 12_345.6, 12_345, Number.NaN].map(formatNumber)).toEqual([
+    '0.0123',
+    '12,300',
+    '12,345',
+    '–',
+  ]);
+});
+
+test('a report has a page, the JSON, and a file for each plot, all inside its directory', async () => {
+  const directory = temporaryDirectory();
+  await writeReport(directory, resultOf(...FIGURES));
+  const plots = ['kill----failover.svg', 'kill-load.svg', 'kill-pause.svg'];
+  expect(readdirSync(directory).sort()).toEqual(['index.html', ...plots, 'result.json']);
+  expect(readResult(directory)).toEqual(resultOf(...FIGURES));
+  const [failover, load, pause] = plots.map((name) => readFileSync(join(directory, name), 'utf8'));
+  expect(pause).toContain('200, worst 900');
+  expect(failover).toContain('>cut<');
+  expect(load).toContain('the promise of Redis');
+  expect(`${failover}${load}${pause}`).not.toMatch(/NaN|Infinity/);
+});
+
+test('each figure of the page states what an acknowledged write is worth', () => {
+  const { document } = parseHTML(documentOf(resultOf(...FIGURES)));
+  const shown = [...document.querySelectorAll('#kill figure > .scroll')].map(
+    ({ textContent }) => textContent,
+  );
+  expect(shown).toEqual(
+    FIGURES.map(({ rows }) => expect.stringContaining(rows[0]?.system.acknowledged ?? '?')),
+  );
+});
+
+test('the page loads and runs nothing, whatever text a result contains', () => {
+  const attack = '"><script src="x"></script>';
+  const figure = { ...bars({ [attack]: [1], holdfast: [2] }), title: attack, note: attack };
+  const { document } = parseHTML(documentOf(resultOf(figure), resultOf(figure)));
+  expect(document.querySelectorAll('script, link, [src]')).toHaveLength(0);
+  expect(document.querySelector('#kill figcaption')?.textContent).toBe(attack);
+});
+
+test('a file that is no result is refused', () => {
+  const path = join(temporaryDirectory(), 'other.json');
+  writeFileSync(path, '[]');
+  expect(() => readResult(path)).toThrow('is no result of the benchmarks: it has another format');
+});
+
+test.each([
+  [[4, 5, 6], 'lower', 'better'],
+  [[4, 5, 6], 'higher', 'worse'],
+  [[13, 14, 15], 'lower', 'worse'],
+  [[13, 14, 15], 'higher', 'better'],
+  [[4, 5, 10], 'lower', 'within the spread'],
+  [[4, 5], 'lower', 'too few samples'],
+] as const)('a change from 10, 11, 12 to %j is, if %s is better: %s', (samples, better, verdict) => {
+  const before = resultOf(bars({ holdfast: [10, 11, 12], removed: [1] }, better));
+  const after = resultOf(bars({ added: [1], holdfast: [...samples] }, better));
+  expect(changesBetween(before, after)).toMatchObject([{ row: 'holdfast', before: 11, verdict }]);
+});
+
+test('a comparison names a difference in size', () => {
+  expect(describeComparison(resultOf(), { ...resultOf(), size: 'quick' })[1]).toContain('size differs');
+});
+
+test('the overview compares the first configuration of holdfast with the best rival, and shows a loss', () => {
+  const samples = { holdfast: [8], 'holdfast, tuned': [1], Redis: [2], etcd: [16] };
+  expect(standingsIn(bars(samples))).toMatchObject([
+    { advantage: 0.25, rival: { system: { name: 'Redis' } } },
+  ]);
+  expect(standingsIn(bars(samples, 'higher'))).toMatchObject([
+    { advantage: 0.5, rival: { system: { name: 'etcd' } } },
+  ]);
+  expect(documentOf(resultOf(bars(samples)))).toContain('4× worse');
+});
