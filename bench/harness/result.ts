@@ -92,6 +92,8 @@ export interface Lane {
 export interface Timeline extends Captioned {
   readonly kind: 'timeline';
   readonly y: Quantity;
+  /** Higher values are drawn at this height, so that one peak does not flatten all the rest. */
+  readonly ceiling?: number;
   readonly rows: readonly Lane[];
 }
 

@@ -1,22 +1,12 @@
 /** The page of a result. */
 import type { Answer, Bars, Curves, Figure, Gap, Result, System, Table } from '../harness/result.js';
-import {
-  byFigure,
-  CHANGE_HEADS,
-  cellsOf,
-  changesBetween,
-  describeComparison,
-  type Standing,
-  standingsIn,
-} from './comparison.js';
+import { byFigure, CHANGE_HEADS, cellsOf, changesBetween, describeComparison } from './comparison.js';
 import { drawFigure } from './figures.js';
-import { formatDuration, formatNumber, nameWithUnit } from './format.js';
+import { formatDuration } from './format.js';
+import { comparedIn, describeAdvantage, drawOverview, OVERVIEW_TITLE } from './overview.js';
 import { type Content, callout, card, facts, html, page, type Section, table } from './page.js';
 import { colourOf, inline } from './plot.js';
 import { circumstancesOf, numbersOf, systemsIn, warningsOf } from './summary.js';
-
-/** Two medians that differ by less than this factor count as equal. */
-const LEVEL = 1.1;
 
 const nameOf = ({ name }: System): Content =>
   html`<span class="system"><span class="swatch" style="background:${colourOf(name)}"></span>${name}</span>`;
@@ -26,14 +16,16 @@ function tableOf(figure: Bars | Curves | Table): Content {
   const rows = [...groups].flatMap(([group, members]) => [
     ...(group === '' ? [] : [[html`<strong>${group}</strong>`]]),
     ...members.map(({ system, cells }) => [
-      nameOf(system),
+      html`${nameOf(system)}<span class="promise">${system.acknowledged}</span>`,
       ...cells,
-      html`<span class="muted">${system.acknowledged}</span>`,
     ]),
   ]);
-  const corner = figure.kind === 'curves' ? nameWithUnit(figure.x) : '';
+  const corner = 'System, and what an acknowledged write is';
+  const labelled = heads.map((head) =>
+    figure.kind === 'curves' ? `${head} ${figure.x.unit || figure.x.name}` : head,
+  );
   return table(
-    [corner, ...heads, 'An acknowledged write is'],
+    [corner, ...labelled],
     rows,
     heads.map((_, at) => at + 1),
   );
@@ -53,7 +45,7 @@ function gapsOf(tone: 'warning' | 'bad', label: string, gaps: readonly Gap[]): C
 
 function answerSection({ id, title, method, seconds, figures, missing, failures }: Answer): Section {
   const content = [
-    html`<p>${method}</p><p class="note"><code>npm run bench -- ${id}</code> took ${formatDuration(seconds)}.</p>`,
+    html`<p class="method">${method}</p><p class="note"><code>npm run bench -- ${id}</code> took ${formatDuration(seconds)}.</p>`,
     gapsOf('bad', 'Failed', failures),
     gapsOf('warning', 'Not measured', missing),
     figures.map(figureCard),
@@ -61,43 +53,24 @@ function answerSection({ id, title, method, seconds, figures, missing, failures 
   return { id, title, content };
 }
 
-function standingCell({ group, own, rival, advantage }: Standing): Content {
-  const factor = Math.max(advantage, 1 / advantage);
-  const [tone, word] = advantage > 1 ? ['good', 'better'] : ['bad', 'worse'];
-  const verdict =
-    factor < LEVEL
-      ? html`<strong>level</strong> with`
-      : html`<strong class="${tone}">${formatNumber(Number(factor.toPrecision(2)))}× ${word}</strong> than`;
-  const details = [own.system.name, group].filter(Boolean).join(' · ');
-  return html`${verdict} ${rival.system.name}<br><span class="muted">${details}</span>`;
-}
-
-/** Lists the best and the worst case of each plot of bars, so that the overview cannot hide a loss. */
-function overview({ answers }: Result): Section[] {
-  const rows = answers.flatMap(({ id, figures }) =>
-    figures.flatMap((figure) => {
-      if (figure.kind !== 'bars') return [];
-      const [best, ...others] = standingsIn(figure).sort((a, b) => b.advantage - a.advantage);
-      if (best === undefined) return [];
-      const worst = others.at(-1);
-      const link = html`<a href="#${id}">${figure.title}</a>`;
-      return [
-        [
-          link,
-          standingCell(best),
-          worst === undefined ? html`<span class="muted">the only case</span>` : standingCell(worst),
-        ],
-      ];
-    }),
-  );
+function overview(result: Result): Section[] {
+  const compared = comparedIn(result);
+  if (compared.length === 0) return [];
+  const rows = compared.flatMap(({ question, title, standings }) => [
+    [html`<strong>${question.id}: ${title}</strong>`],
+    ...standings.map(({ group, own, rival, advantage }) => [
+      group,
+      nameOf(own.system),
+      describeAdvantage(advantage),
+      nameOf(rival.system),
+    ]),
+  ]);
+  const cases = html`<details><summary>All cases, with their rivals</summary>${table(['', 'Measured', 'Result', 'Best rival'], rows)}</details>`;
   const note =
-    'Ratios of medians. The systems promise different things for an acknowledged write, and each plot states what.';
-  const content = card(
-    'holdfast beside the best rival in each case',
-    table(['', 'Best case', 'Worst case'], rows),
-    note,
-  );
-  return rows.length === 0 ? [] : [{ id: 'at-a-glance', title: 'At a glance', content }];
+    'holdfast is represented by the first configuration of each plot, and not by its best one. The systems promise ' +
+    'different things for an acknowledged write, and each plot below states what.';
+  const content = card(OVERVIEW_TITLE, [inline(drawOverview(compared), OVERVIEW_TITLE), cases], note);
+  return [{ id: 'at-a-glance', title: 'At a glance', content }];
 }
 
 function changesSection(before: Result, after: Result): Section {

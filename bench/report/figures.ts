@@ -4,13 +4,13 @@ import type { Bar, Bars, Curve, Curves, Lane, Point, Quantity, System, Timeline 
 import { median, worstOf } from '../harness/statistics.js';
 import { byGroup, describeQuantity, formatNumber, formatTick, nameWithUnit } from './format.js';
 import { html } from './page.js';
-import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, WIDTH } from './plot.js';
+import { colourOf, type Drawing, FAULT_COLOUR, grid, heading, MUTED, plot, WIDTH, widthOf } from './plot.js';
 
 const ROW_HEIGHT = 23;
 const AXIS_HEIGHT = 26;
 const ACKNOWLEDGED = 'An acknowledged write is';
-/** The mean width of a character. There is no browser that could measure a text. */
-const CHARACTER_WIDTH = 6.7;
+/** Bars are easier to read than dots, so they get a logarithmic axis only if their ends differ by more than this. */
+const LINEAR_RATIO = 40;
 /** Distinguishes the curves of systems with the same colour. */
 const DASHES = ['none', '7 4', '2 3', '10 3 2 3'];
 /** The ticks in each decade of a logarithmic axis whose ends differ by more than `ratio`. */
@@ -20,9 +20,6 @@ const LOG_STEPS = [
   { ratio: 5, steps: [1, 2, 5] },
   { ratio: 0, steps: [1, 1.5, 2, 3, 5, 7] },
 ];
-
-const widthOf = (texts: readonly string[]): number =>
-  Math.ceil(CHARACTER_WIDTH * Math.max(0, ...texts.map((text) => text.length)));
 
 /** Returns a scale for `values`. A logarithmic scale has no place for 0, so such values make it linear. */
 function scaleOf(quantity: Quantity, values: readonly number[], ticks: number): Plot.ScaleOptions {
@@ -45,8 +42,10 @@ function linesOf({ rows, quantity, worst }: Bars) {
   let y = 0;
   const place = ({ system, samples }: Bar) => {
     const middle = median(samples);
+    // A long unit would take space from the bars. The heading has it, too.
+    const unit = quantity.unit.length <= 2 ? ` ${quantity.unit}`.trimEnd() : '';
     const suffix = worst === true ? `, worst ${formatNumber(worstOf(samples, quantity))}` : '';
-    const label = `${formatNumber(middle)}${suffix}`;
+    const label = `${formatNumber(middle)}${unit}${suffix}`;
     return { y: y++, system, middle, low: Math.min(...samples), high: Math.max(...samples), label };
   };
   const bars = [...byGroup(rows)].flatMap(([text, members]) => {
@@ -62,11 +61,9 @@ function drawBars(figure: Bars): Drawing {
   const marginLeft = widthOf(bars.map(({ system }) => system.name)) + 18;
   const labelWidth = widthOf(bars.map(({ label }) => label)) + 28;
   const marginRight = labelWidth + widthOf([ACKNOWLEDGED, ...bars.map(({ system }) => system.acknowledged)]);
-  const x = scaleOf(
-    figure.quantity,
-    bars.flatMap(({ low, high }) => [low, high]),
-    5,
-  );
+  const ends = bars.flatMap(({ low, high }) => [low, high]);
+  const isWide = Math.max(...ends) > LINEAR_RATIO * Math.min(...ends);
+  const x = scaleOf({ ...figure.quantity, log: figure.quantity.log === true && isWide }, ends, 5);
   type Line = (typeof bars)[number];
   const fill = ({ system }: Line) => colourOf(system.name);
   const left = { y: 'y', frameAnchor: 'left', dx: -marginLeft } as const;
@@ -93,7 +90,7 @@ function drawBars(figure: Bars): Drawing {
   const y = { domain: [count - 0.5, -0.5], axis: null };
   const height = Math.ceil(count * ROW_HEIGHT) + AXIS_HEIGHT;
   return grid([
-    heading('', describeQuantity(figure.quantity)),
+    heading('', `${describeQuantity(figure.quantity)}${x.type === 'log' ? ', logarithmic' : ''}`),
     plot({ height, marginLeft, marginRight, marginTop: 0, marginBottom: AXIS_HEIGHT, x, y, marks }),
   ]);
 }
@@ -159,7 +156,7 @@ function drawLane(
   const label = { x: 'atSeconds', text: 'label', frameAnchor: 'top', textAnchor: 'start', dy: -13 } as const;
   const panel = plot({
     width,
-    height: 112,
+    height: 100,
     marginLeft: 46,
     marginRight: 24,
     marginTop: 16,
@@ -174,12 +171,17 @@ function drawLane(
       Plot.text(marks, { ...label, fontSize: 11 }),
     ],
   });
-  const name = heading(group === undefined ? system.name : `${system.name}: ${group}`);
-  return grid([{ ...name, height: 16 }, heading('', system.acknowledged, 11), panel]);
+  const name = group === undefined ? system.name : `${system.name}: ${group}`;
+  if (width === WIDTH) return grid([heading(name, system.acknowledged), panel]);
+  return grid([{ ...heading(name), height: 16 }, heading('', system.acknowledged, 11), panel]);
 }
 
-function drawTimeline({ rows, y: quantity }: Timeline): Drawing {
-  const columns = rows.length > 4 ? 2 : 1;
+function drawTimeline({ rows: lanes, y: quantity, ceiling = Number.POSITIVE_INFINITY }: Timeline): Drawing {
+  const rows = lanes.map((lane) => ({
+    ...lane,
+    points: lane.points.map(([x, y]): Point => [x, Math.min(y, ceiling)]),
+  }));
+  const columns = rows.length > 6 ? 2 : 1;
   const x = scaleOf({ name: 'time', unit: 's' }, coordinates(rows, 0), 12 / columns);
   const y = scaleOf(quantity, coordinates(rows, 1), 2);
   const groups = [...byGroup(rows).values()].map((lanes) =>

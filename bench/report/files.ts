@@ -1,4 +1,4 @@
-/** The files of a report: `result.json`, `index.html`, and `QUESTION-FIGURE.svg` for each plot. */
+/** The files of a report: `result.json`, `index.html`, `overview.svg`, and `QUESTION-FIGURE.svg` for each plot. */
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Result } from '../harness/result.js';
@@ -17,14 +17,21 @@ export async function writeReport(directory: string, result: Result, before?: Re
   // The plotting library consists of hundreds of modules, which would delay `--help` and the first question.
   const { documentOf } = await import('./document.js');
   const { drawFigure } = await import('./figures.js');
-  const { svgFile } = await import('./plot.js');
+  const { comparedIn, drawOverview, OVERVIEW_TITLE } = await import('./overview.js');
+  const { grid, heading, svgFile } = await import('./plot.js');
   writeFileSync(join(directory, 'index.html'), documentOf(result, before));
-  for (const { id, figures } of result.answers) {
+  const compared = comparedIn(result);
+  if (compared.length > 0)
+    writeFileSync(join(directory, 'overview.svg'), svgFile(drawOverview(compared), OVERVIEW_TITLE));
+  for (const { id, title, figures } of result.answers) {
     for (const figure of figures) {
       if (figure.kind === 'table') continue;
       // The ids may come from the file of a stranger, and must not lead out of the directory.
       const name = `${id}-${figure.id}`.replace(/[^\w-]/g, '-');
-      writeFileSync(join(directory, `${name}.svg`), svgFile(drawFigure(figure), figure.title));
+      writeFileSync(
+        join(directory, `${name}.svg`),
+        svgFile(grid([heading(figure.title), drawFigure(figure)]), title),
+      );
     }
   }
 }

@@ -38,15 +38,17 @@ export function callout(tone: 'good' | 'warning' | 'bad', content: Content): Mar
   return html`<div class="callout ${tone}">${content}</div>`;
 }
 
-/** Returns a table. The columns whose indices are in `numeric` are aligned to the right. */
+/** Returns a table. The columns whose indices are in `numeric` are aligned to the right. A single cell fills its row. */
 export function table(
   head: readonly Content[],
   rows: readonly (readonly Content[])[],
   numeric: readonly number[] = [],
 ): Markup {
   const style = (column: number) => numeric.includes(column) && html` class="number"`;
-  const body = rows.map(
-    (cells) => html`<tr>${cells.map((cell, at) => html`<td${style(at)}>${cell}</td>`)}</tr>`,
+  const body = rows.map((cells) =>
+    cells.length === 1
+      ? html`<tr><td colspan="${head.length}">${cells}</td></tr>`
+      : html`<tr>${cells.map((cell, at) => html`<td${style(at)}>${cell}</td>`)}</tr>`,
   );
   return html`<div class="scroll"><table>
 <thead><tr>${head.map((cell, at) => html`<th${style(at)}>${cell}</th>`)}</tr></thead>

@@ -11,6 +11,7 @@ export const MUTED = 0.68;
 export const FAULT_COLOUR = '#e5484d';
 
 const FONT = 'system-ui, sans-serif';
+const CHARACTER_WIDTH = 6.7;
 const OTHER_COLOUR = '#8792a2';
 /** Medium tones, which are visible on white and on black. */
 const COLOURS: Readonly<Record<string, string>> = {
@@ -26,6 +27,11 @@ const COLOURS: Readonly<Record<string, string>> = {
 /** Returns the colour of a system, which depends on the first word of its name. */
 export function colourOf(name: string): string {
   return COLOURS[/^[\w-]*/.exec(name.toLowerCase())?.[0] ?? ''] ?? OTHER_COLOUR;
+}
+
+/** Estimates the width of the longest text, because there is no browser that could measure it. */
+export function widthOf(texts: readonly string[]): number {
+  return Math.ceil(CHARACTER_WIDTH * Math.max(0, ...texts.map((text) => text.length)));
 }
 
 /** A part of a picture, with its size in pixels. */

@@ -64,7 +64,7 @@ test('a report has a page, the JSON, and a file for each plot, all inside its di
   expect(readdirSync(directory).sort()).toEqual(['index.html', ...plots, 'result.json']);
   expect(readResult(directory)).toEqual(resultOf(...FIGURES));
   const [failover, load, pause] = plots.map((name) => readFileSync(join(directory, name), 'utf8'));
-  expect(pause).toContain('200, worst 900');
+  expect(pause).toContain('200 ms, worst 900');
   expect(failover).toContain('>cut<');
   expect(load).toContain('the promise of Redis');
   expect(`${failover}${load}${pause}`).not.toMatch(/NaN|Infinity/);

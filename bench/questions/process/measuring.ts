@@ -3,11 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
-import { redisVersion, startRedis } from '../../../test/support/redis.js';
+import { startRedis } from '../../../test/support/redis.js';
 import { compiled } from '../../harness/compile.js';
 import { Script } from '../../harness/processes.js';
 import type { Context } from '../../harness/question.js';
 import type { Bar, System } from '../../harness/result.js';
+import { serverOf } from '../../systems/redis-server.js';
 import type { StoreFunctions } from './store-process.js';
 import type { StoreName } from './stores.js';
 import { SYSTEMS } from './systems.js';
@@ -73,20 +74,19 @@ export interface Server {
 
 /** Returns the newest installed Redis, and Valkey. Those that are not installed are named as missing. */
 export function availableServers(context: Context): Server[] {
-  const candidates = { Redis: ['redis-server-8', 'redis-server'], Valkey: ['valkey-server'] };
-  return Object.entries(candidates).flatMap(([product, programs]) => {
-    const program = programs.find((name) => redisVersion(name) !== undefined);
-    if (program === undefined) {
-      context.missing(product, `${programs.at(-1)} is not on the PATH`);
+  return (['Redis', 'Valkey'] as const).flatMap((product) => {
+    const server = serverOf(product);
+    if (server === undefined) {
+      context.missing(product, `install ${product.toLowerCase()}-server on the PATH`);
       return [];
     }
     const system = {
       name: `${product}, one server`,
-      version: redisVersion(program) ?? '',
+      version: server.version,
       setup: 'default settings without persistence; a record is a hash',
       acknowledged: 'in the memory of one process',
     };
-    return [{ program, system }];
+    return [{ program: server.path, system }];
   });
 }
 
