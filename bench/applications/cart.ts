@@ -44,7 +44,7 @@ export const cart: Application = {
   },
   async start(client, place) {
     const { commands, script } = dataTypesOf(client);
-    const order = await script(ORDER);
+    const order = await script(ORDER, 2);
     const random = randomFor(place);
     const [drawProduct, drawCustomer] = [skewed(random, PRODUCTS), skewed(random, CUSTOMERS)];
     const tally = { added: 0, sold: 0, refused: 0 } satisfies Tally;

@@ -9,10 +9,14 @@ import { fraction } from './data.js';
  */
 export const EARLY_MS = 1.5;
 
-const CLOCK_OFFSET_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
-
-/** Returns the milliseconds of the monotonic clock, which all processes of a computer share. */
-export const clockMs = (): number => CLOCK_OFFSET_MS + performance.now();
+/**
+ * Returns the milliseconds of the monotonic clock, which all processes of a computer share. `performance.now()` with an
+ * offset is not exact enough: an error of a millisecond between two processes makes a correct read look stale.
+ */
+export function clockMs(): number {
+  const [seconds, nanoseconds] = process.hrtime();
+  return seconds * 1_000 + nanoseconds / 1e6;
+}
 
 /** Requests arrive at random times with a fixed mean rate, whether or not the earlier ones are finished. */
 export interface FixedRate {

@@ -11,7 +11,7 @@ import { clockMs, follow } from './load.js';
 export const STEP_MS = 10;
 /** A read asks for a key that was planned up to this many steps ago. */
 const READ_STEPS_BACK = 3;
-/** Calls that are pending this long after the end count as failed. */
+/** Writes that are pending this long after the end count as failed. */
 const DRAIN_MS = 2_000;
 
 /** A running load. */
@@ -82,9 +82,11 @@ export class Probe {
 
   async #read(key: string): Promise<void> {
     const atMs = clockMs();
+    this.#pending++;
     // A read that fails returns no data, so it cannot be stale.
     const count = await this.#client.countOf(key).catch(() => undefined);
     if (count !== undefined) this.#record({ kind: count > 0 ? 'found' : 'absent', atMs, key });
+    this.#pending--;
   }
 
   #record(entry: JournalEntry): void {

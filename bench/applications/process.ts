@@ -36,6 +36,7 @@ const functions = {
   },
   close: () => need('client').close(),
   leads: async () => (await need('client').leads?.()) ?? false,
+  tuneFor: (isBusy: boolean) => need('client').tuneFor?.(isBusy),
   isSettled: () => need('client').isSettled(),
 
   prepare: async (name: ApplicationName) => applicationOf(name).prepare?.(need('client')),

@@ -26,7 +26,7 @@ export const sets: Application = {
 export const mixedWrites: Application = {
   async start(client, place) {
     const { commands, script } = dataTypesOf(client);
-    const addPoint = await script(ADD_POINT);
+    const addPoint = await script(ADD_POINT, 1);
     const random = randomFor(place);
     const tally = { points: 0, orders: 0 };
     const writes: ((at: number, id: string) => Promise<unknown>)[] = [

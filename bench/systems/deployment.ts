@@ -1,12 +1,11 @@
 /** A running system with an application process on each of its machines. */
 import type { ChildProcess } from 'node:child_process';
 import type { ProcessFunctions } from '../applications/process.js';
+import { compiled } from '../harness/compile.js';
 import { Script } from '../harness/processes.js';
 import type { System } from '../harness/result.js';
-import { applicationProgram } from './compile.js';
 import type { Contender, Servers } from './contender.js';
 import { type Needs, Site } from './site.js';
-import { until } from './until.js';
 
 /** A process that runs `applications/process.ts`. */
 export type ApplicationProcess = Script<ProcessFunctions>;
@@ -31,7 +30,7 @@ export class Deployment implements AsyncDisposable {
 
   /** Starts the servers and the application processes, and resolves when all of them are connected. */
   static async start(contender: Contender, scratch: string, needs: Needs = {}): Promise<Deployment> {
-    const program = await applicationProgram(scratch);
+    const program = await compiled(new URL('../applications/process.ts', import.meta.url), scratch);
     const site = await Site.open(scratch, needs);
     let deployment: Deployment | undefined;
     try {
@@ -86,7 +85,7 @@ export class Deployment implements AsyncDisposable {
   async leader(): Promise<string> {
     if (this.servers.primary !== undefined) return this.servers.primary();
     let leader: string | undefined;
-    await until('there is a leader', async () => {
+    await this.site.until('there is a leader', async () => {
       const leads = await Promise.all(this.applications.map((application) => application.call('leads')));
       leader = this.site.names[leads.indexOf(true)];
       return leader !== undefined;

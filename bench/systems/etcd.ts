@@ -39,7 +39,7 @@ async function start(site: Site): Promise<Servers> {
     connection: (name) => ({
       kind: 'etcd',
       url: url(address(name)),
-      expectsFaults: site.needs.faults ?? false,
+      needs: site.needs,
     }),
     address,
     processes: (name) => [members.get(name) ?? []].flat(),

@@ -1,5 +1,6 @@
 /** holdfast with its default options: each application process is a peer. */
 import type { OpenOptions } from 'holdfast';
+import { holdfastVersion } from '../harness/machine.js';
 import { type Contender, majorityOf, type Servers } from './contender.js';
 import type { Site } from './site.js';
 
@@ -34,6 +35,7 @@ export function holdfast(onDisk: boolean): Contender {
     hasDataTypes: true,
     describe: (machines) => ({
       name: onDisk ? 'holdfast, synced to disk' : 'holdfast, in memory',
+      version: holdfastVersion(),
       setup: `a peer in each application process, with default options${onDisk ? ' and dir' : ''}`,
       acknowledged: `${onDisk ? 'synced to disk' : 'in memory'} on ${majorityOf(machines)} of ${machines} peers`,
     }),

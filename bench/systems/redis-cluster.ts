@@ -62,7 +62,7 @@ async function start(site: Site): Promise<Servers> {
     connection: () => ({
       kind: 'cluster',
       nodes: site.names.map(address),
-      expectsFaults: site.needs.faults ?? false,
+      needs: site.needs,
     }),
     address,
     processes: (machine) =>
@@ -90,7 +90,7 @@ export const redisCluster: Contender = {
   describe: (machines) => ({
     name: `Redis Cluster (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf('Redis')?.version ?? '',
-    setup: `${machines} masters with a replica each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis`,
+    setup: `${machines} masters with a replica each, no persistence, cluster-node-timeout ${DOWN_AFTER_MS}; ioredis, auto-pipelining under high load`,
     acknowledged: "in one master's memory; a failover can lose it",
   }),
   unavailable: () => missingProgram('Redis'),

@@ -1,5 +1,6 @@
 /** Redis or Valkey with Sentinel: a primary on the first machine, replicas on the others, and a Sentinel on each. */
 import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { System } from '../harness/result.js';
 import { type Address, type Contender, majorityOf, type Servers } from './contender.js';
 import {
@@ -13,6 +14,8 @@ import {
 import type { Site } from './site.js';
 
 const GROUP = 'main';
+/** A Sentinel pings the primary this often. */
+const PING_MS = 1_000;
 
 /**
  * What a write waits for. `primary` is the usual way to run Redis. With `replicas`, each `SET` is followed by a `WAIT`
@@ -59,10 +62,14 @@ async function startGroup(
   await primary.untilReply(/PONG/, 'ping');
   const replicas = others.map((machine) => start(machine, `replicaof ${words(primary.address)}`));
   for (const replica of replicas) await replica.untilReply(/master_link_status:up/, 'info', 'replication');
-  const sentinels = site.names.map((machine) => {
+  const sentinels: RedisServer[] = [];
+  for (const machine of site.names) {
+    // Sentinels that start together also notice a failure together. They then split their votes more often than
+    // those of a real deployment, and each split adds seconds to the pause.
+    if (site.needs.faults && machine !== first) await sleep(PING_MS / site.names.length);
     const place = { machine, address: at.sentinel(machine) };
-    return new RedisServer(site, brand, place, sentinelSettings(site, at, machine), ['--sentinel']);
-  });
+    sentinels.push(new RedisServer(site, brand, place, sentinelSettings(site, at, machine), ['--sentinel']));
+  }
   await primary.untilReplicated(replicas.length);
   const allLinked = new RegExp(`(master-link-status\\s+ok.*){${replicas.length}}`, 's');
   for (const sentinel of sentinels) {
@@ -81,7 +88,7 @@ async function start(site: Site, brand: Brand, waitsFor: WaitsFor): Promise<Serv
       name: GROUP,
       sentinels: [machine, ...site.names.filter((name) => name !== machine)].map(at.sentinel),
       replicasToWaitFor: waitsFor === 'primary' ? 0 : majorityOf(site.names.length) - 1,
-      expectsFaults: site.needs.faults ?? false,
+      needs: site.needs,
     }),
     address: at.data,
     processes: (machine) => servers.filter((one) => one.machine === machine).map((one) => one.process),
@@ -109,7 +116,7 @@ function describe(brand: Brand, waitsFor: WaitsFor, machines: number): System {
   return {
     name: `${brand} ${variant} (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf(brand)?.version ?? '',
-    setup: `a server and a Sentinel on each machine, ${storage}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis`,
+    setup: `a server and a Sentinel on each machine, ${storage}, down-after-milliseconds ${DOWN_AFTER_MS}; ioredis${waitsFor === 'primary' ? ', auto-pipelining under high load' : ''}`,
     acknowledged: acknowledged ?? '',
   };
 }

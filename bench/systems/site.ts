@@ -15,8 +15,13 @@ const LOG_TAIL_CHARACTERS = 400;
 export interface Needs {
   /** Number of machines. Default: 3. */
   readonly machines?: number;
-  /** Whether faults will occur. Clients are then set up for a fast failover instead of throughput. */
+  /** Whether faults will occur. Clients are then set up for a fast failover. */
   readonly faults?: boolean;
+  /**
+   * Whether each process has dozens of calls at a time. ioredis then uses automatic pipelining, which costs more than
+   * it saves with only a few calls.
+   */
+  readonly manyCalls?: boolean;
   /** Whether each peer of holdfast opens its port for Redis clients. */
   readonly port?: boolean;
 }

@@ -6,10 +6,15 @@ const POLL_MS = 20;
 
 /** Polls until `probe` returns true. `what` completes the message "waited 30 s until ...". */
 export async function until(what: string, probe: () => Promise<boolean>, pollMs = POLL_MS): Promise<void> {
-  const deadlineMs = performance.now() + TIMEOUT_MS;
-  while (!(await probe())) {
-    if (performance.now() > deadlineMs)
-      throw new Error(`waited ${TIMEOUT_MS / 1_000} s in vain until ${what}`);
-    await sleep(pollMs);
+  // A client that retries without a limit may never settle a probe. That must fail one system, not the whole question.
+  let timer: NodeJS.Timeout | undefined;
+  const expiry = new Promise<never>((_, reject) => {
+    const error = new Error(`waited ${TIMEOUT_MS / 1_000} s in vain until ${what}`);
+    timer = setTimeout(reject, TIMEOUT_MS, error);
+  });
+  try {
+    while (!(await Promise.race([expiry, probe()]))) await Promise.race([expiry, sleep(pollMs)]);
+  } finally {
+    clearTimeout(timer);
   }
 }

@@ -12,7 +12,14 @@ interface Extent extends Plan {
 }
 
 const TINY: Extent = { contenders: USUAL, seconds: 0.1, samples: 1 };
-const FULL: Extent = { contenders: USUAL, seconds: 2, samples: 2, stepSeconds: 1, rounds: 3 };
+const FULL: Extent = {
+  contenders: USUAL,
+  warmUpSeconds: 4,
+  seconds: 1.5,
+  samples: 2,
+  stepSeconds: 1,
+  rounds: 3,
+};
 
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
@@ -61,11 +68,11 @@ export const typicalRequest = define({
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
-  seconds: { quick: 25, default: 70, full: 450 },
+  seconds: { quick: 17, default: 70, full: 450 },
   extents: {
     tiny: { ...TINY, stepSeconds: 0.1 },
-    quick: { contenders: [...MAIN_PAIR, 'etcd'], seconds: 0.6, samples: 2, stepSeconds: 0.25 },
-    default: { contenders: USUAL, seconds: 0.7, samples: 3, stepSeconds: 0.4 },
+    quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
+    default: { contenders: USUAL, warmUpSeconds: 2, seconds: 0.6, samples: 3, stepSeconds: 0.35 },
     full: FULL,
   },
 });

@@ -19,7 +19,8 @@ const METHOD =
   `On each of three machines, an application process writes a new key every ${STEP_MS} ms, and reads a recent key of ` +
   'another process. The pause is the longest time without an acknowledged write in a process that was not hit. A read ' +
   'is stale if it misses a write that was acknowledged before it started. The application repeats no call, but its ' +
-  'client library may. In a Redis Cluster, all keys belong to one master.';
+  'client library may. In a Redis Cluster, all keys belong to one master. To save time, the failovers of Redis, ' +
+  'Valkey and Redis Cluster run side by side, because they consist of waiting for timers.';
 
 /** Shows all figures again. `results` has the outcomes of each system. */
 function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>): void {
@@ -38,7 +39,7 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
     kind: 'table',
     id: 'promises',
     title: 'Lost writes, doubled writes and stale reads',
-    note: 'The counts are sums over all faults and all three processes. A failed write was rejected or had no reply.',
+    note: 'The counts are sums over all faults and processes. Failed writes were rejected or had no reply, in a process that was not hit.',
     columns: [
       { name: 'faults', unit: '' },
       { name: 'acknowledged writes', unit: '' },
@@ -58,7 +59,8 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
     kind: 'timeline',
     id: 'timeline',
     title: 'Acknowledged writes around the fault with the median pause',
-    note: 'The peak after a pause consists of the writes that have waited.',
+    note: 'The peak after a pause consists of the writes that have waited. It is cut off at twice the usual rate.',
+    ceiling: (2 * 3 * 1_000) / STEP_MS,
     y: { name: 'acknowledged writes', unit: 'writes/s', better: 'higher' },
     rows: measured.map(([system, outcomes]) => {
       const sorted = outcomes.toSorted((one, other) => one.pauseMs - other.pauseMs);

@@ -135,8 +135,11 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
   const ofSurvivors = all.filter((_, at) => survivors.includes(episode.journals[at]?.machine ?? ''));
   const keys = writtenKeys(all);
   const counts = await deployment.application(survivors[0] ?? '').call('countsOf', keys);
+  const countsByKey = new Map(keys.map((key, at) => [key, counts[at] ?? 0]));
   return {
-    ...judge(all, new Map(keys.map((key, at) => [key, counts[at] ?? 0]))),
+    ...judge(all, countsByKey),
+    // The machine that was hit may fail its writes. With holdfast, a kill would not even leave it a process to send them.
+    failed: judge(ofSurvivors, countsByKey).failed,
     machine,
     pauseMs: longestPause(ofSurvivors, startMs).ms,
     timeline: writeRates(ofSurvivors, startMs, TIMELINE_STEP_MS),

@@ -24,7 +24,9 @@ export const COMMON_METHOD =
 
 /** The durations of one measurement. */
 export interface Plan {
-  /** The seconds of the cold load, of the warm-up, and of each sample. */
+  /** The seconds at full speed before the samples. Default: `seconds`. */
+  readonly warmUpSeconds?: number;
+  /** The seconds of the cold load, and of each sample. */
   readonly seconds: number;
   readonly samples: number;
   /** The seconds of each step of the curve of latency against load. Without it, there is no curve. */
@@ -88,12 +90,12 @@ export class ApplicationFigures {
     { application, perSecond, group }: Subject,
     isCold = true,
   ): Promise<void> {
-    const { seconds, samples, stepSeconds } = this.#plan;
+    const { seconds, warmUpSeconds = seconds, samples, stepSeconds } = this.#plan;
     const workload = await Workload.start(deployment, application);
     const cold = isCold ? [await workload.run({ perSecond, seconds })] : undefined;
     const coldMb = isCold ? residentMb(deployment.pids) : null;
     const fullSpeed = { inFlight: IN_FLIGHT, seconds };
-    await workload.run(fullSpeed);
+    await workload.run({ ...fullSpeed, seconds: warmUpSeconds });
     const fast = await workload.repeat(samples, fullSpeed);
     const warm = await workload.repeat(samples, { perSecond, seconds });
     const memory = [coldMb, residentMb(deployment.pids)];

@@ -117,8 +117,8 @@ const QUEUE_EXTENTS: Readonly<
   Record<Size, { contenders: readonly ContenderName[]; jobs: number; samples: number }>
 > = {
   tiny: { contenders: WITH_VALKEY, jobs: 100, samples: 1 },
-  quick: { contenders: MAIN_PAIR, jobs: 600, samples: 1 },
-  default: { contenders: [...MAIN_PAIR, 'holdfastOnDisk'], jobs: 1_000, samples: 2 },
+  quick: { contenders: MAIN_PAIR, jobs: 1_000, samples: 1 },
+  default: { contenders: MAIN_PAIR, jobs: 2_000, samples: 2 },
   full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk', 'redisCluster'], jobs: 5_000, samples: 5 },
 };
 

@@ -8,6 +8,8 @@ import { until } from '../../systems/until.js';
 import { watchCpu } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;
+/** From this arrival rate on, several requests start in each step of a timer. */
+const BUSY_PER_SECOND = 2_000;
 
 /** What one process did under a load. */
 interface Share {
@@ -80,6 +82,10 @@ export class Workload {
   async run(load: Load, machine?: string): Promise<Phase> {
     const { names } = this.#deployment.site;
     const callers = this.#callers.filter((_, at) => machine === undefined || names[at] === machine);
+    const isBusy = 'perSecond' in load ? load.perSecond >= BUSY_PER_SECOND : load.inFlight > 1;
+    await Promise.all(
+      this.#deployment.applications.map((application) => application.call('tuneFor', isBusy)),
+    );
     const cpuMs = watchCpu(this.#deployment.pids);
     const runs = await Promise.all(callers.map((caller) => caller.call('run', load)));
     const deliveredMs = await this.#untilDelivered();

@@ -105,7 +105,7 @@ export const manyWrites: Question = {
   method:
     `Each of three processes has ${MIXED_IN_FLIGHT} writes at a time. The mix has equal parts of SET, DEL, HINCRBY, ` +
     'ZINCRBY, LPUSH, LPOP, a transaction and a script, and the run checks its counters. Redis and Valkey do not wait ' +
-    'for a replica here.',
+    'for a replica here, and ioredis uses automatic pipelining.',
   seconds: { quick: 7, default: 23, full: 230 },
   async run(context) {
     const { contenders, warmUpSeconds, seconds, samples, rounds } = MIXED_EXTENTS[context.size];
@@ -129,7 +129,11 @@ export const manyWrites: Question = {
         addSlowest(deployment.system, group, ...phases.map(slowestRate));
       }
     };
-    const turns = available(context, contenders, true).map((contender) => ({ contender, measure }));
+    const turns = available(context, contenders, true).map((contender) => ({
+      contender,
+      needs: { manyCalls: true },
+      measure,
+    }));
     await takeTurns(context, turns, rounds);
   },
 };

@@ -2,6 +2,7 @@
 import type { ConnectionOptions } from 'bullmq';
 import type { OpenOptions } from 'holdfast';
 import type { Address } from '../contender.js';
+import type { Needs } from '../site.js';
 
 /** How a process reaches a primary that Sentinel manages. */
 export interface SentinelConnection {
@@ -10,21 +11,21 @@ export interface SentinelConnection {
   readonly sentinels: readonly Address[];
   /** The argument of the `WAIT` after each `SET`. With 0, there is no `WAIT`. */
   readonly replicasToWaitFor: number;
-  readonly expectsFaults: boolean;
+  readonly needs: Needs;
 }
 
 /** How a process reaches a Redis Cluster. */
 export interface ClusterConnection {
   readonly kind: 'cluster';
   readonly nodes: readonly Address[];
-  readonly expectsFaults: boolean;
+  readonly needs: Needs;
 }
 
 /** How a process reaches the member of etcd on its machine. */
 export interface EtcdConnection {
   readonly kind: 'etcd';
   readonly url: string;
-  readonly expectsFaults: boolean;
+  readonly needs: Needs;
 }
 
 /** How a process reaches the data. It is sent to the process, so it consists of plain values. */
@@ -65,8 +66,8 @@ export interface DataTypes {
   addMembers(key: string, members: readonly string[]): Promise<unknown>;
   /** Returns the `count` highest scores of a sorted set. */
   top(key: string, count: number): Promise<{ member: string; score: number }[]>;
-  /** Returns a function that runs a Lua script by its digest. */
-  script(lua: string): Promise<(keys: string[], args: string[]) => Promise<unknown>>;
+  /** Returns a function that runs a Lua script by its digest. Each call must pass `numberOfKeys` keys. */
+  script(lua: string, numberOfKeys: number): Promise<(keys: string[], args: string[]) => Promise<unknown>>;
   /** Resolves when `receive` will get each later message of the channel. */
   subscribe(channel: string, receive: (message: string) => void): Promise<void>;
   /** Returns the option `connection` of BullMQ. */
@@ -76,6 +77,8 @@ export interface DataTypes {
 /** The connection of one process to a store. */
 export interface Client {
   readonly dataTypes?: DataTypes;
+  /** Selects the best settings of the client library for many concurrent calls, or else for single ones. */
+  tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;
   set(key: string, value: string, ttlSeconds?: number): Promise<unknown>;
   delete(key: string): Promise<unknown>;

@@ -12,7 +12,7 @@ type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 const callOnce = { execute: (call: () => unknown) => call() } as unknown as Policy;
 
 /** Connects to one member. */
-export function connectToMember({ url, expectsFaults }: EtcdConnection): Client {
+export function connectToMember({ url, needs }: EtcdConnection): Client {
   const etcd = new Etcd3({
     hosts: url,
     faultHandling: { host: () => callOnce, global: callOnce },
@@ -20,7 +20,7 @@ export function connectToMember({ url, expectsFaults }: EtcdConnection): Client 
       'grpc.initial_reconnect_backoff_ms': RECONNECT_MS,
       'grpc.max_reconnect_backoff_ms': RECONNECT_MS,
     },
-    ...(expectsFaults && { defaultCallOptions: () => ({ deadline: Date.now() + FAULT_DEADLINE_MS }) }),
+    ...(needs.faults && { defaultCallOptions: () => ({ deadline: Date.now() + FAULT_DEADLINE_MS }) }),
   });
   // Keys with the same time to live share a lease, because a lease for each key would double the writes.
   const leases = new Map<number, Promise<string>>();

@@ -11,6 +11,8 @@ import {
 
 /** A client tries again after this delay, for as long as a failover takes. */
 const RETRY_MS = 20;
+/** During faults, a client waits this long for a silent Sentinel or node, and then asks the next one. */
+const SILENCE_MS = 200;
 /** During faults, a cluster client asks this often for the masters. A master that hangs never replies with MOVED. */
 const SLOTS_REFRESH_MS = 200;
 
@@ -18,6 +20,13 @@ const SLOTS_REFRESH_MS = 200;
 function quiet<C extends Redis | Cluster>(client: C): C {
   client.on('error', () => {});
   return client;
+}
+
+/** ioredis offers no listener for its connections to Sentinels, and prints an error for each Sentinel that was killed. */
+function hideErrorsOfSentinels(): void {
+  console.error = (...parts: unknown[]) => {
+    if (parts[0] !== '[ioredis] Unhandled error event:') console.warn(...parts);
+  };
 }
 
 function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): DataTypes {
@@ -32,11 +41,11 @@ function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): Da
         score: Number(flat[2 * at + 1]),
       }));
     },
-    async script(lua) {
+    async script(lua, numberOfKeys) {
       const name = `script${scripts++}`;
-      redis.defineCommand(name, { lua });
+      redis.defineCommand(name, { lua, numberOfKeys });
       const run: (...args: unknown[]) => Promise<unknown> = Reflect.get(redis, name).bind(redis);
-      return (keys, args) => run(keys.length, ...keys, ...args);
+      return (keys, args) => run(...keys, ...args);
     },
     async subscribe(channel, receive) {
       const subscriber = another();
@@ -54,8 +63,13 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
     redis.isCluster
       ? Promise.all(entries.map(([key, value]) => redis.set(key, value)))
       : redis.mset(Object.fromEntries(entries));
+  const mayPipeline = redis.options.enableAutoPipelining === true;
   return {
     dataTypes,
+    // Automatic pipelining makes many concurrent calls cheaper, but adds about half to the CPU time of a single one.
+    tuneFor(isBusy) {
+      redis.options.enableAutoPipelining = mayPipeline && isBusy;
+    },
     get: (key) => redis.get(key),
     set: (key, value, ttl) => (ttl === undefined ? redis.set(key, value) : redis.set(key, value, 'EX', ttl)),
     delete: (key) => redis.del(key),
@@ -80,7 +94,8 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
 
 /** Connects to the primary that the Sentinels name, and follows their failovers. */
 export function connectToPrimary(connection: SentinelConnection): Client {
-  const { name, sentinels, replicasToWaitFor, expectsFaults } = connection;
+  const { name, sentinels, replicasToWaitFor, needs } = connection;
+  if (needs.faults) hideErrorsOfSentinels();
   const create = (enableAutoPipelining = false) =>
     quiet(
       new Redis({
@@ -90,12 +105,13 @@ export function connectToPrimary(connection: SentinelConnection): Client {
         maxRetriesPerRequest: null,
         retryStrategy: () => RETRY_MS,
         sentinelRetryStrategy: () => RETRY_MS,
-        // Without these two, the client stays with a primary that hangs until TCP gives up.
+        // Without these two, the client stays with a primary that hangs until its TCP connection times out.
         failoverDetector: true,
         disconnectTimeout: 1,
+        ...(needs.faults && { connectTimeout: SILENCE_MS, sentinelCommandTimeout: SILENCE_MS }),
       }),
     );
-  const redis = create(!expectsFaults && replicasToWaitFor === 0);
+  const redis = create(needs.manyCalls);
   const client = clientOf(redis, create);
   if (replicasToWaitFor === 0) return client;
   return {
@@ -110,10 +126,10 @@ export function connectToPrimary(connection: SentinelConnection): Client {
 }
 
 /** Connects to all masters of a cluster. */
-export function connectToCluster({ nodes, expectsFaults }: ClusterConnection): Client {
+export function connectToCluster({ nodes, needs }: ClusterConnection): Client {
   const forFaults = {
     slotsRefreshInterval: SLOTS_REFRESH_MS,
-    slotsRefreshTimeout: SLOTS_REFRESH_MS,
+    slotsRefreshTimeout: SILENCE_MS,
     maxRedirections: 100,
   };
   const create = (enableAutoPipelining = false) =>
@@ -122,8 +138,8 @@ export function connectToCluster({ nodes, expectsFaults }: ClusterConnection): C
         enableAutoPipelining,
         clusterRetryStrategy: () => RETRY_MS,
         redisOptions: { maxRetriesPerRequest: null, disconnectTimeout: 1 },
-        ...(expectsFaults && forFaults),
+        ...(needs.faults && forFaults),
       }),
     );
-  return clientOf(create(!expectsFaults), create);
+  return clientOf(create(needs.manyCalls), create);
 }
