@@ -65,7 +65,7 @@ interface Run {
   readonly questions: readonly Question[];
   readonly size: Size;
   readonly signal: AbortSignal;
-  /** Receives the result so far after each question, so that even a kill of this process loses only one answer. */
+  /** Receives the partial result after each question, so that even a kill of this process loses only one question. */
   save(result: Result): void;
 }
 

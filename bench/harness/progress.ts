@@ -22,9 +22,9 @@ export class Progress {
   readonly #runStartMs = performance.now();
   #timer: NodeJS.Timeout | undefined;
   #index = 0;
-  #startMs = 0;
   #step = '';
-  #done: number | undefined;
+  /** The last known progress of the question. The remaining time counts down from there. */
+  #done = { part: 0, atMs: 0 };
 
   constructor(plan: readonly Planned[], stream: NodeJS.WriteStream) {
     this.#plan = plan;
@@ -35,9 +35,8 @@ export class Progress {
   /** Shows the question at `index` of the plan until {@link end}. */
   begin(index: number): void {
     this.#index = index;
-    this.#startMs = performance.now();
     this.#step = 'starting';
-    this.#done = undefined;
+    this.#done = { part: 0, atMs: performance.now() };
     this.#timer = setInterval(() => this.#draw(), this.#update === undefined ? LOG_EVERY_MS : REDRAW_MS);
     this.#draw();
   }
@@ -45,7 +44,7 @@ export class Progress {
   /** Sets the step for the next redraw. `done` is the finished part of the question. */
   step(step: string, done: number | undefined): void {
     this.#step = step;
-    this.#done = done ?? this.#done;
+    if (done !== undefined && done !== this.#done.part) this.#done = { part: done, atMs: performance.now() };
   }
 
   /** Prints the output of a child process above the display. */
@@ -63,8 +62,7 @@ export class Progress {
   #draw(): void {
     const { id = '', seconds = 0 } = this.#plan[this.#index] ?? {};
     const nowMs = performance.now();
-    const own =
-      this.#done === undefined ? seconds - (nowMs - this.#startMs) / 1_000 : seconds * (1 - this.#done);
+    const own = seconds * (1 - this.#done.part) - (nowMs - this.#done.atMs) / 1_000;
     const left = this.#plan
       .slice(this.#index + 1)
       .reduce((sum, next) => sum + next.seconds, Math.max(1, own));

@@ -45,7 +45,7 @@ function withFiniteValues(figure: Figure): Figure {
   return { ...figure, rows };
 }
 
-/** The reports of a question so far. */
+/** What a running question has reported. */
 class Findings {
   readonly #figures = new Map<string, Figure>();
   readonly #gaps = { missing: new Map<string, Gap>(), failure: new Map<string, Gap>() };

@@ -13,7 +13,7 @@ const ACKNOWLEDGED = 'An acknowledged write is';
 const LINEAR_RATIO = 40;
 /** Distinguishes the curves of systems with the same colour. */
 const DASHES = ['none', '7 4', '2 3', '10 3 2 3'];
-/** The ticks in each decade of a logarithmic axis whose ends differ by more than `ratio`. */
+/** The ticks in each decade of a logarithmic axis, if its ends differ by more than `ratio`. */
 const LOG_STEPS = [
   { ratio: 300, steps: [1] },
   { ratio: 30, steps: [1, 3] },

@@ -38,7 +38,7 @@ export function callout(tone: 'good' | 'warning' | 'bad', content: Content): Mar
   return html`<div class="callout ${tone}">${content}</div>`;
 }
 
-/** Returns a table. The columns whose indices are in `numeric` are aligned to the right. A single cell fills its row. */
+/** Returns a table. `numeric` lists the columns that are aligned to the right. A single cell fills its row. */
 export function table(
   head: readonly Content[],
   rows: readonly (readonly Content[])[],
