@@ -6,7 +6,7 @@ import { SYSTEMS } from './systems.js';
 const PLANS = {
   tiny: { keys: 1_000, calls: 1_000, rounds: 1 },
   quick: { keys: 100_000, calls: 50_000, rounds: 2 },
-  default: { keys: 100_000, calls: 100_000, rounds: 5 },
+  default: { keys: 100_000, calls: 100_000, rounds: 3 },
   full: { keys: 100_000, calls: 500_000, rounds: 7 },
 };
 
@@ -23,7 +23,7 @@ export const calls: Question = {
   method:
     'One caller reads and writes random keys with values of 100 bytes, and checks each value that it reads. ' +
     'Each sample comes from a new process after a warm-up, and the stores take turns.',
-  seconds: { quick: 9, default: 35, full: 200 },
+  seconds: { quick: 13, default: 30, full: 170 },
   async run(context) {
     const { keys, calls, rounds } = PLANS[context.size];
     const names = await availableStores(context, ['keyspace', 'awaited', 'map', 'lruCache', 'lmdb']);

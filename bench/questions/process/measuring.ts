@@ -48,6 +48,7 @@ export function withStore<T>(
   name: StoreName,
   capacity: number,
   measure: (store: Script<StoreFunctions>) => Promise<T>,
+  nodeOptions: readonly string[] = [],
 ): Promise<T | undefined> {
   return context.attempt(SYSTEMS[name].name, async () => {
     const directory = await mkdtemp(join(context.scratch, 'store-'));
@@ -55,7 +56,7 @@ export function withStore<T>(
     const heapMb = Math.max(4_096, Math.ceil((capacity * BYTES_PER_KEY) / 1e6));
     const store = new Script<StoreFunctions>(await compiled(PROGRAM, context.scratch), {
       args: [name, String(capacity), directory],
-      nodeOptions: ['--expose-gc', `--max-old-space-size=${heapMb}`],
+      nodeOptions: ['--expose-gc', `--max-old-space-size=${heapMb}`, ...nodeOptions],
     });
     try {
       return await measure(store);

@@ -2,6 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Redis } from 'ioredis';
+import type { Script } from '../../harness/processes.js';
 import type { Question } from '../../harness/question.js';
 import {
   availableServers,
@@ -12,6 +13,7 @@ import {
   withServer,
   withStore,
 } from './measuring.js';
+import type { StoreFunctions } from './store-process.js';
 import { SYSTEMS } from './systems.js';
 
 const PLANS = {
@@ -20,6 +22,9 @@ const PLANS = {
   default: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 1 },
   full: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 3 },
 } as const;
+
+/** A growing `Map` makes V8 enlarge its young generation by some 30 MB. That fixed cost must not count for the keys. */
+const SMALL_YOUNG_GENERATION = '--max-semi-space-size=2';
 
 const GROUPS = { strings: 'a string of 100 bytes', records: 'a record of 5 × 20 bytes' };
 
@@ -71,12 +76,13 @@ export const memory: Question = {
       for (const name of names) {
         const system = SYSTEMS[name];
         context.progress(`${system.name}, ${shape}`, turn / turns.length);
-        await withStore(context, name, keys, async (store) => {
+        const measure = async (store: Script<StoreFunctions>) => {
           const empty = await store.call('open', true);
           await store.call('fill', shape, keys);
           samples.add(system, GROUPS[shape], ((await store.call('residentBytes')) - empty) / keys);
           if (name === 'keyspace') await store.call('save', path);
-        });
+        };
+        await withStore(context, name, keys, measure, [SMALL_YOUNG_GENERATION]);
         show();
       }
       for (const server of servers) {
