@@ -140,6 +140,8 @@ async function execute(catalogue: URL, names: readonly string[], flags: Flags): 
 /** Runs the command line of this process for the `questions` of the module `catalogue`, and returns the exit code. */
 export async function runCommand(catalogue: URL): Promise<number> {
   const { names, flags } = parse();
+  // A reader such as `head` may close the pipe early. The files of the report are still written.
+  process.stdout.on('error', () => {});
   try {
     return await execute(catalogue, names, flags);
   } catch (error) {
