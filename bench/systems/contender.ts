@@ -30,6 +30,8 @@ export interface Contender {
   readonly isEmbedded: boolean;
   /** Whether the system has the data types, scripts and channels of Redis. */
   readonly hasDataTypes: boolean;
+  /** How often the system checks that its leader lives. The pause after a fault depends on the phase of this timer. */
+  readonly heartbeatMs: number;
   /** Returns the description for the rows of a cluster on `machines` machines. */
   describe(machines: number): System;
   /** Returns why the system cannot run here, or undefined if it can. */

@@ -53,6 +53,7 @@ async function start(site: Site): Promise<Servers> {
 export const etcd: Contender = {
   isEmbedded: false,
   hasDataTypes: false,
+  heartbeatMs: HEARTBEAT_MS,
   describe: (machines) => ({
     name: 'etcd',
     version: version() ?? '',

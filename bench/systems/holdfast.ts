@@ -1,5 +1,6 @@
 /** holdfast with its default options: each application process is a peer. */
 import type { OpenOptions } from 'holdfast';
+import { TIMERS } from '../../src/raft/limits.js';
 import { holdfastVersion } from '../harness/machine.js';
 import { type Contender, majorityOf, type Servers } from './contender.js';
 import type { Site } from './site.js';
@@ -33,6 +34,7 @@ export function holdfast(onDisk: boolean): Contender {
   return {
     isEmbedded: true,
     hasDataTypes: true,
+    heartbeatMs: TIMERS.heartbeatMs,
     describe: (machines) => ({
       name: onDisk ? 'holdfast, synced to disk' : 'holdfast, in memory',
       version: holdfastVersion(),

@@ -87,6 +87,7 @@ async function start(site: Site): Promise<Servers> {
 export const redisCluster: Contender = {
   isEmbedded: false,
   hasDataTypes: true,
+  heartbeatMs: DOWN_AFTER_MS / 2,
   describe: (machines) => ({
     name: `Redis Cluster (waits ${DOWN_AFTER_MS / 1_000} s)`,
     version: serverOf('Redis')?.version ?? '',

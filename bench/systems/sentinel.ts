@@ -126,6 +126,7 @@ export function withSentinel(brand: Brand, waitsFor: WaitsFor): Contender {
   return {
     isEmbedded: false,
     hasDataTypes: true,
+    heartbeatMs: PING_MS,
     describe: (machines) => describe(brand, waitsFor, machines),
     unavailable: () => missingProgram(brand),
     start: (site) => start(site, brand, waitsFor),

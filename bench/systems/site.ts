@@ -17,11 +17,6 @@ export interface Needs {
   readonly machines?: number;
   /** Whether faults will occur. Clients are then set up for a fast failover. */
   readonly faults?: boolean;
-  /**
-   * Whether each process has dozens of calls at a time. ioredis then uses automatic pipelining, which costs more than
-   * it saves with only a few calls.
-   */
-  readonly manyCalls?: boolean;
   /** Whether each peer of holdfast opens its port for Redis clients. */
   readonly port?: boolean;
 }

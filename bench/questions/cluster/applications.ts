@@ -24,7 +24,7 @@ const FULL: Extent = {
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.5, samples: 1 },
-  default: { contenders: USUAL, seconds: 0.5, samples: 2 },
+  default: { contenders: USUAL, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
   full: FULL,
 };
 
@@ -68,7 +68,7 @@ export const typicalRequest = define({
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
-  seconds: { quick: 17, default: 70, full: 450 },
+  seconds: { quick: 17, default: 67, full: 450 },
   extents: {
     tiny: { ...TINY, stepSeconds: 0.1 },
     quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
@@ -89,7 +89,7 @@ export const applications: readonly Question[] = [
     application: 'sessions',
     perSecond: 150,
     needsDataTypes: false,
-    seconds: { quick: 8, default: 33, full: 380 },
+    seconds: { quick: 8, default: 29, full: 380 },
   }),
   define({
     id: 'app-cart',
@@ -100,7 +100,7 @@ export const applications: readonly Question[] = [
     application: 'cart',
     perSecond: 150,
     needsDataTypes: true,
-    seconds: { quick: 7, default: 25, full: 330 },
+    seconds: { quick: 7, default: 22, full: 330 },
   }),
   define({
     id: 'app-leaderboard',
@@ -111,7 +111,7 @@ export const applications: readonly Question[] = [
     application: 'leaderboard',
     perSecond: 150,
     needsDataTypes: true,
-    seconds: { quick: 7, default: 25, full: 330 },
+    seconds: { quick: 7, default: 22, full: 330 },
   }),
   define({
     id: 'app-push',
@@ -122,7 +122,7 @@ export const applications: readonly Question[] = [
     application: 'push',
     perSecond: 150,
     needsDataTypes: true,
-    seconds: { quick: 7, default: 25, full: 300 },
+    seconds: { quick: 7, default: 22, full: 300 },
   }),
   define({
     id: 'app-bullmq',
@@ -133,7 +133,7 @@ export const applications: readonly Question[] = [
     application: 'jobQueue',
     perSecond: 50,
     needsDataTypes: true,
-    seconds: { quick: 9, default: 30, full: 330 },
+    seconds: { quick: 9, default: 27, full: 330 },
   }),
 ];
 
@@ -149,7 +149,7 @@ const MIXES: readonly Subject[] = [
 const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.2, samples: 1 },
-  default: { contenders: USUAL, seconds: 0.4, samples: 1 },
+  default: { contenders: USUAL, seconds: 0.3, samples: 1 },
   full: { contenders: USUAL, seconds: 1.5, samples: 3 },
 };
 
@@ -161,7 +161,7 @@ export const ycsb: Question = {
     'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
     'of E, all systems but etcd keep the keys in a sorted set. Only a full run starts new processes for each mix. ' +
     `Other runs have cold figures for A alone. ${COMMON_METHOD}`,
-  seconds: { quick: 11, default: 62, full: 560 },
+  seconds: { quick: 11, default: 51, full: 560 },
   async run(context) {
     const extent = MIX_EXTENTS[context.size];
     const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');

@@ -5,7 +5,7 @@ import type { Context, Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
 import type { Contender } from '../../systems/contender.js';
 import { Deployment } from '../../systems/deployment.js';
-import { CONTENDERS, MAIN_PAIR, USUAL } from '../../systems/index.js';
+import { MAIN_PAIR, USUAL } from '../../systems/index.js';
 import { available, nameOf } from './contenders.js';
 import { type Fault, type Outcome, runFault } from './faults.js';
 import { cost, latency } from './figures.js';
@@ -14,6 +14,8 @@ import type { Verdict } from './verdict.js';
 const FAULTS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 5, full: 10 };
 /** A full run has this many kills and cuts of holdfast, because a rare long pause would hide among ten. */
 const MANY_FAULTS = 100;
+/** Systems with such a heartbeat need seconds for a failover. */
+const SLOW_HEARTBEAT_MS = 500;
 
 const METHOD =
   `On each of three machines, an application process writes a new key every ${STEP_MS} ms, and reads a recent key of ` +
@@ -83,9 +85,9 @@ function checkPromises({ lost, doubled, stale }: Verdict): void {
  * for timers, which the light load of the others does not change. All shorter pauses are measured alone.
  */
 function batchesOf(contenders: readonly Contender[], fault: Fault): Contender[][] {
-  const { redis, valkey, redisCluster } = CONTENDERS;
-  const slow =
-    fault === 'deployment' ? [] : contenders.filter((one) => [redis, valkey, redisCluster].includes(one));
+  const slow = contenders.filter(
+    ({ heartbeatMs }) => fault !== 'deployment' && heartbeatMs >= SLOW_HEARTBEAT_MS,
+  );
   return [...contenders.filter((one) => !slow.includes(one)).map((one) => [one]), slow];
 }
 
@@ -139,26 +141,26 @@ export const availability: readonly Question[] = [
     'kill',
     'What happens when the leader crashes?',
     'SIGKILL ends the processes of the store on the machine of the leader. With holdfast, that is the application process.',
-    { quick: 7, default: 62, full: 520 },
+    { quick: 7, default: 68, full: 470 },
   ),
   define(
     'stop',
     'What happens when the leader hangs?',
     'SIGSTOP halts the processes of the store on the machine of the leader. They continue after the failover.',
-    { quick: 8, default: 58, full: 115 },
+    { quick: 9, default: 68, full: 130 },
   ),
   define(
     'cut',
     'What happens when the network cuts off the leader?',
     'The machine of the leader loses all packets until after the failover, while its application process continues. ' +
       'Redis and Valkey run without min-replicas-to-write, which would shorten the time in which writes are lost.',
-    { quick: 8, default: 62, full: 480 },
+    { quick: 9, default: 70, full: 420 },
   ),
   define(
     'deployment',
     'What happens when I deploy my application?',
     'Each application process in turn closes its connection and is replaced. With holdfast, this restarts each peer. ' +
       'The servers of the other systems are not affected.',
-    { quick: 7, default: 58, full: 115 },
+    { quick: 8, default: 75, full: 145 },
   ),
 ];

@@ -13,8 +13,6 @@ import { judge, longestPause, type Verdict, writeRates, writtenKeys } from './ve
 
 /** The load runs this long before a fault, after the failover, and after the end of the fault. */
 const CALM_MS = 250;
-/** A fault comes up to this much later, so that it meets the timers of a system in each of their phases. */
-const JITTER_MS = 150;
 const TIMELINE_STEP_MS = 50;
 
 /** What happens to the machine of the leader. A rolling deployment affects each machine in turn. */
@@ -125,7 +123,8 @@ export async function runFault(deployment: Deployment, fault: Fault): Promise<Ou
   using episode = new Episode(deployment);
   await Promise.all(names.map((name) => episode.startLoad(name)));
   await episode.untilWriting(names);
-  await sleep(CALM_MS + randomInt(JITTER_MS));
+  // The fault must meet the timers of the system in each of their phases. A deployment does not depend on them.
+  await sleep(CALM_MS + (fault === 'deployment' ? 0 : randomInt(deployment.contender.heartbeatMs)));
   const machine = await deployment.leader();
   const { startMs, endMs, survivors } = await disturb(episode, fault, machine);
   await sleep(CALM_MS);

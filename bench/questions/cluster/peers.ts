@@ -20,12 +20,13 @@ interface Extent {
   readonly samples: number;
 }
 
-const ALL: readonly ContenderName[] = ['holdfast', 'redisWithWait', 'etcd'];
+const PAIR: readonly ContenderName[] = ['holdfast', 'redisWithWait'];
+const ALL: readonly ContenderName[] = [...PAIR, 'etcd'];
 
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: ALL, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
-  quick: { contenders: ['holdfast', 'redisWithWait'], warmUpSeconds: 0.3, seconds: 0.3, samples: 1 },
-  default: { contenders: ALL, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
+  quick: { contenders: PAIR, warmUpSeconds: 0.3, seconds: 0.3, samples: 1 },
+  default: { contenders: PAIR, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
   full: { contenders: [...ALL, 'holdfastOnDisk'], warmUpSeconds: 5, seconds: 2, samples: 3 },
 };
 
@@ -37,7 +38,7 @@ export const peers: Question = {
     `Each machine runs an application process. First they share ${TOTAL_PER_SECOND} requests/s with three reads, of ` +
     'which every tenth also writes. Then one process on a follower makes one write at a time, which waits for a ' +
     'majority in each system. All machines are processes on this computer, so larger clusters also compete for its cores.',
-  seconds: { default: 45, full: 320 },
+  seconds: { default: 29, full: 320 },
   async run(context) {
     const { contenders, warmUpSeconds, seconds, samples } = EXTENTS[context.size];
     const quantity = latency('median latency');

@@ -129,7 +129,7 @@ export const queueThroughput: Question = {
   method:
     `One of three processes fills a queue, and then empties it with jobs that do nothing, both with ${JOBS_AT_A_TIME} ` +
     'jobs at a time. The first pass warms it up. Redis has no follower: its client is remote in both rows.',
-  seconds: { quick: 9, default: 22, full: 240 },
+  seconds: { quick: 7, default: 17, full: 240 },
   async run(context) {
     const { contenders, jobs, samples } = QUEUE_EXTENTS[context.size];
     const title = `Jobs per second, ${JOBS_AT_A_TIME} at a time`;

@@ -8,8 +8,8 @@ import { until } from '../../systems/until.js';
 import { watchCpu } from '../../systems/usage.js';
 
 const DELIVERY_POLL_MS = 5;
-/** From this arrival rate on, several requests start in each step of a timer. */
-const BUSY_PER_SECOND = 2_000;
+/** From these loads on, dozens of calls are pending in a process. With eight, ioredis is still faster without pipelining. */
+const [BUSY_PER_SECOND, BUSY_IN_FLIGHT] = [4_000, 32];
 
 /** What one process did under a load. */
 interface Share {
@@ -82,7 +82,7 @@ export class Workload {
   async run(load: Load, machine?: string): Promise<Phase> {
     const { names } = this.#deployment.site;
     const callers = this.#callers.filter((_, at) => machine === undefined || names[at] === machine);
-    const isBusy = 'perSecond' in load ? load.perSecond >= BUSY_PER_SECOND : load.inFlight > 1;
+    const isBusy = 'perSecond' in load ? load.perSecond >= BUSY_PER_SECOND : load.inFlight >= BUSY_IN_FLIGHT;
     await Promise.all(
       this.#deployment.applications.map((application) => application.call('tuneFor', isBusy)),
     );

@@ -131,7 +131,6 @@ export const manyWrites: Question = {
     };
     const turns = available(context, contenders, true).map((contender) => ({
       contender,
-      needs: { manyCalls: true },
       measure,
     }));
     await takeTurns(context, turns, rounds);

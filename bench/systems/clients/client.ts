@@ -77,7 +77,7 @@ export interface DataTypes {
 /** The connection of one process to a store. */
 export interface Client {
   readonly dataTypes?: DataTypes;
-  /** Selects the best settings of the client library for many concurrent calls, or else for single ones. */
+  /** Selects the best settings of the client library for dozens of concurrent calls, or else for a few. */
   tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;
   set(key: string, value: string, ttlSeconds?: number): Promise<unknown>;

@@ -29,6 +29,15 @@ function hideErrorsOfSentinels(): void {
   };
 }
 
+/**
+ * Avoids a race in ioredis. After a kill of the primary, the client keeps asking the Sentinels for the new one, while its
+ * failover detector still listens to them. If the announcement arrives during such a request, the detector aborts it,
+ * and the client never connects again. A client without a connection needs no detector, and creates a new one later.
+ */
+function stopDetectorOnClose(redis: Redis): void {
+  redis.on('close', () => Reflect.get(redis, 'connector').failoverDetector?.cleanup());
+}
+
 function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): DataTypes {
   let scripts = 0;
   return {
@@ -63,12 +72,11 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
     redis.isCluster
       ? Promise.all(entries.map(([key, value]) => redis.set(key, value)))
       : redis.mset(Object.fromEntries(entries));
-  const mayPipeline = redis.options.enableAutoPipelining === true;
   return {
     dataTypes,
-    // Automatic pipelining makes many concurrent calls cheaper, but adds about half to the CPU time of a single one.
+    // Automatic pipelining makes dozens of concurrent calls cheaper, but a few calls more expensive.
     tuneFor(isBusy) {
-      redis.options.enableAutoPipelining = mayPipeline && isBusy;
+      redis.options.enableAutoPipelining = isBusy;
     },
     get: (key) => redis.get(key),
     set: (key, value, ttl) => (ttl === undefined ? redis.set(key, value) : redis.set(key, value, 'EX', ttl)),
@@ -96,12 +104,11 @@ function clientOf(redis: Redis | Cluster, another: () => Redis | Cluster): Clien
 export function connectToPrimary(connection: SentinelConnection): Client {
   const { name, sentinels, replicasToWaitFor, needs } = connection;
   if (needs.faults) hideErrorsOfSentinels();
-  const create = (enableAutoPipelining = false) =>
+  const create = () =>
     quiet(
       new Redis({
         name,
         sentinels: [...sentinels],
-        enableAutoPipelining,
         maxRetriesPerRequest: null,
         retryStrategy: () => RETRY_MS,
         sentinelRetryStrategy: () => RETRY_MS,
@@ -111,7 +118,8 @@ export function connectToPrimary(connection: SentinelConnection): Client {
         ...(needs.faults && { connectTimeout: SILENCE_MS, sentinelCommandTimeout: SILENCE_MS }),
       }),
     );
-  const redis = create(needs.manyCalls);
+  const redis = create();
+  stopDetectorOnClose(redis);
   const client = clientOf(redis, create);
   if (replicasToWaitFor === 0) return client;
   return {
@@ -132,14 +140,13 @@ export function connectToCluster({ nodes, needs }: ClusterConnection): Client {
     slotsRefreshTimeout: SILENCE_MS,
     maxRedirections: 100,
   };
-  const create = (enableAutoPipelining = false) =>
+  const create = () =>
     quiet(
       new Cluster([...nodes], {
-        enableAutoPipelining,
         clusterRetryStrategy: () => RETRY_MS,
         redisOptions: { maxRetriesPerRequest: null, disconnectTimeout: 1 },
         ...(needs.faults && forFaults),
       }),
     );
-  return clientOf(create(needs.manyCalls), create);
+  return clientOf(create(), create);
 }
