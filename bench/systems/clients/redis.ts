@@ -35,7 +35,9 @@ function hideErrorsOfSentinels(): void {
  * and the client never connects again. A client without a connection needs no detector, and creates a new one later.
  */
 function stopDetectorOnClose(redis: Redis): void {
-  redis.on('close', () => Reflect.get(redis, 'connector').failoverDetector?.cleanup());
+  const stop = () => Reflect.get(redis, 'connector').failoverDetector?.cleanup();
+  // Each failed attempt to connect also emits `close`, and each further cleanup would leave a listener on a socket.
+  redis.on('connect', () => redis.once('close', stop));
 }
 
 function dataTypesOf(redis: Redis | Cluster, another: () => Redis | Cluster): DataTypes {
