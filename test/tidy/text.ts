@@ -140,7 +140,10 @@ export function longFunctions(file: SourceFile): string[] {
     const [, indent = '', name = ''] = start;
     const end = lines.findIndex(
       (later, j) =>
-        j > i && (later === `${indent}}` || (later.endsWith(';') && later.startsWith(`${indent})`))),
+        j > i &&
+        (later === `${indent}}` ||
+          later === `${indent}},` ||
+          (later.endsWith(';') && later.startsWith(`${indent})`))),
     );
     if (end - i + 1 > FUNCTION_LINES_MAX)
       problems.push(`${file.path}:${i + 1}: ${name} has ${end - i + 1} lines`);
