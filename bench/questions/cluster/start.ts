@@ -4,7 +4,6 @@ import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { freePort } from '../../../test/support/ports.js';
 import { expectEqual } from '../../applications/application.js';
@@ -53,6 +52,8 @@ const entryOf = (at: number): Entry => [`item:${at}`, valueFor(`item:${at}`, 100
 
 /** Writes the keys to a log in `dir`. Returns a function that measures a start with this log. */
 async function prepareHoldfast(dir: string): Promise<() => Promise<Start>> {
+  // The process of each question loads this file, and only this question needs the package itself.
+  const { open } = await import('holdfast');
   await using store = await open({ dir });
   await fill(KEYS, entryOf, (entries) => Promise.all(entries.map((entry) => store.set(...entry))));
   return () => runProgram(START_HOLDFAST, dir);
