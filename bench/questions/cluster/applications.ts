@@ -77,65 +77,69 @@ export const typicalRequest = define({
   },
 });
 
+const sessions = define({
+  id: 'app-sessions',
+  title: 'How fast is an HTTP server with sessions and a cache?',
+  method:
+    'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached pages of 2 kB. Of 100 requests, five ' +
+    'change the session, and one removes a page from the cache and renders it again. Three further processes send ' +
+    'the requests and check each response.',
+  application: 'sessions',
+  perSecond: 150,
+  needsDataTypes: false,
+  seconds: { quick: 8, default: 29, full: 380 },
+});
+
+const cart = define({
+  id: 'app-cart',
+  title: 'How fast is a shop with carts and a stock?',
+  method:
+    'Of 100 requests, 60 show a product and a cart, 30 add to a cart, and 10 order one with a Lua script. Some ' +
+    'products sell out. The run checks that none is oversold, and that each item is accounted for.',
+  application: 'cart',
+  perSecond: 150,
+  needsDataTypes: true,
+  seconds: { quick: 7, default: 22, full: 330 },
+});
+
+const leaderboard = define({
+  id: 'app-leaderboard',
+  title: 'How fast is a leaderboard?',
+  method:
+    'A sorted set has 20,000 players. One request of five adds points, and the others read the ten best players and ' +
+    'one rank. The run checks the order of each list, and the sum of all scores.',
+  application: 'leaderboard',
+  perSecond: 150,
+  needsDataTypes: true,
+  seconds: { quick: 7, default: 22, full: 330 },
+});
+
+const push = define({
+  id: 'app-push',
+  title: 'How soon does a message reach the other processes?',
+  method:
+    'Each request publishes a message, and each process subscribes. The latency lasts until a process receives the ' +
+    'message. The run checks that each process has received each message once.',
+  application: 'push',
+  perSecond: 150,
+  needsDataTypes: true,
+  seconds: { quick: 7, default: 22, full: 300 },
+});
+
+const jobQueue = define({
+  id: 'app-bullmq',
+  title: 'How soon does a job of BullMQ start?',
+  method:
+    'Each request adds a job, and each process has a worker. The latency lasts until a worker starts the job, and ' +
+    'the throughput counts completed jobs. The run checks that each job has run once.',
+  application: 'jobQueue',
+  perSecond: 50,
+  needsDataTypes: true,
+  seconds: { quick: 9, default: 27, full: 330 },
+});
+
 /** Five further applications. */
-export const applications: readonly Question[] = [
-  define({
-    id: 'app-sessions',
-    title: 'How fast is an HTTP server with sessions and a cache?',
-    method:
-      'Each HTTP request reads one of 10,000 sessions and one of 1,000 cached pages of 2 kB. Of 100 requests, five ' +
-      'change the session, and one removes a page from the cache and renders it again. Three further processes send ' +
-      'the requests and check each response.',
-    application: 'sessions',
-    perSecond: 150,
-    needsDataTypes: false,
-    seconds: { quick: 8, default: 29, full: 380 },
-  }),
-  define({
-    id: 'app-cart',
-    title: 'How fast is a shop with carts and a stock?',
-    method:
-      'Of 100 requests, 60 show a product and a cart, 30 add to a cart, and 10 order one with a Lua script. Some ' +
-      'products sell out. The run checks that none is oversold, and that each item is accounted for.',
-    application: 'cart',
-    perSecond: 150,
-    needsDataTypes: true,
-    seconds: { quick: 7, default: 22, full: 330 },
-  }),
-  define({
-    id: 'app-leaderboard',
-    title: 'How fast is a leaderboard?',
-    method:
-      'A sorted set has 20,000 players. One request of five adds points, and the others read the ten best players and ' +
-      'one rank. The run checks the order of each list, and the sum of all scores.',
-    application: 'leaderboard',
-    perSecond: 150,
-    needsDataTypes: true,
-    seconds: { quick: 7, default: 22, full: 330 },
-  }),
-  define({
-    id: 'app-push',
-    title: 'How soon does a message reach the other processes?',
-    method:
-      'Each request publishes a message, and each process subscribes. The latency lasts until a process receives the ' +
-      'message. The run checks that each process has received each message once.',
-    application: 'push',
-    perSecond: 150,
-    needsDataTypes: true,
-    seconds: { quick: 7, default: 22, full: 300 },
-  }),
-  define({
-    id: 'app-bullmq',
-    title: 'How soon does a job of BullMQ start?',
-    method:
-      'Each request adds a job, and each process has a worker. The latency lasts until a worker starts the job, and ' +
-      'the throughput counts completed jobs. The run checks that each job has run once.',
-    application: 'jobQueue',
-    perSecond: 50,
-    needsDataTypes: true,
-    seconds: { quick: 9, default: 27, full: 330 },
-  }),
-];
+export const applications: readonly Question[] = [sessions, cart, leaderboard, push, jobQueue];
 
 const MIXES: readonly Subject[] = [
   { group: 'A: 50 % updates', application: 'ycsbA', perSecond: 150 },

@@ -61,7 +61,7 @@ function show(context: Context, results: ReadonlyMap<System, readonly Outcome[]>
     kind: 'timeline',
     id: 'timeline',
     title: 'Acknowledged writes around the fault with the median pause',
-    note: 'The peak after a pause consists of the writes that have waited. It is cut off at twice the usual rate.',
+    note: 'It shows the processes that were not hit. The peak after a pause consists of the writes that have waited, and is cut off.',
     ceiling: (2 * 3 * 1_000) / STEP_MS,
     y: { name: 'acknowledged writes', unit: 'writes/s', better: 'higher' },
     rows: measured.map(([system, outcomes]) => {

@@ -33,7 +33,7 @@ const PORT_EXTENTS: Readonly<
 > = {
   tiny: { contenders: WITH_VALKEY, seconds: 0.05, samples: 1 },
   quick: { contenders: MAIN_PAIR, seconds: 0.3, samples: 1 },
-  default: { contenders: WITH_VALKEY, seconds: 0.4, samples: 2 },
+  default: { contenders: WITH_VALKEY, seconds: 0.3, samples: 3 },
   full: { contenders: WITH_VALKEY, seconds: 2, samples: 5 },
 };
 
@@ -118,7 +118,7 @@ const QUEUE_EXTENTS: Readonly<
 > = {
   tiny: { contenders: WITH_VALKEY, jobs: 100, samples: 1 },
   quick: { contenders: MAIN_PAIR, jobs: 1_000, samples: 1 },
-  default: { contenders: MAIN_PAIR, jobs: 2_000, samples: 2 },
+  default: { contenders: MAIN_PAIR, jobs: 1_500, samples: 3 },
   full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk', 'redisCluster'], jobs: 5_000, samples: 5 },
 };
 

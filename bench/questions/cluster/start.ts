@@ -8,6 +8,7 @@ import { Redis } from 'ioredis';
 import { freePort } from '../../../test/support/ports.js';
 import { expectEqual } from '../../applications/application.js';
 import { fill, valueFor } from '../../applications/data.js';
+import { holdfastVersion } from '../../harness/machine.js';
 import { kill } from '../../harness/processes.js';
 import type { Question } from '../../harness/question.js';
 import type { Size, System } from '../../harness/result.js';
@@ -122,7 +123,12 @@ export const start: Question = {
       });
     const setup = 'a store with dir and without peers';
     await measure(
-      { name: 'holdfast, one process with a log', setup, acknowledged: ACKNOWLEDGED },
+      {
+        name: 'holdfast, one process with a log',
+        version: holdfastVersion(),
+        setup,
+        acknowledged: ACKNOWLEDGED,
+      },
       prepareHoldfast,
     );
     const server = serverOf('Redis');

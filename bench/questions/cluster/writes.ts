@@ -13,6 +13,8 @@ const FIRST_WRITES = 800;
 const OCCASIONAL_PER_SECOND = 100;
 /** The warm-up has several writes at a time, because it then needs less time for the same number of writes. */
 const WARM_UP_IN_FLIGHT = 4;
+/** V8 has optimized the code of a write after about this many. A slow system ends its warm-up earlier, by time. */
+const WARM_UP_WRITES = 30_000;
 const MIXED_IN_FLIGHT = 64;
 
 /** What a run of one size measures. */
@@ -36,8 +38,8 @@ const REPLICATING: readonly ContenderName[] = [
 
 const SINGLE_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: REPLICATING, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
-  quick: { contenders: ['holdfast', 'redisWithWait'], warmUpSeconds: 1.5, seconds: 0.25, samples: 2 },
-  default: { contenders: REPLICATING, warmUpSeconds: 2.5, seconds: 0.3, samples: 3 },
+  quick: { contenders: ['holdfast', 'redisWithWait'], warmUpSeconds: 2.5, seconds: 0.25, samples: 2 },
+  default: { contenders: REPLICATING, warmUpSeconds: 4, seconds: 0.3, samples: 3 },
   full: { contenders: REPLICATING, warmUpSeconds: 12, seconds: 1, samples: 3, rounds: 3 },
 };
 
@@ -51,14 +53,19 @@ function singleWriteMeasurement(context: Context, { warmUpSeconds, seconds, samp
   const addCosts = table(context, {
     id: 'cpu',
     title: 'CPU time of all processes for one write on the leader',
-    columns: ['first writes', 'occasional writes', 'warm'].map((state) => cost(state, 'ms')),
+    columns: [
+      ...['first writes', 'occasional writes', 'warm'].map((state) => cost(state, 'ms')),
+      { name: 'writes of the warm-up', unit: '' },
+    ],
   });
   return async (deployment: Deployment): Promise<void> => {
     const { leader, follower } = await deployment.places();
     const workload = await Workload.start(deployment, 'sets');
     const first = [await workload.run({ inFlight: 1, requests: FIRST_WRITES }, leader)];
     const occasional = await workload.repeat(samples, { perSecond: OCCASIONAL_PER_SECOND, seconds }, leader);
-    await workload.run({ inFlight: WARM_UP_IN_FLIGHT, seconds: warmUpSeconds });
+    const requests = WARM_UP_WRITES / deployment.site.names.length;
+    const warmUp = await workload.run({ inFlight: WARM_UP_IN_FLIGHT, requests, seconds: warmUpSeconds });
+    const warmUpWrites = warmUp.shares.reduce((sum, share) => sum + share.requests, 0);
     const warm = await workload.repeat(samples, { inFlight: 1, seconds }, leader);
     const onFollower = await workload.repeat(samples, { inFlight: 1, seconds }, follower);
     await workload.check();
@@ -71,7 +78,7 @@ function singleWriteMeasurement(context: Context, { warmUpSeconds, seconds, samp
     for (const [group, phases] of Object.entries(groups)) {
       addLatency(deployment.system, group, ...phases.map((phase) => slowestMs([phase], 0.5)));
     }
-    addCosts(deployment.system, undefined, [first, occasional, warm].map(cpuPerRequestMs));
+    addCosts(deployment.system, undefined, [...[first, occasional, warm].map(cpuPerRequestMs), warmUpWrites]);
   };
 }
 
@@ -82,7 +89,7 @@ export const singleWrite: Question = {
   method:
     'One caller sets keys to values of 100 bytes, and waits for each reply. For Redis, a write is SET and WAIT 1 in ' +
     'one packet. The first writes are those of new processes.',
-  seconds: { quick: 11, default: 42, full: 380 },
+  seconds: { quick: 12, default: 46, full: 280 },
   async run(context) {
     const extent = SINGLE_EXTENTS[context.size];
     const measure = singleWriteMeasurement(context, extent);
