@@ -138,13 +138,9 @@ export function longFunctions(file: SourceFile): string[] {
       : (TS_FUNCTION.exec(line) ?? TS_METHOD.exec(line));
     if (start === null) continue;
     const [, indent = '', name = ''] = start;
-    const end = lines.findIndex(
-      (later, j) =>
-        j > i &&
-        (later === `${indent}}` ||
-          later === `${indent}},` ||
-          (later.endsWith(';') && later.startsWith(`${indent})`))),
-    );
+    // A method of an object literal ends with a comma, and a call that looks like a method with a parenthesis.
+    const closing = new RegExp(`^${indent}(\\},?|\\}\\).*[,;]|\\).*;)$`);
+    const end = lines.findIndex((later, j) => j > i && closing.test(later));
     if (end - i + 1 > FUNCTION_LINES_MAX)
       problems.push(`${file.path}:${i + 1}: ${name} has ${end - i + 1} lines`);
   }
