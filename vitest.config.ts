@@ -10,6 +10,7 @@ const SLOW = [
   'test/api/no-memory.test.ts',
   'test/api/refusing.test.ts',
   'test/bench/bench.test.ts',
+  'test/chaos/*.test.ts',
   'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/deploy/*.test.ts',
   'test/failover/blocking.test.ts',

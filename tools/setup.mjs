@@ -1,4 +1,4 @@
-// Makes a checkout ready, so that `npm start` and `npm test` each work as the first command after a clone or a pull. It
+// Makes a checkout ready, so that scripts such as `npm start` and `npm test` work as the first command after a clone or a pull. It
 // names missing tools, installs the packages if they differ from the lock file, and builds what is outdated. `--test`
 // also asks for the tools of the tests. It imports only from Node.js, because no package may be installed yet.
 import { spawnSync } from 'node:child_process';

@@ -1,64 +1,149 @@
-// Clients of one peer in its own process. They write and read counters and lists, and report each call when it has ended.
-import { setTimeout as sleep } from 'node:timers/promises';
+// The callers on one machine. They write and read keys at a steady rate, and report each call as a `Call` of `history.ts`.
+//
+// All machines use the same eight keys, and change to new keys at the same time. Each key therefore has a bounded number
+// of calls and of concurrent callers, which porcupine-rs needs to reach a verdict.
 
-const RETRY_MS = 20;
+/** Keys with different tags are in different shards, if there are several. A call can use both keys of a tag. */
+const TAGS = ['{a}', '{b}', '{c}', '{d}'];
+/** Each id is padded to this length, so that the length of a value shows the number of its ids. */
+const ID_BYTES = 12;
+/** The limits of pending calls for one key on one machine. */
+const PENDING_MAX = { write: 1, read: 2 };
+const READS_PER_TICK = 2;
+const TICKS_PER_WRITE = 2;
+const REPORT_MS = 50;
 
 // The monotonic clock of the machine, the same for all processes.
 export const nowMs = () => Number(process.hrtime.bigint()) / 1e6;
 
-/**
- * Starts `width` lanes on a store that was opened at `openedFromMs`. `tell` receives lists of records. Returns a function that
- * stops the lanes.
- */
-export function startClients(store, { keys, tag, width, openedFromMs }, tell) {
-  let stopped = false;
-  let records = [];
-  const record = (one) => {
-    if (records.push(one) > 1) return;
-    setImmediate(() => {
-      tell(records);
-      records = [];
-    });
-  };
-  const write = async (key, id) => {
-    const beganMs = nowMs();
-    try {
-      const [value] = await store.multi().incr(`${key}count`).rpush(`${key}list`, id).exec();
-      record({ kind: 'write', key, id, beganMs, endedMs: nowMs(), value });
-    } catch ({ code, mayTakeEffect }) {
-      record({ kind: mayTakeEffect ? 'unknown' : 'refused', key, id, code });
-      await sleep(RETRY_MS);
-    }
-  };
-  const read = async (kind, key) => {
-    const beganMs = nowMs();
-    try {
-      const name = `${key}count`;
-      const text = kind === 'leased' ? store.leased.get(name) : await store.get(name);
-      record({ kind, key, id: '', beganMs, endedMs: nowMs(), value: Number(text) });
-    } catch ({ code }) {
-      // Only leaders have a lease, so most of those reads fail.
-      if (kind === 'read') record({ kind: 'unread', key, id: `${tag}:read`, code });
-      await sleep(1);
-    }
-  };
-  // A store that has just been opened contains every write that was acknowledged before.
-  for (const key of keys) {
-    const value = Number(store.local.get(`${key}count`));
-    record({ kind: 'read', key, id: '', beganMs: openedFromMs, endedMs: nowMs(), value, includesOpen: true });
-  }
-  const lane = async (n) => {
-    for (let i = 0; !stopped; i++) {
-      const key = keys[(i + n) % keys.length];
-      if (i % 3 === 0) await write(key, `${tag}:${n}:${i}`);
-      else await read(i % 3 === 1 ? 'read' : 'leased', key);
-      await sleep(i % 2);
-    }
-  };
-  const lanes = Array.from({ length: width }, (_, n) => lane(n));
-  return async () => {
-    stopped = true;
-    await Promise.all(lanes);
-    await new Promise((resolve) => setImmediate(resolve));
-  };
+const pick = (choices) => choices[Math.floor(Math.random() * choices.length)];
+const keysOf = (tag, period) => [`${tag}${period}x`, `${tag}${period}y`];
+
+function replyOf(value) {
+  const text = value ?? '';
+  return { id: text.slice(-ID_BYTES).trim(), length: text.length / ID_BYTES };
 }
+
+export class Clients {
+  #ways;
+  #options;
+  #send;
+  #records = [];
+  #timers = [];
+  #running = new Set();
+  /** The number of pending calls for each key. */
+  #pending = { write: new Map(), read: new Map() };
+  #writes = 0;
+
+  /**
+   * @param options - `ClientOptions` of `system.ts`.
+   * @param send - Sends records to the parent, and resolves when a kill of this process can no longer lose them.
+   */
+  constructor(options, send) {
+    this.#options = options;
+    this.#send = send;
+  }
+
+  get #period() {
+    return Math.floor(nowMs() / this.#options.periodMs);
+  }
+
+  /** Records the recent keys of a store that has just been opened. It must contain all writes before `beganMs`. */
+  readAtOpen(store, beganMs) {
+    const periods = [0, 1, 2].map((age) => Math.floor(beganMs / this.#options.periodMs) - age);
+    for (const key of TAGS.flatMap((tag) => periods.flatMap((period) => keysOf(tag, period)))) {
+      const reply = replyOf(store.local.get(key));
+      const call = { kind: 'read', way: 'local after open', peer: this.#options.peer, key, beganMs };
+      this.#records.push({ ...call, ...reply, endedMs: nowMs(), outcome: 'ok' });
+    }
+  }
+
+  /** `ways` are the writes and reads of `ways.mjs`. */
+  start(ways) {
+    this.#ways = ways;
+    let ticks = 0;
+    const tick = () => {
+      for (let i = 0; i < READS_PER_TICK; i++) this.#begin('read');
+      // A read waits for the earlier writes of its caller. A peer that is cut off with a pending write would therefore
+      // never serve the stale read that this test looks for. So in each period, one machine only reads.
+      if (++ticks % TICKS_PER_WRITE === 0 && this.#period % 3 !== this.#options.place) this.#begin('write');
+    };
+    this.#timers = [setInterval(tick, this.#options.tickMs), setInterval(() => this.#report(), REPORT_MS)];
+  }
+
+  /** Waits for all pending calls, and reports them. */
+  async stop() {
+    for (const timer of this.#timers) clearInterval(timer);
+    await Promise.all(this.#running);
+    await this.#report();
+    this.#ways.close();
+  }
+
+  #report() {
+    return this.#send(this.#records.splice(0));
+  }
+
+  /** Begins a random call without waiting for it, so that a call that hangs does not stop the reads of other keys. */
+  #begin(kind) {
+    const way = pick(this.#ways[kind]);
+    if (way.isReady?.() === false) return;
+    const both = keysOf(pick(TAGS), this.#period);
+    const keys = (Math.random() < 0.5 ? both : both.reverse()).slice(0, way.keys ?? 1);
+    const pending = this.#pending[kind];
+    if (keys.some((key) => pending.get(key) >= PENDING_MAX[kind])) return;
+    const count = (change) => {
+      for (const key of keys) pending.set(key, (pending.get(key) ?? 0) + change);
+    };
+    count(1);
+    const running = (kind === 'write' ? this.#write(way, keys) : this.#read(way, keys)).then((outcome) => {
+      // A write with an unknown outcome stays pending, because each one doubles the search of porcupine-rs.
+      if (outcome !== 'unknown') count(-1);
+      this.#running.delete(running);
+    });
+    this.#running.add(running);
+  }
+
+  #record(kind, way, keys, beganMs, resultOf) {
+    const { peer } = this.#options;
+    const endedMs = nowMs();
+    for (const [at, key] of keys.entries())
+      this.#records.push({ kind, way: way.name, peer, key, beganMs, endedMs, ...resultOf(at) });
+  }
+
+  /** Returns the outcome. */
+  async #write(way, keys) {
+    const id = `${this.#options.tag}.${(this.#writes++).toString(36)}`;
+    // The parent must know of the write before it can take effect, because this process may be killed at any time.
+    this.#record('write', way, keys, nowMs(), () => ({ id, outcome: 'unknown', length: 0 }));
+    await this.#report();
+    const beganMs = nowMs();
+    try {
+      const bytes = await way.call(keys, id.padEnd(ID_BYTES));
+      this.#record('write', way, keys, beganMs, (at) => ({
+        id,
+        outcome: 'ok',
+        length: bytes[at] / ID_BYTES,
+      }));
+      return 'ok';
+    } catch (error) {
+      const outcome = way.isRefusal(error) ? 'refused' : 'unknown';
+      this.#record('write', way, keys, beganMs, () => ({ id, outcome, length: 0, error: textOf(error) }));
+      return outcome;
+    }
+  }
+
+  async #read(way, keys) {
+    const beganMs = nowMs();
+    try {
+      const values = await way.call(keys);
+      this.#record('read', way, keys, beganMs, (at) => ({ ...replyOf(values[at]), outcome: 'ok' }));
+    } catch (error) {
+      // Only leaders have a lease, so it is no failure that most of those reads throw.
+      if (error.code === 'NOT_LEASED') return;
+      const result = { id: '', outcome: 'refused', length: 0, error: textOf(error) };
+      this.#record('read', way, keys, beganMs, () => result);
+    }
+  }
+}
+
+const textOf = (error) => error.code ?? error.message;

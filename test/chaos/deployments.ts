@@ -5,8 +5,10 @@
 import { join } from 'node:path';
 import { freeAddress, freePeers, temporaryDirectory } from '../support/cluster.js';
 import { PeerProcess } from '../support/processes.js';
-import { type Failed, History, type Seen } from './history.js';
-import { KEYS, listsOf } from './run.js';
+import { AT_OPEN, type Call, History, isOk } from './history.js';
+import { readKeys } from './holdfast.js';
+import { judge } from './judge.js';
+import { NAMES, PERIOD_MS } from './system.js';
 
 /** How the processes are replaced. */
 export interface DeploymentKind {
@@ -31,8 +33,8 @@ export interface DeploymentResult {
   readonly violations: readonly string[];
 }
 
-const NAMES = ['a', 'b', 'c'];
 const SHARDS = 2;
+const TICK_MS = 8;
 
 /** The processes of one run. */
 class Platform implements AsyncDisposable {
@@ -54,8 +56,9 @@ class Platform implements AsyncDisposable {
     const tag = `${name}${this.#all.push(peer)}`;
     const dir = this.#kind.durable ? { dir: join(this.#dir.path, tag) } : {};
     await peer.ask('open', { name, peers: this.#peers, shards: SHARDS, snapshotLogBytes: 300_000, ...dir });
-    peer.onRecord = (record) => this.history.add(record as Seen | Failed);
-    await peer.ask('startClients', { keys: KEYS, tag, width: 1 });
+    peer.onRecord = (record) => this.history.add(record as Call);
+    const place = NAMES.indexOf(name);
+    await peer.ask('startClients', { peer: name, place, tag, periodMs: PERIOD_MS, tickMs: TICK_MS });
     return peer;
   }
 
@@ -83,7 +86,7 @@ class Platform implements AsyncDisposable {
   }
 }
 
-function longestMs(calls: readonly Seen[]): number {
+function longestMs(calls: readonly Call[]): number {
   return Math.round(calls.reduce((most, call) => Math.max(most, call.endedMs - call.beganMs), 0));
 }
 
@@ -97,13 +100,19 @@ export async function runDeployments(kind: DeploymentKind, deployments: number):
   }
   await Promise.all(running.map((peer) => peer.ask('stopClients')));
   const { history, longestCloseMs } = platform;
-  const lists = await listsOf(running[0] as PeerProcess, 'call');
-  const failed = history.failed.map(({ kind, id, code }) => `the call ${id} failed with ${code} (${kind})`);
+  await history.finish((keys) => readKeys(running[0] as PeerProcess, keys));
+  const { calls } = history;
+  const failed = calls
+    .filter((call) => !isOk(call))
+    .map(({ way, peer, error }) => `${way} on ${peer}: ${error}`);
+  const { verdict, violations, illegal } = await judge(history);
+  const rejected =
+    verdict === 'passed' ? [] : [`the history is ${verdict}; porcupine-rs rejects [${illegal}]`];
   return {
-    calls: history.seen.length,
-    longestCallMs: longestMs(history.seen.filter((call) => !call.includesOpen)),
-    longestOpenMs: longestMs(history.seen.filter((call) => call.includesOpen)),
+    calls: calls.length,
+    longestCallMs: longestMs(calls.filter(({ way }) => way !== AT_OPEN)),
+    longestOpenMs: longestMs(calls.filter(({ way }) => way === AT_OPEN)),
     longestCloseMs,
-    violations: [...platform.violations, ...failed, ...history.violations(lists)],
+    violations: [...platform.violations, ...failed, ...violations, ...rejected],
   };
 }

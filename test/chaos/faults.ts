@@ -1,41 +1,38 @@
-/** What happens to the peers of a chaos run. Each fault ends by itself. */
-import { rmSync } from 'node:fs';
+/** What happens to the machines of a run. Each fault ends by itself. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TIMERS } from '../../src/raft/limits.js';
-import type { ProcessCluster } from '../support/processes.js';
 import type { SeededRandom } from '../support/random.js';
 import type { Machines } from './machines.js';
+import { NAMES, type System } from './system.js';
 
-/** The cluster of a run. */
+/** The system of a run, with its surroundings. */
 export interface Target {
-  readonly cluster: ProcessCluster;
+  readonly system: System;
   readonly machines: Machines | undefined;
-  readonly shards: number;
-  readonly durable: boolean;
+  readonly isHoldfast: boolean;
   /** Whether the only fault is the replacement of one peer after another. */
   readonly rolling: boolean;
   /** Whether no fault justifies an election. */
   readonly harmless: boolean;
   /** Ends with the last replacement that has begun. */
   replaced: Promise<void>;
-  /** Starts a peer and its clients again. */
+  /** Starts the processes of a machine and its callers again. */
   readonly restart: (name: string) => Promise<void>;
 }
 
-type Fault = (target: Target, name: string, ms: number) => Promise<void>;
+/** `ms` is a random number below 900, from which the fault derives its duration. A fault resolves to false if it did nothing. */
+export type Fault = (target: Target, name: string, ms: number) => Promise<unknown>;
 
-const othersOf = ({ cluster }: Target, name: string): string[] =>
-  cluster.names.filter((other) => other !== name);
+const othersOf = (name: string): string[] => NAMES.filter((other) => other !== name);
 
-const kill: Fault = async ({ cluster, restart }, name, ms) => {
-  await cluster.peer(name).kill();
+const kill: Fault = async ({ system, restart }, name, ms) => {
+  await system.kill(name);
   await sleep(ms);
   await restart(name);
 };
 
-const close: Fault = async ({ cluster, restart }, name, ms) => {
-  await cluster.peer(name).ask('close');
-  await cluster.peer(name).kill();
+const close: Fault = async ({ system, restart }, name, ms) => {
+  await system.close(name);
   await sleep(ms);
   await restart(name);
 };
@@ -43,27 +40,20 @@ const close: Fault = async ({ cluster, restart }, name, ms) => {
 /** A peer loses its data. M4: the others must have a majority without it, so replacements run one by one. */
 const replace: Fault = (target, name, ms) => {
   target.replaced = target.replaced.then(async () => {
-    const { cluster, machines, durable, restart } = target;
-    while (!(await cluster.peer(name).ask<boolean>('safeToStop'))) await sleep(20);
-    await cluster.peer(name).kill();
-    if (machines !== undefined) await machines.loseDisk(name);
-    else if (durable) rmSync(cluster.dir(name), { recursive: true });
+    await target.system.destroy?.(name);
     await sleep(ms % 100);
-    await restart(name);
+    await target.restart(name);
   });
   return target.replaced;
 };
 
-const pause: Fault = async ({ cluster }, name, ms) => {
-  const peer = cluster.peer(name);
-  peer.signal('SIGSTOP');
+const pause: Fault = async ({ system }, name, ms) => {
+  system.signal(name, 'SIGSTOP');
   await sleep(ms);
-  peer.signal('SIGCONT');
+  system.signal(name, 'SIGCONT');
 };
 
-const transfer: Fault = async ({ cluster, shards }, name) => {
-  for (let shard = 0; shard < shards; shard++) await cluster.peer(name).ask('transfer', shard);
-};
+const transfer: Fault = ({ system }, name) => system.transfer(name);
 
 /** Cuts the ways between machines for a time. */
 async function cut({ machines }: Target, ways: readonly [string, string][], ms: number): Promise<void> {
@@ -72,8 +62,8 @@ async function cut({ machines }: Target, ways: readonly [string, string][], ms: 
   for (const [from, to] of ways) await machines?.restore(from, to);
 }
 
-const cutOff: Fault = (target, name, ms) => {
-  const ways = othersOf(target, name).flatMap((other): [string, string][] => [
+export const cutOff: Fault = (target, name, ms) => {
+  const ways = othersOf(name).flatMap((other): [string, string][] => [
     [name, other],
     [other, name],
   ]);
@@ -83,20 +73,20 @@ const cutOff: Fault = (target, name, ms) => {
 const mute: Fault = (target, name, ms) =>
   cut(
     target,
-    othersOf(target, name).map((other) => [name, other]),
+    othersOf(name).map((other) => [name, other]),
     ms,
   );
 
 const deafen: Fault = (target, name, ms) =>
   cut(
     target,
-    othersOf(target, name).map((other) => [other, name]),
+    othersOf(name).map((other) => [other, name]),
     ms,
   );
 
 /** Two of three peers do not reach each other, but both reach the third. */
 const cutOneLink: Fault = async (target, name, ms) => {
-  const [other = ''] = othersOf(target, name);
+  const [other = ''] = othersOf(name);
   const ways: [string, string][] = [
     [name, other],
     [other, name],
@@ -124,7 +114,7 @@ const wrongClock: Fault = async ({ machines }, name, ms) => {
 const long =
   (fault: Fault): Fault =>
   (target, name, ms) =>
-    fault(target, name, 1_000 + 2 * ms);
+    fault(target, name, 1_000 + 3 * ms);
 
 /** A kind of fault. */
 interface Kind {
@@ -135,23 +125,25 @@ interface Kind {
   readonly durable?: boolean;
   /** Whether the peer must have a machine of its own. */
   readonly machine?: boolean;
+  /** Whether Redis is spared, because it does not claim to continue after this fault. */
+  readonly holdfastOnly?: boolean;
 }
 
 /** All faults by name. */
 const KINDS: Readonly<Record<string, Kind>> = {
   kill: { fault: kill, weight: 6, durable: true },
   close: { fault: close, weight: 2, durable: true },
-  replace: { fault: replace, weight: 4 },
+  replace: { fault: replace, weight: 4, holdfastOnly: true },
   pause: { fault: pause, weight: 3 },
   'long pause': { fault: long(pause), weight: 3 },
-  transfer: { fault: transfer, weight: 2 },
-  'cut off': { fault: long(cutOff), weight: 2, machine: true },
+  transfer: { fault: transfer, weight: 8 },
+  'cut off': { fault: long(cutOff), weight: 4, machine: true },
   mute: { fault: long(mute), weight: 2, machine: true },
-  deafen: { fault: long(deafen), weight: 2, machine: true },
+  deafen: { fault: long(deafen), weight: 3, machine: true },
   'cut one link': { fault: long(cutOneLink), weight: 2, machine: true },
   'slow disk': { fault: long(slowDisk), weight: 2, durable: true, machine: true },
-  'full disk': { fault: long(fullDisk), weight: 2, durable: true, machine: true },
-  'wrong clock': { fault: wrongClock, weight: 2, machine: true },
+  'full disk': { fault: long(fullDisk), weight: 2, durable: true, machine: true, holdfastOnly: true },
+  'wrong clock': { fault: wrongClock, weight: 2, machine: true, holdfastOnly: true },
 };
 
 /** Faults after which the leader must still lead. */
@@ -163,13 +155,16 @@ const HARMLESS: readonly [string, Fault][] = [
 
 /** Picks a fault that is possible for `target`. Returns its name and the fault. */
 export function pickFault(
-  { durable, rolling, harmless, machines }: Target,
+  { system, isHoldfast, rolling, harmless, machines }: Target,
   random: SeededRandom,
 ): [string, Fault] {
   if (harmless) return random.pick(HARMLESS);
   if (rolling) return ['replace', replace];
   const possible = Object.entries(KINDS).filter(
-    ([, kind]) => (durable || !kind.durable) && (machines !== undefined || !kind.machine),
+    ([, kind]) =>
+      (system.durable || !kind.durable) &&
+      (machines !== undefined || !kind.machine) &&
+      (isHoldfast || !kind.holdfastOnly),
   );
   const [name, { fault }] = random.pick(
     possible.flatMap((entry) => Array<(typeof possible)[number]>(entry[1].weight).fill(entry)),

@@ -1,52 +1,82 @@
-/** The judge of chaos runs, on histories that are right and that are not. */
-import { describe, expect, test } from 'vitest';
-import { type Failed, History, type Seen } from './history.js';
+/** Both checkers, on small histories that are right and that are not. */
+import { beforeAll, describe, expect, test } from 'vitest';
+import { type Call, History } from './history.js';
+import { buildPorcupine, judge } from './judge.js';
 
-const write = (id: string, value: number, beganMs: number, endedMs: number): Seen => {
-  return { kind: 'write', key: 'k', id, value, beganMs, endedMs };
+const COMMON = { way: 'call', peer: 'a', key: 'k', outcome: 'ok' } as const;
+
+const write = (id: string, length: number, beganMs: number, endedMs: number): Call => {
+  return { ...COMMON, kind: 'write', id, length, beganMs, endedMs };
 };
-const read = (value: number, beganMs: number, endedMs: number): Seen => {
-  return { kind: 'read', key: 'k', id: '', value, beganMs, endedMs };
+const read = (id: string, length: number, beganMs: number, endedMs: number): Call => {
+  return { ...COMMON, kind: 'read', id, length, beganMs, endedMs };
 };
-const failed = (kind: Failed['kind'], id: string): Failed => ({ kind, key: 'k', id, code: 'TIMEOUT' });
+const failed = (outcome: Call['outcome'], id: string): Call => ({ ...write(id, 0, 0, 1), outcome });
 
-const judge = (list: readonly string[], ...records: (Seen | Failed)[]): string[] => {
-  const history = new History();
-  for (const record of records) history.add(record);
-  return history.violations(new Map([['k', list]]));
-};
+/** `final` is the text of the key after all calls, or undefined for a run that has ended early. */
+async function historyOf(final: string | undefined, calls: readonly Call[]): Promise<History> {
+  const history = new History(0);
+  for (const call of calls) history.add(call);
+  if (final !== undefined) await history.finish(async () => [final]);
+  return history;
+}
 
-describe('a history', () => {
-  test('that one copy could have shown is right', () => {
-    const records = [
-      write('a', 1, 0, 10),
-      write('b', 2, 5, 8),
-      read(1, 6, 7),
-      read(2, 9, 12),
-      read(2, 13, 14),
-    ];
-    expect(judge(['a', 'b', 'c'], ...records, failed('unknown', 'c'), failed('unknown', 'd'))).toEqual([]);
+beforeAll(() => void buildPorcupine(), 600_000);
+
+describe('both checkers', () => {
+  const right = [
+    write('a', 1, 0, 10),
+    write('b', 2, 5, 8),
+    read('a', 1, 6, 7),
+    read('b', 2, 9, 12),
+    read('c', 3, 13, 14),
+    failed('unknown', 'c'),
+    failed('unknown', 'd'),
+    failed('refused', 'e'),
+  ];
+
+  test.each(['a b c', 'a b c d', undefined])(
+    'accept what one copy could have shown, ending in %s',
+    async (final) => {
+      expect(await judge(await historyOf(final, right))).toMatchObject({ verdict: 'passed', keys: 1 });
+    },
+  );
+
+  test.each<[string, string | undefined, Call[]]>([
+    ['stale read', 'a', [write('a', 1, 0, 10), read('', 0, 11, 12)]],
+    ['stale read', undefined, [failed('unknown', 'a'), read('a', 1, 1, 2), read('', 0, 3, 4)]],
+    ['stale write', undefined, [write('a', 1, 0, 1), write('b', 1, 2, 3)]],
+    ['lost write', '', [write('a', 1, 0, 1)]],
+    ['lost write', 'b c', [write('a', 1, 0, 1), failed('unknown', 'b'), write('c', 2, 2, 3)]],
+    ['doubled write', 'a a', [failed('unknown', 'a')]],
+    ['refused write', 'a', [failed('refused', 'a')]],
+    ['unknown write', 'a x', [write('a', 1, 0, 1)]],
+    ['impossible read', 'a', [read('a', 1, 0, 1), write('a', 1, 2, 3)]],
+    ['conflict', 'b a', [write('a', 1, 0, 1), failed('unknown', 'b')]],
+    ['conflict', undefined, [write('a', 1, 0, 9), failed('unknown', 'b'), read('b', 1, 2, 3)]],
+  ])('reject: %s, ending in %j', async (kind, final, calls) => {
+    const { verdict, violations, illegal } = await judge(await historyOf(final, calls));
+    expect(violations.join()).toContain(`k: ${kind}: `);
+    expect(illegal).toEqual(['k']);
+    expect(verdict).toBe('failed');
+  });
+});
+
+describe('a history does not pass', () => {
+  test('without replies', async () => {
+    expect((await judge(await historyOf(undefined, []))).verdict).toBe('undecided');
+    const calls = [failed('refused', 'a'), read('', 0, 2, 3)];
+    expect((await judge(await historyOf('', calls))).verdict).toBe('undecided');
   });
 
-  test('shows a read that is older than an acknowledged write', () => {
-    expect(judge(['a'], write('a', 1, 0, 10), read(0, 11, 12))).toHaveLength(1);
-  });
-
-  test('shows reads that go back', () => {
-    expect(judge(['a'], failed('unknown', 'a'), read(1, 1, 2), read(0, 3, 4))).toHaveLength(1);
-  });
-
-  test('shows a write that did not see the one before it', () => {
-    expect(judge(['a'], write('a', 1, 0, 1), write('b', 1, 2, 3)).length).toBeGreaterThan(0);
-  });
-
-  test('shows what is lost, there twice, or elsewhere', () => {
-    expect(judge([], write('a', 1, 0, 1))).toHaveLength(1);
-    expect(judge(['a', 'a'], failed('unknown', 'a'))).toHaveLength(1);
-    expect(judge(['b', 'a'], write('a', 1, 0, 1))).toHaveLength(1);
-  });
-
-  test('shows what was refused and took effect', () => {
-    expect(judge(['a'], failed('refused', 'a'))).toHaveLength(1);
+  test('if porcupine-rs runs out of time', async () => {
+    // The history is right, but the search first tries all orders of the writes that never took effect.
+    const unknown = Array.from({ length: 30 }, (_, n) => failed('unknown', `u${n}`));
+    const history = await historyOf('a', [...unknown, write('a', 1, 2, 3), read('a', 1, 4, 5)]);
+    expect(await judge(history, 50)).toMatchObject({
+      verdict: 'undecided',
+      violations: [],
+      undecided: ['k'],
+    });
   });
 });

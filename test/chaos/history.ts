@@ -1,94 +1,142 @@
 /**
- * The history of all calls to a cluster, and a check that it is linearizable.
+ * The history of all calls to a system, and our own check that it is linearizable.
  *
- * Each key is a counter and a list. A write increments the counter and appends its name to the list, in one
- * transaction. A read returns the counter. All times are from the monotonic clock of the machine, which all
- * processes share.
+ * The value of a key is a sequence of ids. A write appends a new id, and returns the number of ids. A read returns the
+ * number of ids and the last one. All times are from the monotonic clock of the machine, which all processes share.
  */
 
-/** One call that was answered, with what the counter was then. */
-export interface Seen {
-  readonly kind: 'write' | 'read' | 'leased';
+/** One call. A call with several keys is recorded once for each key. */
+export interface Call {
+  readonly kind: 'write' | 'read';
+  /** The method and the client, such as `mget` or `port get`. */
+  readonly way: string;
+  /** The machine of the caller. */
+  readonly peer: string;
   readonly key: string;
-  /** Names the write; empty for reads. */
+  /** The id that a write appends, or the last id that a read saw. Empty if a read saw none. */
   readonly id: string;
   readonly beganMs: number;
+  /** Equal to `beganMs` if the process was killed before the call ended. */
   readonly endedMs: number;
-  /** The first read of a process begins with its `open()`, which promises all earlier writes. */
-  readonly includesOpen?: true;
-  readonly value: number;
+  /** `refused`: the caller was told that the call has no effect. `unknown`: it may take effect at any later time. */
+  readonly outcome: 'ok' | 'refused' | 'unknown';
+  /** The number of ids in the reply, or 0 without a reply. */
+  readonly length: number;
+  /** The error of a call that has failed. */
+  readonly error?: string;
 }
 
-/** A write that was not acknowledged, or a linearizable read that has failed (`unread`). */
-export interface Failed {
-  readonly kind: 'unknown' | 'refused' | 'unread';
+/** The way of the first reads of a process. They begin with its `open()`, which promises all earlier writes. */
+export const AT_OPEN = 'local after open';
+
+/** Returns the time in the clock of the histories. */
+export const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** Everything that callers did with one key. */
+export class KeyHistory {
   readonly key: string;
-  readonly id: string;
-  readonly code: string;
-}
+  readonly reads: Call[] = [];
+  /** By id. */
+  readonly writes = new Map<string, Call>();
+  /** The ids that the key had after all calls. Undefined if the run has ended early. */
+  final: readonly string[] | undefined;
 
-/** Everything that all clients of one run saw. */
-export class History {
-  readonly seen: Seen[] = [];
-  readonly failed: Failed[] = [];
-
-  add(record: Seen | Failed): void {
-    if ('value' in record) this.seen.push(record);
-    else this.failed.push(record);
+  constructor(key: string) {
+    this.key = key;
   }
 
-  /** What one copy of the data could not have shown, in words. `lists`: what the lists held in the end. */
-  violations(lists: ReadonlyMap<string, readonly string[]>): string[] {
-    const keys = [...lists.keys()];
-    return keys.flatMap((key) => [...this.#order(key), ...this.#once(key, lists.get(key) ?? [])]);
+  get calls(): Call[] {
+    return [...this.writes.values(), ...this.reads];
   }
 
-  /** A call that began after another one had ended saw no less, and a write saw more than anything before it. */
-  #order(key: string): string[] {
-    const byStart = this.seen.filter((call) => call.key === key).sort((a, b) => a.beganMs - b.beganMs);
+  /** Describes each observation that a single copy of the data could not have produced. Times count from `zeroMs`. */
+  violations(zeroMs: number): string[] {
+    const describe = (call: Call) => describeCall(call, zeroMs);
+    const found = [...this.#losses(describe), ...this.#order(describe), ...this.#positions(describe)];
+    return found.map((text) => `${this.key}: ${text}`);
+  }
+
+  /** The final value contains each acknowledged write once, and no write that was refused or never sent. */
+  *#losses(describe: (call: Call) => string): Generator<string> {
+    if (this.final === undefined) return;
+    const kept = new Set<string>();
+    for (const id of this.final) {
+      const write = this.writes.get(id);
+      if (write === undefined) yield `unknown write: no caller has sent ${id}`;
+      else if (write.outcome === 'refused') yield `refused write: ${describe(write)} took effect`;
+      else if (kept.has(id)) yield `doubled write: ${describe(write)} took effect twice`;
+      kept.add(id);
+    }
+    for (const write of this.writes.values()) {
+      if (write.outcome === 'ok' && !kept.has(write.id)) yield `lost write: ${describe(write)} is gone`;
+    }
+  }
+
+  /** A call that began after another one had ended saw no fewer ids. A write saw at least one more. */
+  *#order(describe: (call: Call) => string): Generator<string> {
+    const byStart = this.calls.filter(isOk).sort((a, b) => a.beganMs - b.beganMs);
     const byEnd = [...byStart].sort((a, b) => a.endedMs - b.endedMs);
-    const found: string[] = [];
     let ended = 0;
-    let newest: Seen | undefined;
+    let newest: Call | undefined;
     for (const call of byStart) {
-      for (
-        let next = byEnd[ended];
-        next !== undefined && next.endedMs < call.beganMs;
-        next = byEnd[++ended]
-      ) {
-        if (next.value > (newest?.value ?? 0)) newest = next;
+      for (let next = byEnd[ended]; next && next.endedMs < call.beganMs; next = byEnd[++ended]) {
+        if (next.length > (newest?.length ?? 0)) newest = next;
       }
-      const least = (newest?.value ?? 0) + (call.kind === 'write' ? 1 : 0);
-      if (call.value >= least) continue;
-      found.push(`${describe(call)} came after ${newest === undefined ? 'nothing' : describe(newest)}`);
+      if (newest === undefined || call.length >= newest.length + (call.kind === 'write' ? 1 : 0)) continue;
+      yield `stale ${call.kind}: ${describe(call)} began after ${describe(newest)}`;
     }
-    return found;
   }
 
-  /** What was acknowledged stands where its reply said, once; what was refused stands nowhere. */
-  #once(key: string, list: readonly string[]): string[] {
-    const found: string[] = [];
-    const places = new Map<string, number>();
-    list.forEach((id, at) => {
-      if (places.has(id)) found.push(`${key}: ${id} took effect twice`);
-      places.set(id, at);
-    });
-    for (const call of this.seen) {
-      if (call.key !== key || call.kind !== 'write') continue;
-      const place = places.get(call.id);
-      if (place === undefined) found.push(`${describe(call)} is lost`);
-      else if (place !== call.value - 1) found.push(`${describe(call)} stands at ${place + 1}`);
+  /** All replies agree with each other and with the final value about the id at each position. */
+  *#positions(describe: (call: Call) => string): Generator<string> {
+    const ids = new Map(this.final?.map((id, at) => [at + 1, id]));
+    for (const call of this.calls) {
+      if (!isOk(call) || call.id === '') continue;
+      const write = this.writes.get(call.id);
+      if (write === undefined || write.outcome === 'refused' || write.beganMs > call.endedMs)
+        yield `impossible read: ${describe(call)} saw a write that was refused, or not yet sent`;
+      if (this.final === undefined && !ids.has(call.length)) ids.set(call.length, call.id);
+      const id = ids.get(call.length);
+      if (id !== call.id) yield `conflict: ${describe(call)}, but this position has ${id ?? 'nothing'}`;
     }
-    for (const { kind, id, code, key: of } of this.failed) {
-      if (of === key && kind === 'refused' && places.has(id)) {
-        found.push(`${key}: ${id} was refused with ${code}, and took effect`);
-      }
-    }
-    return found;
   }
 }
 
-function describe({ kind, key, id, value, beganMs, endedMs }: Seen): string {
-  const span = `${beganMs.toFixed(3)} to ${endedMs.toFixed(3)}`;
-  return `${key}: ${kind}${id === '' ? '' : ` ${id}`} of ${value} (${span})`;
+/** Everything that all callers of one run saw. */
+export class History {
+  readonly keys = new Map<string, KeyHistory>();
+  /** The times in messages count from this moment. */
+  readonly zeroMs: number;
+
+  constructor(zeroMs = nowMs()) {
+    this.zeroMs = zeroMs;
+  }
+
+  /** A write is added twice: as `unknown` before it is sent, and with its outcome if its caller survives. */
+  add(call: Call): void {
+    const history = this.keys.get(call.key) ?? new KeyHistory(call.key);
+    this.keys.set(call.key, history);
+    if (call.kind === 'write') history.writes.set(call.id, call);
+    else history.reads.push(call);
+  }
+
+  /** Adds the final value of each key. `read` returns the text of a key, or null if the key does not exist. */
+  async finish(read: (keys: readonly string[]) => Promise<readonly (string | null)[]>): Promise<void> {
+    const values = await read([...this.keys.keys()]);
+    for (const [at, history] of [...this.keys.values()].entries())
+      history.final = values[at]?.match(/\S+/g) ?? [];
+  }
+
+  get calls(): Call[] {
+    return [...this.keys.values()].flatMap((history) => history.calls);
+  }
+}
+
+export const isOk = (call: Call): boolean => call.outcome === 'ok';
+
+function describeCall(call: Call, zeroMs: number): string {
+  const seconds = (ms: number) => ((ms - zeroMs) / 1_000).toFixed(4);
+  const reply = isOk(call) ? `length ${call.length}` : (call.error ?? 'no reply');
+  const facts = [call.id, reply, `${seconds(call.beganMs)} to ${seconds(call.endedMs)} s`];
+  return `${call.way} on ${call.peer} (${facts.filter((fact) => fact !== '').join(', ')})`;
 }

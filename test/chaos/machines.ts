@@ -48,7 +48,12 @@ export class Machines implements AsyncDisposable {
 
   private constructor(names: readonly string[]) {
     this.#names = names;
-    execFileSync(process.env.CC ?? 'cc', ['-shared', '-fPIC', '-o', this.#library, source, '-ldl']);
+    try {
+      execFileSync(process.env.CC ?? 'cc', ['-shared', '-fPIC', '-o', this.#library, source, '-ldl']);
+    } catch (error) {
+      this.#directory.remove();
+      throw error;
+    }
     for (const name of names) {
       mkdirSync(this.#disk(name));
       writeFileSync(this.#faults(name), Int32Array.of(0, 0));
@@ -68,6 +73,7 @@ export class Machines implements AsyncDisposable {
   static async open(names: readonly string[]): Promise<Machines> {
     const machines = new Machines(names);
     const ended = once(machines.#router, 'exit').then(() => {
+      machines.#directory.remove();
       throw new Error('the network of the machines cannot be created');
     });
     await Promise.race([once(machines.#router.stdout ?? machines.#router, 'data'), ended]);
@@ -165,7 +171,7 @@ export class Machines implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.#router.exitCode === null) {
+    if (this.#router.exitCode === null && this.#router.signalCode === null) {
       const exit = once(this.#router, 'exit');
       this.#router.stdin?.end();
       await exit;

@@ -1,211 +1,210 @@
-/** A cluster of processes that suffers random faults, while clients check what they see. */
+/** One round: a system suffers random faults while callers record what they see, and then both checkers judge it. */
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type PeerProcess, ProcessCluster } from '../support/processes.js';
 import { SeededRandom } from '../support/random.js';
-import { pickFault, type Target } from './faults.js';
-import { type Failed, History, type Seen } from './history.js';
+import { type Fault, pickFault, type Target } from './faults.js';
+import { type Call, History, nowMs } from './history.js';
+import { Holdfast } from './holdfast.js';
+import { type Judgement, judge } from './judge.js';
 import { Machines } from './machines.js';
+import { Sentinel } from './sentinel.js';
 import { starve } from './starvation.js';
+import { NAMES, PERIOD_MS, type System } from './system.js';
 
-/** Options of a run. The same seed leads to the same faults at about the same times. */
-export interface ChaosOptions {
+export const TARGETS = ['holdfast', 'sentinel'] as const;
+
+const TICK_MS = 4;
+/** A round fails if the end of its faults, the recovery and the last reads take longer than this. */
+const OVERTIME_MS = 180_000;
+/** A time without faults, in which followers can obtain read leases again. */
+const CALM_MS = 1_500;
+
+/** Options of a round. The same seed leads to the same kinds of faults, but their timing is real and differs. */
+export interface RoundOptions {
   readonly seed: number;
   readonly seconds: number;
+  readonly target?: (typeof TARGETS)[number];
   /** Causes only faults that justify no election. */
   readonly harmless?: boolean;
   /** The only fault is a lack of processor time, in a cluster with four shards. */
   readonly starved?: boolean;
-  /** Receives a line for each fault. */
-  readonly log?: (line: string) => void;
+  /** Records reads of `store.local` as if they were linearizable, so the round should fail. */
+  readonly localReads?: boolean;
+  /** Causes these faults instead of random ones. */
+  readonly script?: (cause: Cause) => Promise<void>;
+  /** Ends the round early. The calls until then are judged. */
+  readonly signal?: AbortSignal;
 }
 
-/** Result of a run. */
-export interface ChaosResult {
-  readonly shards: number;
-  readonly durable: boolean;
-  /** Whether peers without directories were restarted one after the other, and nothing else happened. */
-  readonly rolling: boolean;
-  /** Whether networks, disks and clocks were disturbed, too. */
-  readonly machines: boolean;
-  readonly writes: number;
-  readonly reads: number;
-  readonly unknown: number;
-  readonly refused: number;
-  readonly faults: number;
-  /** New terms in all shards. With `harmless`, each one is needless. */
-  readonly elections: number;
-  /** From the end of the last fault until every peer wrote and read every key again. */
-  readonly healMs: number;
-  /** Empty if all is well. */
-  readonly violations: readonly string[];
+/** Causes a fault on the machine `peer`, and resolves when it is over. */
+type Cause = (kind: string, fault: Fault, peer: string, ms: number) => Promise<void>;
+
+/** A fault that has begun. */
+export interface FaultRecord {
+  readonly kind: string;
+  readonly peer: string;
+  readonly beganMs: number;
+  /** Undefined while the fault lasts. */
+  endedMs?: number;
 }
 
-/** Counters in different shards, if there are several. */
-export const KEYS = ['{a}', '{b}', '{c}', '{d}'];
-const NAMES = ['a', 'b', 'c'];
-/** Small enough that snapshots are taken, sent and loaded all the time. */
-const SNAPSHOT_LOG_BYTES = 30_000;
-/** Lives longer than a run, also if a wall clock jumps. */
-const LASTING = '{a}lasting';
-const LASTING_MS = 600_000;
-/** Must be gone at the end of a run, also if a wall clock went back. */
-const BRIEF = '{a}brief';
-
-/** One run. */
-class Chaos {
+/** A round. Its fields show its progress while {@link Round.run} is pending. */
+export class Round {
+  readonly options: RoundOptions;
   readonly history = new History();
-  readonly #target: Target;
+  readonly faults = new Set<FaultRecord>();
+  /** Broken promises that a history does not show, such as a crash or a cluster that does not recover. */
+  readonly problems: string[] = [];
+  phase: 'starting' | 'causing faults' | 'recovering' | 'checking' = 'starting';
+  /** The settings of the system, in words. */
+  setup = '';
+  /** The number of calls with a reply. */
+  readonly replies = { write: 0, read: 0 };
+  /** New terms in all shards. With `harmless`, each one is needless. */
+  elections: number | undefined;
+  /** From the end of the last fault until the system served calls again. */
+  healMs: number | undefined;
   readonly #random: SeededRandom;
-  readonly #log: (line: string) => void;
-  /** The faults of the moment, by peer. */
-  readonly #busy = new Map<string, Promise<void>>();
+  /** Aborted at the end, so that pending faults start no more processes. The reason is the first error. */
+  readonly #end = new AbortController();
   #starts = 0;
-  faults = 0;
 
-  constructor(
-    target: Omit<Target, 'restart' | 'replaced'>,
-    random: SeededRandom,
-    log: (line: string) => void,
-  ) {
-    this.#target = { ...target, restart: (name) => this.#restart(name), replaced: Promise.resolve() };
-    this.#random = random;
-    this.#log = log;
+  constructor(options: RoundOptions) {
+    this.options = options;
+    this.#random = new SeededRandom(options.seed);
   }
 
-  get #cluster(): ProcessCluster {
-    return this.#target.cluster;
+  /** Runs the round, ends all of its processes, and judges what was recorded. */
+  async run(): Promise<Judgement> {
+    const { signal, seconds } = this.options;
+    const interrupt = () => this.#end.abort();
+    signal?.addEventListener('abort', interrupt);
+    const late = () => this.#end.abort(new Error('it took too long'));
+    const timer = setTimeout(late, seconds * 1_000 + OVERTIME_MS);
+    try {
+      await this.#onMachines();
+    } catch (error) {
+      // Ctrl-C also ends the child processes, which causes errors that are no defects.
+      if (!signal?.aborted) this.problems.push(`the round failed while ${this.phase}: ${error}`);
+    }
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', interrupt);
+    this.phase = 'checking';
+    const judgement = await judge(this.history);
+    return this.problems.length > 0 ? { ...judgement, verdict: 'failed' } : judgement;
   }
 
-  /** Starts the clients of a peer. */
-  async begin(name: string): Promise<void> {
-    const peer = this.#cluster.peer(name);
-    peer.onRecord = (record) => this.history.add(record as Seen | Failed);
-    await peer.ask('startClients', { keys: KEYS, tag: `${name}${++this.#starts}`, width: 3 });
+  async #onMachines(): Promise<void> {
+    const { harmless = false, target = 'holdfast' } = this.options;
+    const ended = once(this.#end.signal, 'abort');
+    await using machines = Machines.areSupported() ? await Machines.open(NAMES) : undefined;
+    await using system = await this.#open(machines);
+    const rolling = !harmless && !system.durable && this.#random.once(2);
+    this.setup = rolling ? `${system.setup}, only replacements` : system.setup;
+    const restart = async (name: string) => {
+      this.#end.signal.throwIfAborted();
+      await system.start(name);
+      await this.#startClients(system, name);
+    };
+    const isHoldfast = target === 'holdfast';
+    const replaced = Promise.resolve();
+    try {
+      await Promise.race([
+        this.#play({ system, machines, isHoldfast, harmless, rolling, restart, replaced }),
+        ended,
+      ]);
+      this.#end.signal.throwIfAborted();
+    } finally {
+      this.#end.abort();
+    }
   }
 
-  async #restart(name: string): Promise<void> {
-    await this.#cluster.start(name);
-    await this.begin(name);
+  #open(machines: Machines | undefined): Promise<System> {
+    const { target, harmless, starved } = this.options;
+    if (target === 'sentinel') {
+      if (machines === undefined) throw new Error('Redis with Sentinel needs network namespaces');
+      return Sentinel.open(machines, this.#end.signal);
+    }
+    // With several shards, transfers for balance would count as elections.
+    const shards = harmless ? 1 : starved ? 4 : this.#random.pick([1, 1, 3]);
+    return Holdfast.open({ shards, durable: !this.#random.once(3) }, machines);
   }
 
-  /** Causes faults for a time, and waits until all are over. */
-  async disturb(seconds: number): Promise<void> {
-    const endMs = performance.now() + seconds * 1_000;
-    while (performance.now() < endMs) {
-      await sleep(100 + this.#random.below(700));
+  async #play(target: Target): Promise<void> {
+    const { system } = target;
+    const { script, starved, seconds } = this.options;
+    await Promise.all(NAMES.map((name) => this.#startClients(system, name)));
+    const firstTerms = await system.terms();
+    this.phase = 'causing faults';
+    const cause: Cause = (kind, fault, peer, ms) => this.#record(kind, [peer], fault(target, peer, ms));
+    const pids = NAMES.map((name) => system.application(name).pid);
+    if (script !== undefined) await script(cause);
+    else if (starved) await this.#record('starvation', NAMES, starve(pids, seconds));
+    else await this.#disturb(target, cause);
+    this.#end.signal.throwIfAborted();
+    this.phase = 'recovering';
+    const calmFromMs = nowMs();
+    await system.heal();
+    this.healMs = Math.round(nowMs() - calmFromMs);
+    await Promise.all(NAMES.map((name) => system.application(name).ask('stopClients')));
+    await this.history.finish((keys) => system.read(keys));
+    this.problems.push(...((await system.inspect?.()) ?? []));
+    this.elections = (await system.terms()) - firstTerms;
+  }
+
+  #startClients(system: System, peer: string): Promise<void> {
+    system.application(peer).onRecord = (record) => {
+      const call = record as Call;
+      this.history.add(call);
+      if (call.outcome === 'ok') this.replies[call.kind]++;
+      // The next restart would hide that a store has shut itself down.
+      if (call.error === 'FAULTED') this.#end.abort(new Error(`the store on ${peer} is faulted`));
+    };
+    return system.startClients({
+      peer,
+      place: NAMES.indexOf(peer),
+      tag: `${peer}${++this.#starts}`,
+      periodMs: PERIOD_MS,
+      tickMs: TICK_MS,
+      localReads: this.options.localReads ?? false,
+    });
+  }
+
+  /** Notes the time of a fault. An error, such as a peer that cannot start again, ends the round. */
+  async #record(kind: string, peers: readonly string[], over: Promise<unknown>): Promise<void> {
+    const records = peers.map((peer): FaultRecord => ({ kind, peer, beganMs: nowMs() }));
+    for (const record of records) this.faults.add(record);
+    const result = await over.catch((error) =>
+      this.#end.abort(new Error(`${kind} of ${peers}: ${error.message}`)),
+    );
+    for (const record of records) {
+      record.endedMs = nowMs();
+      if (result === false) this.faults.delete(record);
+    }
+  }
+
+  /** Causes random faults for the time of the round, and waits until all are over. */
+  async #disturb(target: Target, cause: Cause): Promise<void> {
+    const random = this.#random;
+    const busy = new Map<string, Promise<unknown>>();
+    const endMs = nowMs() + this.options.seconds * 1_000;
+    while (nowMs() < endMs) {
+      if (random.once(20)) await Promise.all(busy.values()).then(() => sleep(CALM_MS));
+      await sleep(100 + random.below(700), undefined, { signal: this.#end.signal });
       // Mostly, a majority is left.
-      if (this.#busy.size > 0 && !this.#random.once(3)) continue;
-      const free = this.#cluster.names.filter((name) => !this.#busy.has(name));
-      const count = this.#random.once(12) ? free.length : this.#random.once(4) ? 2 : 1;
-      const first = this.#random.below(3);
-      const [kind, fault] = pickFault(this.#target, this.#random);
+      if (busy.size > 0 && !random.once(3)) continue;
+      const free = NAMES.filter((name) => !busy.has(name));
+      const [kind, fault] = pickFault(target, random);
+      const some = random.once(12) ? free.length : random.once(4) ? 2 : 1;
+      // Only a leader can transfer, so all machines are asked.
+      const count = kind === 'transfer' ? free.length : some;
+      const first = random.below(3);
       for (const at of free.slice(0, count).keys()) {
         const name = free[(first + at) % free.length] ?? '';
-        const ms = this.#random.below(900);
-        this.faults++;
-        this.#log(`${kind} ${name} ${ms} ms`);
-        this.#busy.set(
-          name,
-          fault(this.#target, name, ms).finally(() => this.#busy.delete(name)),
-        );
+        const over = cause(kind, fault, name, random.below(900)).then(() => busy.delete(name));
+        busy.set(name, over);
       }
     }
-    await Promise.all(this.#busy.values());
+    await Promise.all(busy.values());
   }
-
-  /** Writes and reads every key on every peer. Returns how long that took. */
-  async heal(): Promise<number> {
-    const beganMs = performance.now();
-    const calls = this.#cluster.names.flatMap((name) =>
-      KEYS.map(async (key) => {
-        await this.#cluster.peer(name).ask('call', 'SET', `${key}healed`, name);
-        await this.#cluster.peer(name).ask('call', 'GET', `${key}healed`);
-      }),
-    );
-    await Promise.all(calls);
-    return Math.round(performance.now() - beganMs);
-  }
-
-  /** Returns what is wrong with the expiry of keys. */
-  async expiry(): Promise<string[]> {
-    const { durable } = this.#target;
-    const [a, b] = [this.#cluster.peer('a'), this.#cluster.peer('b')];
-    await a.ask('call', 'SET', BRIEF, '', 'PX', '500');
-    await sleep(1_000);
-    const violations = (await b.ask('call', 'GET', BRIEF)) === null ? [] : [`${BRIEF} outlives its time`];
-    // While all peers are down, only the wall clocks know the time.
-    if (durable || (await b.ask('call', 'EXISTS', LASTING)) === 1) return violations;
-    return [...violations, `${LASTING} expired early`];
-  }
-
-  /** Stops the clients and returns the lists of each peer. */
-  async end(): Promise<Map<string, string[]>[]> {
-    const peers = this.#cluster.names.map((name) => this.#cluster.peer(name));
-    await Promise.all(peers.map((peer) => peer.ask('stopClients')));
-    await this.#cluster.settled();
-    return Promise.all(peers.map((peer) => listsOf(peer)));
-  }
-}
-
-/** Returns the lists of all keys: from the memory of the peer, or by linearizable reads. */
-export async function listsOf(
-  peer: PeerProcess,
-  how: 'local' | 'call' = 'local',
-): Promise<Map<string, string[]>> {
-  const lists = new Map<string, string[]>();
-  for (const key of KEYS) {
-    lists.set(key, await peer.ask<string[]>(how, 'LRANGE', `${key}list`, '0', '-1'));
-  }
-  return lists;
-}
-
-async function termsOf(peer: PeerProcess): Promise<number> {
-  const { shards } = await peer.ask<{ shards: { term: number }[] }>('status');
-  return shards.reduce((sum, { term }) => sum + term, 0);
-}
-
-/** Runs a cluster for `seconds` and checks everything that its clients saw. */
-export async function runChaos({
-  seed,
-  seconds,
-  harmless = false,
-  starved = false,
-  log = () => {},
-}: ChaosOptions): Promise<ChaosResult> {
-  const random = new SeededRandom(seed);
-  // With several shards, transfers for balance would count as elections.
-  const shards = harmless ? 1 : starved ? 4 : random.pick([1, 1, 3]);
-  const durable = !random.once(3);
-  const kind = { shards, durable, harmless, rolling: !harmless && !durable && random.once(2) };
-  await using machines = Machines.areSupported() ? await Machines.open(NAMES) : undefined;
-  const options = { shards, durable, snapshotLogBytes: SNAPSHOT_LOG_BYTES };
-  await using cluster = await ProcessCluster.open(options, machines);
-  const chaos = new Chaos({ ...kind, cluster, machines }, random, log);
-  await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
-  await Promise.all(cluster.names.map((name) => chaos.begin(name)));
-  const firstTerms = await termsOf(cluster.peer('a'));
-  const pids = NAMES.map((name) => cluster.peer(name).pid);
-  await (starved ? starve(pids, seconds) : chaos.disturb(seconds));
-  const healMs = await chaos.heal();
-  const expiry = await chaos.expiry();
-  const lists = await chaos.end();
-  const digests = new Set(await cluster.settled());
-  const { history, faults } = chaos;
-  const violations = [...expiry, ...history.violations(lists[0] ?? new Map())];
-  if (digests.size !== 1) violations.push(`the peers' digests differ: ${[...digests].join(', ')}`);
-  if (new Set(lists.map((of) => JSON.stringify([...of]))).size !== 1) violations.push('the lists differ');
-  const count = (kinds: readonly string[], of: readonly { kind: string }[]) =>
-    of.filter(({ kind }) => kinds.includes(kind)).length;
-  return {
-    ...kind,
-    machines: machines !== undefined,
-    faults,
-    healMs,
-    violations,
-    elections: (await termsOf(cluster.peer('a'))) - firstTerms,
-    writes: count(['write'], history.seen),
-    reads: count(['read', 'leased'], history.seen),
-    unknown: count(['unknown'], history.failed),
-    refused: count(['refused'], history.failed),
-  };
 }

@@ -1,22 +1,96 @@
-/** Random faults of processes, networks, disks and clocks, while clients check what they see. */
-import { expect, test } from 'vitest';
+/** Random faults of processes, networks, disks and clocks, while callers record what they see. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { beforeAll, expect, test } from 'vitest';
 import { DEPLOYMENT_KINDS, runDeployments } from '../chaos/deployments.js';
-import { runChaos } from '../chaos/run.js';
+import { cutOff } from '../chaos/faults.js';
+import { nowMs } from '../chaos/history.js';
+import { buildPorcupine } from '../chaos/judge.js';
+import { Machines } from '../chaos/machines.js';
+import { Round } from '../chaos/run.js';
+import { PERIOD_MS } from '../chaos/system.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { isAlive } from '../support/processes.js';
+import { redisVersion } from '../support/redis.js';
 
+const MAIN = fileURLToPath(new URL('../chaos/main.ts', import.meta.url));
 const seconds = Number(process.env.HOLDFAST_CHAOS_SECONDS ?? 7);
 /** One run without directories, one with them. */
 const seeds = (process.env.HOLDFAST_CHAOS_SEEDS ?? '1,5').split(',').map(Number);
 
+beforeAll(() => void buildPorcupine(), 600_000);
+
 test.each(seeds)(
   'chaos of seed %i shows nothing that one copy of the data would not',
-  { timeout: (seconds + 60) * 1_000 },
+  { timeout: (seconds + 90) * 1_000 },
   async (seed) => {
-    const { violations, writes, reads, faults, healMs } = await runChaos({ seed, seconds });
-    expect(violations.slice(0, 10)).toEqual([]);
-    expect(healMs).toBeLessThan(10_000);
-    expect(Math.min(writes, reads, faults)).toBeGreaterThan(5);
+    const round = new Round({ seed, seconds });
+    const { verdict, violations } = await round.run();
+    expect([...round.problems, ...violations.slice(0, 10)]).toEqual([]);
+    expect(verdict).toBe('passed');
+    expect(round.healMs).toBeLessThan(10_000);
+    expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
+    expect(round.faults.size).toBeGreaterThan(1);
   },
 );
+
+test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
+  'both checkers reject Redis with Sentinel after its primary was cut off',
+  { timeout: 120_000 },
+  async () => {
+    const round = new Round({
+      seed: 1,
+      seconds: 0,
+      target: 'sentinel',
+      async script(cause) {
+        // The primary soon refuses writes, so the cut begins when the callers on its machine begin to write.
+        while (round.replies.write < 10 || Math.floor(nowMs() / PERIOD_MS) % 3 !== 1) await sleep(10);
+        await cause('cut off', cutOff, 'a', 6_000);
+      },
+    });
+    const { verdict, violations, illegal } = await round.run();
+    expect(round.problems).toEqual([]);
+    const lost = violations
+      .filter((text) => text.includes(': lost write: '))
+      .map((text) => text.split(':')[0]);
+    expect(lost.length).toBeGreaterThan(0);
+    expect(illegal).toEqual(expect.arrayContaining(lost));
+    expect(verdict).toBe('failed');
+  },
+);
+
+test('after Ctrl-C, both checkers reject stale local reads, and nothing is left', {
+  timeout: 120_000,
+}, async () => {
+  using dir = temporaryDirectory();
+  const [report, temporary] = [join(dir.path, 'report'), join(dir.path, 'tmp')];
+  mkdirSync(temporary);
+  const flags = ['--seed', '1', '--harmless', '--local-reads', '--report', report];
+  const child = spawn(process.execPath, ['--import', 'tsx', MAIN, ...flags], {
+    detached: true,
+    stdio: ['ignore', 'pipe', 'inherit'],
+    env: { ...process.env, TMPDIR: temporary, TSX_DISABLE_CACHE: '1' },
+  });
+  const group = -(child.pid ?? Number.NaN);
+  let output = '';
+  let isInterrupted = false;
+  child.stdout.on('data', (chunk) => {
+    output += chunk;
+    if (isInterrupted || !/(\d{3}|,\d+) writes/.test(output)) return;
+    // A terminal sends the signal to all processes of the group.
+    isInterrupted = process.kill(group, 'SIGINT');
+  });
+  expect(await once(child, 'close')).toEqual([1, null]);
+  expect(output).toMatch(/porcupine-rs: .* not linearizable\n.*stale read\n.*local get/);
+  expect(output).toContain('Verdict: failed, for the calls until the interruption');
+  expect(readFileSync(join(report, 'index.html'), 'utf8')).toMatch(/Verdict: failed.*stale read.*<svg/s);
+  expect(readdirSync(temporary)).toEqual([]);
+  await expect.poll(() => isAlive(group)).toBe(false);
+});
 
 test.each(DEPLOYMENT_KINDS)(
   'a deployment fails no call and loses nothing: %j',

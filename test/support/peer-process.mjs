@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import { latestBackup, open } from 'holdfast';
 import { native } from '../../dist/native/addon.js';
-import { nowMs, startClients } from '../chaos/clients.mjs';
+import { Clients, nowMs } from '../chaos/clients.mjs';
 
 /** Digests are compared of so many parts of a shard's keys. */
 const PARTS = 64;
@@ -14,7 +14,7 @@ native.keyspaceClose(firstId);
 let store;
 let openedFromMs;
 let hammer;
-let stopClients;
+let clients;
 let pushing;
 let overwriting;
 const lines = new Map();
@@ -171,10 +171,16 @@ const answers = {
   transfer: (shard) => store.transfer(shard),
   upgrade: () => store.upgrade(),
   safeToStop: () => store.safeToStop(),
-  startClients(options) {
-    stopClients = startClients(store, { ...options, openedFromMs }, (records) => process.send({ records }));
+  // The callers use the store of this process, or Redis if `sentinel` contains the options for it.
+  async startClients(options, sentinel) {
+    const send = (records) => new Promise((resolve) => process.send({ records }, resolve));
+    clients = new Clients(options, send);
+    if (!sentinel) clients.readAtOpen(store, openedFromMs);
+    // Imported late, because ioredis would slow the start of each process of all other tests.
+    const { waysOfSentinel, waysOfStore } = await import('../chaos/ways.mjs');
+    clients.start(sentinel ? waysOfSentinel(sentinel) : waysOfStore(store, options));
   },
-  stopClients: () => stopClients(),
+  stopClients: () => clients.stop(),
   // What the very first leased reads say after the process was stopped for a while.
   leasedNow(key, times) {
     const seen = [];

@@ -1,7 +1,6 @@
 /** Peers in processes of their own, which a test can kill, stop and start again. */
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,6 +25,8 @@ interface Answer {
   readonly error?: { readonly code: string; readonly message: string };
 }
 
+const ENDED = { code: 'EXIT', message: 'the process ended' };
+
 /** Returns whether a process with this id exists. */
 export function isAlive(pid: number): boolean {
   try {
@@ -40,6 +41,7 @@ export function isAlive(pid: number): boolean {
 export class PeerProcess {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #closed: Promise<unknown>;
   #calls = 0;
   /** Receives the events of the process. */
   onRecord: (record: unknown) => void = () => {};
@@ -58,6 +60,7 @@ export class PeerProcess {
       serialization: 'advanced',
       env: { ...process.env, TMPDIR: temporary },
     });
+    this.#closed = new Promise((resolve) => this.#child.once('close', resolve));
     this.#child.on('message', (answer: Answer | { records: unknown[] }) => {
       if ('records' in answer) {
         for (const record of answer.records) this.onRecord(record);
@@ -67,8 +70,7 @@ export class PeerProcess {
       this.#waiting.delete(answer.id);
     });
     this.#child.on('exit', () => {
-      for (const [id, resolve] of this.#waiting)
-        resolve({ id, error: { code: 'EXIT', message: 'the process ended' } });
+      for (const [id, resolve] of this.#waiting) resolve({ id, error: ENDED });
     });
   }
 
@@ -77,7 +79,9 @@ export class PeerProcess {
     const id = ++this.#calls;
     const answer = await new Promise<Answer>((resolve) => {
       this.#waiting.set(id, resolve);
-      this.#child.send({ id, method, args });
+      this.#child.send({ id, method, args }, (error) => {
+        if (error !== null) resolve({ id, error: ENDED });
+      });
     });
     if (answer.error !== undefined) throw new HoldfastError(answer.error.code, answer.error.message);
     return answer.value as T;
@@ -92,12 +96,10 @@ export class PeerProcess {
     this.#child.kill(signal);
   }
 
-  /** Kills the process and waits until it is gone. */
+  /** Kills the process and waits until it is gone and all of its records have arrived. */
   async kill(): Promise<void> {
-    if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
-    const exit = once(this.#child, 'exit');
     this.#child.kill('SIGKILL');
-    await exit;
+    await this.#closed;
   }
 }
 
@@ -139,7 +141,12 @@ export class ProcessCluster implements AsyncDisposable {
   static async open(options: SharedOptions = {}, hosts?: Hosts): Promise<ProcessCluster> {
     const peers = hosts?.peers ?? (await freePeers(['a', 'b', 'c']));
     const cluster = new ProcessCluster(options, peers, hosts);
-    await Promise.all(cluster.names.map((name) => cluster.start(name)));
+    try {
+      await Promise.all(cluster.names.map((name) => cluster.start(name)));
+    } catch (error) {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    }
     return cluster;
   }
 

@@ -25,7 +25,8 @@ const PROGRAMS: Readonly<Record<string, { variable: string; version: string }>> 
 /** The names of all servers. */
 export const SERVERS = Object.keys(PROGRAMS);
 
-const pathOf = (program: string): string => process.env[PROGRAMS[program]?.variable ?? ''] || program;
+/** Returns the command that starts a server. */
+export const pathOf = (program: string): string => process.env[PROGRAMS[program]?.variable ?? ''] || program;
 
 const versionLines = new Map<string, string>();
 

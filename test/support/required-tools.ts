@@ -17,6 +17,7 @@ const PROBES = [
   'docker compose version || docker-compose version',
   'script --version',
   'unshare --version',
+  'setpriv --version',
   'ip -V',
   'nft --version',
 ];

@@ -1,0 +1,135 @@
+/** Three peers of holdfast as the system under test. The callers run in the processes of the peers. */
+import { rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type PeerProcess, ProcessCluster } from '../support/processes.js';
+import type { Machines } from './machines.js';
+import { type ClientOptions, NAMES, type System } from './system.js';
+
+/** Keys in different shards, if there are several. */
+const HEALED = ['{a}healed', '{b}healed', '{c}healed', '{d}healed'];
+/** Small enough that snapshots are taken, sent and loaded all the time. */
+const SNAPSHOT_LOG_BYTES = 30_000;
+/** Lives longer than a run, also if a wall clock jumps. */
+const LASTING = '{a}lasting';
+const LASTING_MS = 600_000;
+/** Must be gone at the end of a run, also if a wall clock went back. */
+const BRIEF = '{a}brief';
+
+/** Returns the values of `keys` by linearizable reads. They can be in several shards, so `MGET` is not possible. */
+export function readKeys(peer: PeerProcess, keys: readonly string[]): Promise<(string | null)[]> {
+  return Promise.all(keys.map((key) => peer.ask<string | null>('call', 'GET', key)));
+}
+
+/** The options of a cluster that differ between runs. */
+interface Shape {
+  readonly shards: number;
+  readonly durable: boolean;
+}
+
+/** A running cluster. */
+export class Holdfast implements System {
+  readonly setup: string;
+  readonly durable: boolean;
+  readonly #shards: number;
+  readonly #cluster: ProcessCluster;
+  readonly #machines: Machines | undefined;
+
+  private constructor({ shards, durable }: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
+    this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}, ${durable ? 'on disk' : 'in memory'}`;
+    this.durable = durable;
+    this.#shards = shards;
+    this.#cluster = cluster;
+    this.#machines = machines;
+  }
+
+  static async open(shape: Shape, machines: Machines | undefined): Promise<Holdfast> {
+    const options = { ...shape, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
+    const cluster = await ProcessCluster.open(options, machines);
+    try {
+      await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
+    } catch (error) {
+      await cluster[Symbol.asyncDispose]();
+      throw error;
+    }
+    return new Holdfast(shape, cluster, machines);
+  }
+
+  application(name: string): PeerProcess {
+    return this.#cluster.peer(name);
+  }
+
+  startClients(options: ClientOptions): Promise<void> {
+    return this.application(options.peer).ask('startClients', options);
+  }
+
+  start(name: string): Promise<void> {
+    return this.#cluster.start(name);
+  }
+
+  async kill(name: string): Promise<void> {
+    // Throws if the peer has crashed earlier, which the kill would hide.
+    await this.application(name).ask('status');
+    await this.application(name).kill();
+  }
+
+  async close(name: string): Promise<void> {
+    await this.application(name).ask('close');
+    await this.application(name).kill();
+  }
+
+  signal(name: string, signal: NodeJS.Signals): void {
+    this.application(name).signal(signal);
+  }
+
+  async transfer(name: string): Promise<boolean> {
+    const shards = Array.from({ length: this.#shards }, (_, shard) => shard);
+    const moved = await Promise.all(shards.map((shard) => this.application(name).ask('transfer', shard)));
+    return moved.includes(true);
+  }
+
+  async destroy(name: string): Promise<void> {
+    while (!(await this.application(name).ask<boolean>('safeToStop'))) await sleep(20);
+    await this.application(name).kill();
+    if (this.#machines !== undefined) await this.#machines.loseDisk(name);
+    else if (this.durable) rmSync(this.#cluster.dir(name), { recursive: true });
+  }
+
+  async terms(): Promise<number> {
+    const { shards } = await this.application('a').ask<{ shards: { term: number }[] }>('status');
+    return shards.reduce((sum, { term }) => sum + term, 0);
+  }
+
+  /** Writes and reads a key of each shard on each peer. */
+  async heal(): Promise<void> {
+    const calls = NAMES.flatMap((name) =>
+      HEALED.map(async (key) => {
+        await this.application(name).ask('call', 'SET', key, name);
+        await this.application(name).ask('call', 'GET', key);
+      }),
+    );
+    await Promise.all(calls);
+  }
+
+  read(keys: readonly string[]): Promise<(string | null)[]> {
+    return readKeys(this.application('a'), keys);
+  }
+
+  /** Keys must expire on time, and all peers must have the same data. */
+  async inspect(): Promise<string[]> {
+    const [a, b] = [this.application('a'), this.application('b')];
+    const problems: string[] = [];
+    await a.ask('call', 'SET', BRIEF, '', 'PX', '500');
+    await sleep(1_000);
+    if ((await b.ask('call', 'GET', BRIEF)) !== null) problems.push(`${BRIEF} outlives its time`);
+    // While all peers are down, only the wall clocks know the time.
+    if (!this.durable && (await b.ask('call', 'EXISTS', LASTING)) !== 1)
+      problems.push(`${LASTING} expired early`);
+    const digests = new Set(await this.#cluster.settled());
+    if (digests.size !== 1) problems.push(`the peers' digests differ: ${[...digests].join(', ')}`);
+    return problems;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#cluster[Symbol.asyncDispose]();
+  }
+}
