@@ -14,6 +14,7 @@ const LASTING = '{a}lasting';
 const LASTING_MS = 600_000;
 /** Must be gone at the end of a run, also if a wall clock went back. */
 const BRIEF = '{a}brief';
+const POLL_MS = 500;
 
 /** Returns the values of `keys` by linearizable reads. They can be in several shards, so `MGET` is not possible. */
 export function readKeys(peer: PeerProcess, keys: readonly string[]): Promise<(string | null)[]> {
@@ -33,6 +34,10 @@ export class Holdfast implements System {
   readonly #shards: number;
   readonly #cluster: ProcessCluster;
   readonly #machines: Machines | undefined;
+  /** The last count of each process. They are polled, because a killed process takes its count with it. */
+  readonly #leaseReads = new Map<PeerProcess, number>();
+  /** A process that is starting or has ended cannot reply, and keeps its last count. */
+  readonly #poll = setInterval(() => this.#countLeaseReads().catch(() => {}), POLL_MS);
 
   private constructor({ shards, durable }: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
     this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}, ${durable ? 'on disk' : 'in memory'}`;
@@ -52,6 +57,15 @@ export class Holdfast implements System {
       throw error;
     }
     return new Holdfast(shape, cluster, machines);
+  }
+
+  get leaseReads(): number {
+    return [...this.#leaseReads.values()].reduce((sum, count) => sum + count, 0);
+  }
+
+  async #countLeaseReads(): Promise<void> {
+    const peers = NAMES.map((name) => this.application(name));
+    await Promise.all(peers.map(async (peer) => this.#leaseReads.set(peer, await peer.ask('leaseReads'))));
   }
 
   application(name: string): PeerProcess {
@@ -118,6 +132,7 @@ export class Holdfast implements System {
   async inspect(): Promise<string[]> {
     const [a, b] = [this.application('a'), this.application('b')];
     const problems: string[] = [];
+    await this.#countLeaseReads();
     await a.ask('call', 'SET', BRIEF, '', 'PX', '500');
     await sleep(1_000);
     if ((await b.ask('call', 'GET', BRIEF)) !== null) problems.push(`${BRIEF} outlives its time`);
@@ -130,6 +145,7 @@ export class Holdfast implements System {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
+    clearInterval(this.#poll);
     return this.#cluster[Symbol.asyncDispose]();
   }
 }

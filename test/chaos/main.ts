@@ -5,6 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { formatNumber } from '../../bench/report/format.js';
 import { REDIS_MISSING, redisVersion } from '../support/redis.js';
 import { DEPLOYMENT_KINDS, runDeployments } from './deployments.js';
 import { buildPorcupine, worstOf } from './judge.js';
@@ -87,11 +88,12 @@ async function deploy(count: number): Promise<number> {
   return 0;
 }
 
-function printRound(round: Round, { judgement, setup, problems, elections }: Summary): void {
+function printRound(round: Round, { judgement, setup, problems, elections, leaseReads }: Summary): void {
   const { own, porcupine } = findingsOf(judgement);
   const lines = [
     setup,
     `${countsOf(round)}${elections === undefined ? '' : `, ${elections} elections`}`,
+    leaseReads === undefined ? '' : `${formatNumber(leaseReads)} calls read on followers under a read lease`,
     ...problems,
     `porcupine-rs: ${porcupine}`,
     `own checker: ${own}`,

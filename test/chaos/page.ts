@@ -46,7 +46,7 @@ const MARGINS = { marginLeft: 100, marginRight: 10 };
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-function introductionOf({ verdict, interrupted, hasMachines, rounds }: Run): Content {
+function introductionOf({ target, verdict, interrupted, hasMachines, rounds }: Run): Content {
   const total = (of: (round: Summary) => number) => formatNumber(sum(rounds.map(of)));
   return [
     callout(TONES[verdict], html`<strong>Verdict: ${verdict}.</strong> ${MEANINGS[verdict]}`),
@@ -57,6 +57,9 @@ function introductionOf({ verdict, interrupted, hasMachines, rounds }: Run): Con
       Faults: total((round) => round.faults.length),
       'Acknowledged writes': total((round) => round.replies.write),
       'Reads with a reply': total((round) => round.replies.read),
+      ...(target === 'holdfast' && {
+        'Calls that read under a read lease': total((round) => round.leaseReads ?? 0),
+      }),
       'Keys, each checked separately': total((round) => round.judgement.keys),
       Machine: `${type()} ${release()}, ${arch()}, ${availableParallelism()} processors`,
       'Node.js, date': `${process.version}, ${new Date().toISOString().slice(0, 10)}`,

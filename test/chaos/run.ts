@@ -60,6 +60,8 @@ export class Round {
   setup = '';
   /** The number of calls with a reply. */
   readonly replies = { write: 0, read: 0 };
+  /** The reads that followers have served from memory. Without any, the round has not tested read leases. */
+  leaseReads: number | undefined;
   /** New terms in all shards. With `harmless`, each one is needless. */
   elections: number | undefined;
   /** From the end of the last fault until the system served calls again. */
@@ -115,6 +117,7 @@ export class Round {
       ]);
       this.#end.signal.throwIfAborted();
     } finally {
+      this.leaseReads = system.leaseReads;
       this.#end.abort();
     }
   }

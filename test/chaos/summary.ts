@@ -31,7 +31,7 @@ export interface WayTotals {
 
 /** A finished round. */
 export interface Summary
-  extends Pick<Round, 'options' | 'setup' | 'problems' | 'replies' | 'elections' | 'healMs'> {
+  extends Pick<Round, 'options' | 'setup' | 'problems' | 'replies' | 'leaseReads' | 'elections' | 'healMs'> {
   readonly judgement: Judgement;
   /** Whether the final values were read. If not, a lost write shows only if a later call has missed it. */
   readonly isComplete: boolean;
@@ -69,14 +69,26 @@ function slicesOf({ history }: Round): Slice[] {
 
 /** Returns the summary of a round that has ended. */
 export function summarize(round: Round, judgement: Judgement): Summary {
-  const { options, setup, problems, replies, elections, healMs, history } = round;
+  const { options, setup, problems, replies, leaseReads, elections, healMs, history } = round;
   const seconds = (ms: number) => (ms - history.zeroMs) / 1_000;
   const faults = [...round.faults].map(({ kind, peer, beganMs, endedMs = nowMs() }) => {
     return { kind, peer, from: seconds(beganMs), to: seconds(endedMs) };
   });
   const isComplete = [...history.keys.values()].some(({ final }) => final !== undefined);
   const slices = slicesOf(round);
-  return { options, setup, problems, replies, elections, healMs, judgement, isComplete, faults, slices };
+  return {
+    options,
+    setup,
+    problems,
+    replies,
+    leaseReads,
+    elections,
+    healMs,
+    judgement,
+    isComplete,
+    faults,
+    slices,
+  };
 }
 
 /** Returns the number of violations of each kind, such as "3 × lost write", and the first few of each kind. */

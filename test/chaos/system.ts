@@ -27,6 +27,8 @@ export interface System extends AsyncDisposable {
   readonly setup: string;
   /** Whether the data of a machine survives the end of its processes. */
   readonly durable: boolean;
+  /** The reads that followers have served under a read lease, if the system has them. A lower bound. */
+  readonly leaseReads?: number;
   /** The process of the callers on a machine. */
   application(name: string): PeerProcess;
   startClients(options: ClientOptions): Promise<void>;

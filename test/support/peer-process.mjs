@@ -59,6 +59,8 @@ const answers = {
   setLong: (key, bytes) => store.set(key, Buffer.alloc(bytes, 'x')),
   respPort: () => store.respAddress.port,
   status: () => store.status(),
+  leaseReads: async () =>
+    (await store.metrics()).cluster.shards.reduce((sum, { reads }) => sum + reads.readLease, 0),
   digest: () => store.digest(),
   // Of the first shard, whose replica is the next keyspace of the process.
   parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(firstId + 1, part)),
