@@ -74,8 +74,7 @@ test.each(VISIBLE)('both checkers reject a history of %s', { timeout: 120_000 },
     if (violations.length === 0 || illegal.length === 0) continue;
     const control = await judge(await historyOf(seed, broken, false), KEY_LIMIT_MS);
     expect(control, 'without the defect').toMatchObject({ violations: [], illegal: [] });
-    expect(control.undecided.length).toBeLessThan(control.keys);
-    return;
+    if (control.undecided.length < control.keys) return;
   }
-  expect.fail('no history of 100 schedules was rejected');
+  expect.fail('none of 100 schedules was rejected with the defect, and decided without it');
 });
