@@ -2,8 +2,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-const LOADER = import.meta.resolve('tsx');
-
 /** How a script is started. */
 export interface ScriptOptions {
   readonly args?: readonly string[];
@@ -20,7 +18,9 @@ export interface ScriptOptions {
 /** Starts a TypeScript file with a channel for messages. The process shares only stderr with its parent. */
 export function forkScript(script: URL, options: ScriptOptions = {}): ChildProcess {
   const { args = [], prefix = [], nodeOptions = [], env = {}, detached = false } = options;
-  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, '--import', LOADER];
+  // A compiled script needs no loader, which would add a thread and its memory to the figures.
+  const loader = script.pathname.endsWith('.ts') ? ['--import', import.meta.resolve('tsx')] : [];
+  const [execPath = '', ...execArgv] = [...prefix, process.execPath, ...nodeOptions, ...loader];
   return fork(fileURLToPath(script), args, {
     execPath,
     execArgv,
