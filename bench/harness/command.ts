@@ -26,6 +26,10 @@ interface Flags extends Partial<Record<(typeof SIZES)[number], true>> {
   readonly builds?: string;
 }
 
+/** Each run has its own directory by default, so that a short run does not replace the result of a long one. */
+const newDirectory = (): string =>
+  `build/bench/${new Date().toISOString().slice(0, 19).replace(/[T:]/g, '-')}`;
+
 function parse(): { names: string[]; flags: Flags } {
   const size = (name: string, help: string) =>
     new Option(`--${name}`, help).conflicts(['from', ...SIZES.filter((other) => other !== name)]);
@@ -36,7 +40,7 @@ function parse(): { names: string[]; flags: Flags } {
     .addOption(size('full', 'up to 10 million keys, and more faults and repetitions'))
     .addOption(size('tiny', 'only check that the questions work; the figures mean nothing'))
     .option('--list', 'list the questions with their durations')
-    .option('--report <dir>', 'where index.html, result.json and the SVG files are written', 'build/bench')
+    .option('--report <dir>', 'where index.html, result.json and the SVG files are written', newDirectory())
     .option('--from <result>', 'measure nothing, and report an earlier result.json or its directory')
     .option('--compare <result>', 'show the changes since an earlier result.json or its directory')
     .option(
