@@ -12,6 +12,8 @@ export interface System {
   readonly setup: string;
   /** What an acknowledged write is worth, in about 40 characters, such as "in memory on 2 of 3 peers". */
   readonly acknowledged: string;
+  /** Set if the system is no store, and only helps to judge the other rows. It never counts as a rival. */
+  readonly isReference?: boolean;
 }
 
 /** What is measured. */

@@ -121,7 +121,8 @@ export function standingsIn({ rows, quantity }: Bars): Standing[] {
   const merit = ({ samples }: Bar) => median(samples) ** (quantity.better === 'higher' ? 1 : -1);
   return [...byGroup(rows)].flatMap(([group, bars]) => {
     const own = bars.find(isOwn);
-    const [rival] = bars.filter((bar) => !isOwn(bar)).sort((a, b) => merit(b) - merit(a));
+    const rivals = bars.filter((bar) => !isOwn(bar) && bar.system.isReference !== true);
+    const [rival] = rivals.sort((a, b) => merit(b) - merit(a));
     if (own === undefined || rival === undefined) return [];
     const advantage = merit(own) / merit(rival);
     return advantage > 0 && Number.isFinite(advantage) ? [{ group, own, rival, advantage }] : [];

@@ -6,6 +6,7 @@ import { parseHTML } from 'linkedom';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Figure } from '../../bench/harness/result.js';
 import { quantile } from '../../bench/harness/statistics.js';
+import { SYSTEMS } from '../../bench/questions/process/systems.js';
 import { changesBetween, describeComparison, standingsIn } from '../../bench/report/comparison.js';
 import { documentOf } from '../../bench/report/document.js';
 import { readResult, writeReport } from '../../bench/report/files.js';
@@ -120,4 +121,10 @@ test('the overview compares the first configuration of holdfast with the best ri
     { advantage: 0.5, rival: { system: { name: 'etcd' } } },
   ]);
   expect(documentOf(resultOf(bars(samples)))).toContain('4× worse');
+});
+
+test('the addon that stores nothing is never the best rival', () => {
+  const figure = bars({ holdfast: [8], lmdb: [16] });
+  const rows = [...figure.rows, { system: SYSTEMS.floor, samples: [1] }];
+  expect(standingsIn({ ...figure, rows })).toMatchObject([{ rival: { system: { name: 'lmdb' } } }]);
 });

@@ -1,5 +1,6 @@
 /** The time of single calls in one process. */
 import type { Question } from '../../harness/question.js';
+import { buildFloor } from './floor.js';
 import { availableStores, counted, Samples, withStore } from './measuring.js';
 import { SYSTEMS } from './systems.js';
 
@@ -16,17 +17,19 @@ const ON_STRINGS = [
   ['getHot', 'get one of 1,000 hot keys'],
 ] as const;
 
-/** Compares `get`, `set` and the read of a record with `Map`, lru-cache and lmdb. */
+/** Compares `get`, `set` and the read of a record with `Map`, lru-cache and lmdb, and with an empty addon. */
 export const calls: Question = {
   id: 'calls',
   title: 'How fast is a call inside one process?',
   method:
     'One caller reads and writes random keys with values of 100 bytes, and checks each value that it reads. ' +
     'Each sample comes from a new process after a warm-up, and the stores take turns.',
-  seconds: { quick: 13, default: 30, full: 170 },
+  seconds: { quick: 15, default: 33, full: 180 },
   async run(context) {
     const { keys, calls, rounds } = PLANS[context.size];
     const names = await availableStores(context, ['keyspace', 'awaited', 'map', 'lruCache', 'lmdb']);
+    context.progress('compiling the C++ addon', 0);
+    if (await context.attempt(SYSTEMS.floor.name, async () => buildFloor(context))) names.push('floor');
     const turns = Array.from({ length: rounds }, () => names).flat();
     const samples = new Samples();
     for (const [turn, name] of turns.entries()) {
@@ -37,6 +40,7 @@ export const calls: Question = {
         await store.call('fill', 'strings', keys);
         for (const [operation, group] of ON_STRINGS)
           samples.add(system, group, await store.call('time', operation, calls));
+        if (name === 'floor') return;
         await store.call('open', false);
         await store.call('fill', 'records', keys);
         samples.add(system, 'get a record of 5 fields', await store.call('time', 'getRecord', calls));
@@ -48,7 +52,9 @@ export const calls: Question = {
         note:
           'Each key is built for its call, as if it came with a request, and that time is included. Only the hot keys ' +
           'are reused strings, which is the best case for a Map. A Map and lru-cache return the stored record itself, ' +
-          'while the others build a copy.',
+          'while the others build a copy. ' +
+          'The native call alone is a C++ addon that receives the strings and stores nothing. It shows how much of a ' +
+          'get or set is the price of entering native code at all.',
         quantity: { name: 'time of a call', unit: 'ns', better: 'lower' },
         rows: samples.rows,
       });

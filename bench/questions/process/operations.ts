@@ -44,14 +44,14 @@ function reads<Value>(
       };
     }
     return () => {
-      for (const index of indices) check(textOf(read(store, index) as Value), index);
+      for (const index of indices) check(textOf(read(store, index) as Value), store.fixedIndex ?? index);
     };
   };
 }
 
 const HOT_KEYS = Array.from({ length: BLOCK }, (_, index) => keyAt(index));
 const setString = writes(valueAt, (store, key, value) => store.set(key, value));
-const setRecord = writes(recordAt, (store, key, record) => store.setRecord(key, record));
+const setRecord = writes(recordAt, (store, key, record) => store.setRecord?.(key, record));
 const BLOCKS: Readonly<Record<Operation, Block>> = {
   get: reads(
     (store, index) => store.get(keyAt(index)),
@@ -63,7 +63,7 @@ const BLOCKS: Readonly<Record<Operation, Block>> = {
     (value) => value,
   ),
   getRecord: reads(
-    (store, index) => store.getRecord(keyAt(index)),
+    (store, index) => store.getRecord?.(keyAt(index)),
     (record) => record?.user,
   ),
 };

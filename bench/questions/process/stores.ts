@@ -1,18 +1,22 @@
 /** The stores that live in one process, each with the same small interface. Only the measured one is imported. */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { deserialize, serialize } from 'node:v8';
-import type { Fields } from './data.js';
+import { type Fields, valueAt } from './data.js';
 
 type Eventually<T> = T | Promise<T>;
 
 /** An open store. Its functions return promises only if `isAsync` is set. */
 export interface LocalStore {
   readonly isAsync?: boolean;
+  /** Set if the store keeps nothing, and returns the value of this index for each key. */
+  readonly fixedIndex?: number;
   get(key: string): Eventually<string | null | undefined>;
   set(key: string, value: string): unknown;
-  getRecord(key: string): Eventually<Partial<Fields> | undefined>;
-  setRecord(key: string, record: Fields): unknown;
+  getRecord?(key: string): Eventually<Partial<Fields> | undefined>;
+  setRecord?(key: string, record: Fields): unknown;
   /** Runs many writes in the way that the store recommends for them. */
   batch?(writes: () => void): void;
   /** Writes all data to a file, and syncs it. */
@@ -100,8 +104,20 @@ const lmdb: Driver = {
   },
 };
 
+/** The name of the compiled `floor.cc` in the scratch directory, which is `TMPDIR` for the process of a store. */
+export const FLOOR_FILE = 'floor.node';
+
+const floor: Driver = {
+  async open() {
+    const addon = createRequire(import.meta.url)(join(tmpdir(), FLOOR_FILE));
+    const fixedIndex = 0;
+    addon.replyWith(valueAt(fixedIndex));
+    return { fixedIndex, get: (key) => addon.get(key), set: (key, value) => addon.set(key, value) };
+  },
+};
+
 /** All stores by the name that is passed to their process. */
-export const STORES = { keyspace, awaited, map, lruCache, lmdb };
+export const STORES = { keyspace, awaited, map, lruCache, lmdb, floor };
 
 /** A key of {@link STORES}. */
 export type StoreName = keyof typeof STORES;

@@ -37,4 +37,11 @@ export const SYSTEMS: Readonly<Record<StoreName, System>> = {
     setup: 'noSync, 1,000 writes in each transaction; a record is MessagePack with shared structures',
     acknowledged: 'in a file, not synced',
   },
+  floor: {
+    name: 'native call alone (no store)',
+    version: `node-addon-api ${packageVersion('node-addon-api')}`,
+    setup: 'a C++ addon that only receives the key and the value; get returns a fixed string of 100 bytes',
+    acknowledged: 'not stored: this row is no rival',
+    isReference: true,
+  },
 };

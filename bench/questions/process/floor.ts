@@ -1,0 +1,40 @@
+/** Compiles `floor.cc`, the addon that shows the time of entering native code. */
+import { spawnSync } from 'node:child_process';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Context } from '../../harness/question.js';
+import { FLOOR_FILE } from './stores.js';
+import { SYSTEMS } from './systems.js';
+
+const require = createRequire(import.meta.url);
+const SOURCE = fileURLToPath(new URL('./floor.cc', import.meta.url));
+const FLAGS = [
+  '-std=c++17',
+  '-O2',
+  '-shared',
+  '-fPIC',
+  '-DNODE_ADDON_API_DISABLE_CPP_EXCEPTIONS',
+  `-I${require('node-api-headers').include_dir}`,
+  `-I${dirname(require.resolve('node-addon-api/package.json'))}`,
+  // The functions of Node-API are in the `node` program, so the linker cannot find them.
+  ...(process.platform === 'darwin' ? ['-undefined', 'dynamic_lookup'] : []),
+];
+
+/**
+ * Compiles the addon into the scratch directory. Returns false if there is no C++ compiler, and names the addon as
+ * missing.
+ *
+ * @throws Error if the compiler fails.
+ */
+export function buildFloor(context: Pick<Context, 'scratch' | 'missing'>): boolean {
+  const compiler = process.env.CXX ?? 'c++';
+  const words = [...FLAGS, SOURCE, '-o', join(context.scratch, FLOOR_FILE)];
+  const { error, status, stderr } = spawnSync(compiler, words, { encoding: 'utf8' });
+  if (error !== undefined) {
+    context.missing(SYSTEMS.floor.name, `install a C++ compiler, because ${compiler} cannot be started`);
+    return false;
+  }
+  if (status !== 0) throw new Error(`${compiler} cannot compile ${SOURCE}:\n${stderr}`);
+  return true;
+}
