@@ -44,6 +44,21 @@ describe('a client', () => {
     ]);
   });
 
+  it('sends the next requests of callers that were woken together in one chunk', async () => {
+    const { client, posted } = open();
+    const write = async (wrappers: number): Promise<unknown> =>
+      wrappers === 0 ? await client.request(['INCR', 'n'], decodeText) : await write(wrappers - 1);
+    for (const wrappers of [0, 2, 5]) void write(wrappers).then(() => write(wrappers));
+    await turn();
+    const outcomes = [1, 2, 3].map((seq) =>
+      Buffer.from([0, seq, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, ...Buffer.from(':1\r\n')]),
+    );
+    client.outcomes(Buffer.concat(outcomes), 0);
+    // A loop of reads from memory never lets the turn end.
+    for (let microtasks = 0; microtasks < 100; microtasks++) await undefined;
+    expect(posted).toMatchObject([{ count: 3 }, { count: 3 }]);
+  });
+
   it('keeps a reply that cannot be read from no other caller', async () => {
     const { client } = open();
     const calls = [client.request(['GET', 'k'], decodeText), client.request(['INCR', 'n'], decodeText)];

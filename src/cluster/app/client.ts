@@ -25,6 +25,8 @@ const TURN_BYTES_MAX = 128 * 1024;
 const COPIED_BYTES_MAX = 4 * 1024;
 /** Larger requests are sent in parts of this size. */
 const PART_BYTES_MAX = 120 * 1024;
+/** The number of microtasks for which a request chunk waits, if the last outcomes have woken several callers. */
+const GATHER_MICROTASKS = 8;
 /** The command that contains a part, for `native/src/replica/mod.rs`. */
 const PART = 'HOLDFAST.PART';
 
@@ -90,6 +92,8 @@ export class ShardClient {
   #pendingBytes = 0;
   #lastId = 0;
   #flushing = false;
+  /** Whether the last outcomes have settled several requests, and no chunk was sent since. */
+  #hasWokenSeveral = false;
   /** Ids of requests that their callers have cancelled. */
   #cancelled: number[] = [];
   /** Read barriers that the worker handles, in order. */
@@ -173,7 +177,9 @@ export class ShardClient {
   /** Handles the outcomes of applied requests. A request id is the sum of a sequence number and `base`. */
   outcomes(encoded: Uint8Array, base: number): void {
     const replies = asBuffer(encoded);
-    for (const outcome of decodeOutcomes(replies)) {
+    const outcomes = decodeOutcomes(replies);
+    this.#hasWokenSeveral = outcomes.length > 1;
+    for (const outcome of outcomes) {
       const id = outcome.seq + base;
       if (outcome.kind === 'reply') this.#remove(id)?.settle(replies, outcome.replyAt, outcome.replyEnd);
       else if (outcome.kind === 'gone') this.#remove(id)?.reject(replyGone());
@@ -244,7 +250,20 @@ export class ShardClient {
   #flushSoon(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    this.#defer(() => this.#flush());
+    const microtasks = this.#hasWokenSeveral ? GATHER_MICROTASKS : 0;
+    this.#hasWokenSeveral = false;
+    this.#defer(() => this.#flushAfter(microtasks));
+  }
+
+  /**
+   * Callers that are woken together send their next requests some microtasks apart, because their replies pass
+   * different numbers of promises. A transaction has more of them than a command. If the first caller's chunk left at
+   * once, each group would get its own messages and log entries, which cost far more than the commands. The wait has
+   * a limit, because a loop of reads from memory can keep the queue of microtasks busy until it sees this write.
+   */
+  #flushAfter(microtasks: number): void {
+    if (microtasks === 0) this.#flush();
+    else void Promise.resolve().then(() => this.#flushAfter(microtasks - 1));
   }
 
   #cancel(id: number): void {
