@@ -54,7 +54,7 @@ test.each([1, 2, 3])('each request receives its own outcome: seed %i', async (se
     const step = random.pick(['wait', 'wait', 'wait', 'withdraw', 'expire', 'apply']);
     if (step === 'withdraw') attempt.withdraw();
     expected.push(step === 'withdraw' ? 'WITHDRAWN' : id);
-    await Promise.resolve();
+    await new Promise(setImmediate);
     if (step === 'apply') apply();
     if (step !== 'expire') continue;
     if (expected[settled] !== 'WITHDRAWN') expected[settled] = 'TIMEOUT';

@@ -59,6 +59,13 @@ describe('a client', () => {
     expect(posted).toMatchObject([{ count: 3 }, { count: 3 }]);
   });
 
+  it('sends its last requests at once when it is closed', () => {
+    const { client, posted } = open();
+    void client.request(['INCR', 'n'], decodeText);
+    client.close(new HoldfastError('CLOSED', 'the store is closed'));
+    expect(posted).toMatchObject([{ type: 'requests', count: 1 }]);
+  });
+
   it('keeps a reply that cannot be read from no other caller', async () => {
     const { client } = open();
     const calls = [client.request(['GET', 'k'], decodeText), client.request(['INCR', 'n'], decodeText)];

@@ -199,6 +199,8 @@ export class ShardClient {
   /** Rejects all further requests with this error. Pending ones continue. */
   close(error: HoldfastError): void {
     this.#refusal ??= error;
+    // The worker is asked next to finish its pending requests, so it must have received them.
+    this.#flush();
   }
 
   /** Rejects all pending and further requests. */
