@@ -32,7 +32,7 @@ use info::XINFO;
 #[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
     grow("xadd", -5, ONE, Plain, &[Fast, Inline], xadd)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::xadd)).tips(&[RandomOutput]),
+        .uses(&[RW_UPDATE]).propagates(Effect(propagate::xadd)).tips(&[RandomOutput]).not_inline(may_trim_much),
     read("xlen", 2, ONE, Plain, &[Fast], xlen).uses(&[RO]),
     read("xrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[2], argv[3], false)),
     read("xrevrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[3], argv[2], true)),
@@ -63,6 +63,15 @@ pub const COMMANDS: &[Spec] = &[
 
 /// Maximum size of the fields and values of an entry.
 const ENTRY_BYTES_MAX: usize = 1 << 30;
+
+/// Whether `XADD` can delete any number of entries. Only trimming with `~` and the default `LIMIT` has a bound. A field
+/// with the name of an option also counts, which merely costs a change of threads.
+fn may_trim_much(argv: Args<'_>) -> bool {
+    argv[2..].windows(2).any(|pair| {
+        let is = |option| is_option(pair[0], option);
+        is("LIMIT") || ((is("MAXLEN") || is("MINID")) && pair[1] != b"~")
+    })
+}
 
 fn xadd(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let options = args::options(&argv[2..], true)?;

@@ -62,6 +62,7 @@ fn inline_count(texts: &[&str]) -> usize {
         "SET other #10000",
         &format!("RPUSH long {elements}"),
         "RPUSH heavy a #100000 b",
+        "XADD stream * f #100000",
         "HOLDFAST.DB 3 SET small #100000",
     ]);
     let (stopped, _) = log.split(&entry_of(texts), NEVER);
@@ -79,6 +80,8 @@ fn the_worker_executes_requests_that_are_short_for_the_present_values() {
         "LPOP long",
         "LMOVE long other LEFT RIGHT",
         "BRPOP heavy 0",
+        "XADD stream MAXLEN ~ 0 * f v",
+        "XADD short MAXLEN 0 * f v",
         "DECR stock; RPUSH long id",
         "GET small; DEL small",
     ] {
@@ -99,6 +102,8 @@ fn the_worker_leaves_each_request_that_can_take_long() {
         &format!("DEL {}", "key ".repeat(1_000)),
         "LPOP long 1000",
         "LTRIM long 0 0",
+        "XADD stream MAXLEN 0 * f ~",
+        "XADD stream MINID ~ 5 LIMIT 0 * f v",
         "LPOP heavy; LPOP heavy",
         "SET small v; GET large",
         &["GET small"; 17].join(";"),
