@@ -71,12 +71,13 @@ export class Clients {
     this.#timers = [setInterval(tick, this.#options.tickMs), setInterval(() => this.#report(), REPORT_MS)];
   }
 
-  /** Waits for all pending calls, and reports them. */
+  /** Waits for all pending calls, and reports them. Returns the names of all ways, also of those that never connected. */
   async stop() {
     for (const timer of this.#timers) clearInterval(timer);
     await Promise.all(this.#running);
     await this.#report();
     this.#ways.close();
+    return [...this.#ways.write, ...this.#ways.read].map(({ name }) => name);
   }
 
   #report() {
@@ -124,6 +125,8 @@ export class Clients {
         outcome: 'ok',
         length: bytes[at] / ID_BYTES,
       }));
+      // A kill would turn a write that is not yet reported into an unknown one, and its loss would go unnoticed.
+      this.#report();
       return 'ok';
     } catch (error) {
       const outcome = way.isRefusal(error) ? 'refused' : 'unknown';
@@ -138,12 +141,15 @@ export class Clients {
       const values = await way.call(keys);
       this.#record('read', way, keys, beganMs, (at) => ({ ...replyOf(values[at]), outcome: 'ok' }));
     } catch (error) {
-      // Only leaders have a lease, so it is no failure that most of those reads throw.
-      if (error.code === 'NOT_LEASED') return;
+      if (way.isExpected?.(error)) return;
       const result = { id: '', outcome: 'refused', length: 0, error: textOf(error) };
       this.#record('read', way, keys, beganMs, () => result);
     }
   }
 }
 
-const textOf = (error) => error.code ?? error.message;
+/** A defect of a program keeps its class in the text, so that `run.ts` can distinguish it from the effect of a fault. */
+const textOf = (error) =>
+  error instanceof TypeError || error instanceof RangeError || error instanceof ReferenceError
+    ? `${error.name}: ${error.message}`
+    : (error.code ?? error.message);

@@ -90,13 +90,19 @@ function longestMs(calls: readonly Call[]): number {
   return Math.round(calls.reduce((most, call) => Math.max(most, call.endedMs - call.beganMs), 0));
 }
 
-/** Replaces all three members `deployments` times, one after the other. */
-export async function runDeployments(kind: DeploymentKind, deployments: number): Promise<DeploymentResult> {
+/** Replaces all three members `deployments` times, one after the other. Rejects if `signal` is aborted. */
+export async function runDeployments(
+  kind: DeploymentKind,
+  deployments: number,
+  signal?: AbortSignal,
+): Promise<DeploymentResult> {
   await using platform = new Platform(kind, await freePeers(NAMES));
   const running = await Promise.all(NAMES.map((name) => platform.open(name)));
   for (let i = 0; i < deployments; i++) {
-    for (const [at, name] of NAMES.entries())
+    for (const [at, name] of NAMES.entries()) {
+      signal?.throwIfAborted();
       running[at] = await platform.replace(name, running[at] as PeerProcess);
+    }
   }
   await Promise.all(running.map((peer) => peer.ask('stopClients')));
   const { history, longestCloseMs } = platform;

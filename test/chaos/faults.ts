@@ -55,7 +55,7 @@ const pause: Fault = async ({ system }, name, ms) => {
 
 const transfer: Fault = ({ system }, name) => system.transfer(name);
 
-/** Cuts the ways between machines for a time. */
+/** Drops the packets of each pair of sender and receiver for a time. */
 async function cut({ machines }: Target, ways: readonly [string, string][], ms: number): Promise<void> {
   for (const [from, to] of ways) await machines?.cut(from, to);
   await sleep(ms);
@@ -147,20 +147,22 @@ const KINDS: Readonly<Record<string, Kind>> = {
 };
 
 /** Faults after which the leader must still lead. */
-const HARMLESS: readonly [string, Fault][] = [
-  ['short pause', (target, name, ms) => pause(target, name, ms % (TIMERS.electionTimeoutMs / 2))],
-  ['slow disk', long(slowDisk)],
-  ['wrong clock', wrongClock],
-];
+const HARMLESS: Readonly<Record<string, Kind>> = {
+  'short pause': {
+    fault: (target, name, ms) => pause(target, name, ms % (TIMERS.electionTimeoutMs / 2)),
+    weight: 1,
+  },
+  'slow disk': { fault: long(slowDisk), weight: 1, durable: true, machine: true },
+  'wrong clock': { fault: wrongClock, weight: 1, machine: true },
+};
 
 /** Picks a fault that is possible for `target`. Returns its name and the fault. */
 export function pickFault(
   { system, isHoldfast, rolling, harmless, machines }: Target,
   random: SeededRandom,
 ): [string, Fault] {
-  if (harmless) return random.pick(HARMLESS);
   if (rolling) return ['replace', replace];
-  const possible = Object.entries(KINDS).filter(
+  const possible = Object.entries(harmless ? HARMLESS : KINDS).filter(
     ([, kind]) =>
       (system.durable || !kind.durable) &&
       (machines !== undefined || !kind.machine) &&

@@ -1,6 +1,6 @@
 /** Both checkers, on small histories that are right and that are not. */
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Call, History } from './history.js';
+import { AT_OPEN, type Call, History } from './history.js';
 import { buildPorcupine, judge } from './judge.js';
 
 const COMMON = { way: 'call', peer: 'a', key: 'k', outcome: 'ok' } as const;
@@ -52,6 +52,7 @@ describe('both checkers', () => {
     ['refused write', 'a', [failed('refused', 'a')]],
     ['unknown write', 'a x', [write('a', 1, 0, 1)]],
     ['impossible read', 'a', [read('a', 1, 0, 1), write('a', 1, 2, 3)]],
+    ['conflict', 'a', [write('a', 1, 0, 1), read('a', 1.5, 2, 3)]],
     ['conflict', 'b a', [write('a', 1, 0, 1), failed('unknown', 'b')]],
     ['conflict', undefined, [write('a', 1, 0, 9), failed('unknown', 'b'), read('b', 1, 2, 3)]],
   ])('reject: %s, ending in %j', async (kind, final, calls) => {
@@ -67,6 +68,11 @@ describe('a history does not pass', () => {
     expect((await judge(await historyOf(undefined, []))).verdict).toBe('undecided');
     const calls = [failed('refused', 'a'), read('', 0, 2, 3)];
     expect((await judge(await historyOf('', calls))).verdict).toBe('undecided');
+  });
+
+  test('if only the reads at the start of a process had a reply', async () => {
+    const calls = [{ ...read('', 0, 0, 1), way: AT_OPEN }, write('a', 1, 2, 3)];
+    expect((await judge(await historyOf('a', calls))).verdict).toBe('undecided');
   });
 
   test('if porcupine-rs runs out of time', async () => {

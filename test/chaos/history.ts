@@ -134,6 +134,9 @@ export class History {
 
 export const isOk = (call: Call): boolean => call.outcome === 'ok';
 
+/** Whether a call has a reply. The reads at the start of a process cannot fail, so they do not count. */
+export const isServed = (call: Call): boolean => isOk(call) && call.way !== AT_OPEN;
+
 function describeCall(call: Call, zeroMs: number): string {
   const seconds = (ms: number) => ((ms - zeroMs) / 1_000).toFixed(4);
   const reply = isOk(call) ? `length ${call.length}` : (call.error ?? 'no reply');

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { fileURLToPath } from 'node:url';
-import { type History, isOk, type KeyHistory } from './history.js';
+import { type History, isOk, isServed, type KeyHistory } from './history.js';
 
 /** The history of a key normally takes milliseconds. */
 const KEY_LIMIT_MS = 30_000;
 
-/** `undecided` is no pass: nothing wrong was found, but the history is empty, or porcupine-rs ran out of time. */
+/** `undecided` is no pass: nothing wrong was found, but too little was tested, or porcupine-rs ran out of time. */
 export type Verdict = 'passed' | 'failed' | 'undecided';
 
 /** What the checkers found. */
@@ -55,7 +55,9 @@ function lineOf({ calls, final }: KeyHistory, zeroMs: number): string {
     (call) => isOk(call) || (call.kind === 'write' && call.outcome === 'unknown'),
   );
   const operations = effective.map((call) => {
-    const { kind, id, length } = call;
+    const { kind, id } = call;
+    // A damaged value can end within an id. The program accepts only whole numbers, so it gets one that no key reaches.
+    const length = Number.isInteger(call.length) ? call.length : 2 ** 31;
     const began = nanoseconds(call.beganMs);
     if (!isOk(call)) return { began, action: { write: { id } } };
     const action = kind === 'write' ? { write: { id, length } } : { read: { length, last: id ? [id] : [] } };
@@ -98,7 +100,7 @@ export async function judge(history: History, keyLimitMs = KEY_LIMIT_MS): Promis
   const illegal = keys.filter((_, at) => results[at] === 'illegal');
   const undecided = keys.filter((_, at) => results[at] !== 'illegal' && results[at] !== 'linearizable');
   const violations = [...history.keys.values()].flatMap((key) => key.violations(history.zeroMs));
-  const acknowledged = new Set(history.calls.filter(isOk).map(({ kind }) => kind));
+  const acknowledged = new Set(history.calls.filter(isServed).map(({ kind }) => kind));
   const isDecided = undecided.length === 0 && acknowledged.has('write') && acknowledged.has('read');
   const isWrong = violations.length > 0 || illegal.length > 0;
   const verdict = isWrong ? 'failed' : isDecided ? 'passed' : 'undecided';

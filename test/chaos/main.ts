@@ -1,4 +1,4 @@
-/** `npm run torture`: rounds of a minute, one seed after the other, until the time is up or a round does not pass. */
+/** `npm run torture`: rounds of up to a minute, one seed after the other, until the time is up or a round does not pass. */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,6 +24,9 @@ import {
 } from './summary.js';
 
 const ROUND_SECONDS = 60;
+/** After this time, all processes of an interrupted round have ended, and a further Ctrl-C ends the check. */
+const CLEANUP_MS = 5_000;
+const INTERRUPTED = 130;
 const MACHINES_MISSING =
   'Network, disk and clock faults need Linux, the right to create user namespaces, and the programs unshare, ip and nft ' +
   '(Debian: apt-get install util-linux iproute2 nftables).';
@@ -33,30 +36,38 @@ function whole(text: string): number {
   return Number(text);
 }
 
-const ofHoldfast = (flags: string, help: string) => new Option(flags, help).conflicts('target');
+function positive(text: string): number {
+  if (whole(text) === 0) throw new InvalidArgumentError('must be at least 1');
+  return Number(text);
+}
 
 const command = new Command('npm run torture --')
   .description(
     'Kills and pauses processes, cuts networks and fills disks. Checks that all replies are linearizable.',
   )
-  .option('--seconds <n>', 'duration of the faults', whole, ROUND_SECONDS)
+  .option('--seconds <n>', 'duration of the faults', positive, ROUND_SECONDS)
   .option('--seed <n>', 'seed of the first round (default: random)', whole)
   .option('--report <dir>', 'folder for index.html', 'build/torture')
   .addOption(new Option('--target <system>', 'system under test').choices(TARGETS).default('holdfast'))
+  .option('--local-reads', 'also read from store.local, which can be stale, to see the test fail')
+  .option('--harmless', 'only short pauses, slow disks and wrong clocks: each election is needless')
   .addOption(
-    ofHoldfast('--local-reads', 'also read from store.local, which can be stale, to see the test fail'),
+    new Option('--starved', 'four shards, and no fault but a lack of processor time').conflicts('harmless'),
   )
   .addOption(
-    ofHoldfast('--harmless', 'only short pauses, slow disks and wrong clocks: each election is needless'),
-  )
-  .addOption(ofHoldfast('--starved', 'four shards, and no fault but a lack of processor time'))
-  .addOption(
-    ofHoldfast('--deployments <n>', 'no faults and no page: replace all members n times').argParser(whole),
+    new Option('--deployments <n>', 'no faults and no page: replace all members n times')
+      .argParser(positive)
+      .conflicts(['seconds', 'seed', 'report', 'localReads', 'harmless', 'starved']),
   )
   .parse();
 const { report, deployments, ...options } = command.opts<
   Omit<RoundOptions, 'seed'> & { seed?: number; report: string; deployments?: number }
 >();
+if (
+  options.target !== 'holdfast' &&
+  (options.localReads || options.harmless || options.starved || deployments)
+)
+  command.error('error: --local-reads, --harmless, --starved and --deployments need --target holdfast');
 
 /** Ends the program if the target cannot run. Returns whether the machines are available. */
 function checkTools(): boolean {
@@ -77,10 +88,15 @@ function checkTools(): boolean {
 }
 
 /** Returns the exit status. */
-async function deploy(count: number): Promise<number> {
+async function deploy(count: number, signal: AbortSignal): Promise<number> {
   for (const kind of DEPLOYMENT_KINDS) {
     const deployments = Math.ceil(count / DEPLOYMENT_KINDS.length);
-    const { violations, ...numbers } = await runDeployments(kind, deployments);
+    // Ctrl-C also ends the child processes, which causes errors that are no defects.
+    const result = await runDeployments(kind, deployments, signal).catch((error) => {
+      if (!signal.aborted) throw error;
+    });
+    if (result === undefined) return INTERRUPTED;
+    const { violations, ...numbers } = result;
     console.log(JSON.stringify({ ...kind, deployments, ...numbers, violations: violations.length }));
     for (const violation of violations.slice(0, 20)) console.error(violation);
     if (violations.length > 0) return 1;
@@ -88,13 +104,16 @@ async function deploy(count: number): Promise<number> {
   return 0;
 }
 
-function printRound(round: Round, { judgement, setup, problems, elections, leaseReads }: Summary): void {
+function printRound(round: Round, summary: Summary): void {
+  const { judgement, setup, problems, gaps, errors, elections, leaseReads } = summary;
   const { own, porcupine } = findingsOf(judgement);
   const lines = [
     setup,
     `${countsOf(round)}${elections === undefined ? '' : `, ${elections} elections`}`,
     leaseReads === undefined ? '' : `${formatNumber(leaseReads)} calls read on followers under a read lease`,
+    `errors of calls: ${errors}`,
     ...problems,
+    ...gaps.map((gap) => `too little was tested: ${gap}`),
     `porcupine-rs: ${porcupine}`,
     `own checker: ${own}`,
     ...digestOf(judgement, 2).first.map((violation) => `  ${violation}`),
@@ -115,12 +134,15 @@ function saveRejected({ history }: Round, { judgement }: Summary): void {
 async function torture(signal: AbortSignal, hasMachines: boolean): Promise<number> {
   const { seconds, seed: first = randomInt(1_000_000) } = options;
   const count = Math.ceil(seconds / ROUND_SECONDS);
+  // The rounds are equally long, because a short last one could test too little to pass.
+  const length = Math.ceil(seconds / count);
+  const path = resolve(report, 'index.html');
   const rounds: Summary[] = [];
   const totals = new Map<string, WayTotals>();
   mkdirSync(report, { recursive: true });
-  rmSync(join(report, REJECTED_FILE), { force: true });
+  // If this run crashes, the verdict of an earlier one must not remain.
+  for (const file of [path, join(report, REJECTED_FILE)]) rmSync(file, { force: true });
   for (let at = 0; at < count && !signal.aborted; at++) {
-    const length = Math.min(ROUND_SECONDS, seconds - at * ROUND_SECONDS);
     const round = new Round({ ...options, seed: first + at, seconds: length, signal });
     console.log(`Round ${at + 1} of ${count}: ${options.target}, seed ${first + at}, ${length} s`);
     const progress = showProgress(round);
@@ -138,7 +160,6 @@ async function torture(signal: AbortSignal, hasMachines: boolean): Promise<numbe
   }
   const verdict = worstOf(rounds.map(({ judgement }) => judgement.verdict));
   const interrupted = signal.aborted;
-  const path = resolve(report, 'index.html');
   writeFileSync(
     path,
     renderPage({ target: options.target, verdict, interrupted, hasMachines, rounds, totals }),
@@ -146,18 +167,24 @@ async function torture(signal: AbortSignal, hasMachines: boolean): Promise<numbe
   console.log(`Verdict: ${verdict}${interrupted ? ', for the calls until the interruption' : ''}`);
   console.log(`Report: ${pathToFileURL(path)}`);
   if (verdict === 'failed') return 1;
-  return interrupted ? 130 : verdict === 'passed' ? 0 : 1;
+  return interrupted ? INTERRUPTED : verdict === 'passed' ? 0 : 1;
 }
 
-const hasMachines = checkTools();
+const hasMachines = deployments === undefined && checkTools();
 console.log('Building the checker. The first time, this takes about a minute.');
 buildPorcupine();
-if (deployments !== undefined) process.exit(await deploy(deployments));
 
 const interruption = new AbortController();
-// npm forwards the signal of the terminal, so one Ctrl-C can arrive twice.
-for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interruption.abort());
+let interruptedAtMs: number | undefined;
+function interrupt(): void {
+  // npm forwards the signal of the terminal, so one Ctrl-C can arrive twice.
+  interruptedAtMs ??= performance.now();
+  if (performance.now() - interruptedAtMs > CLEANUP_MS) process.exit(INTERRUPTED);
+  interruption.abort();
+}
+for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, interrupt);
 // With `npm run torture | tee`, Ctrl-C also ends the reader of the output. The page must still be written.
 process.stdout.on('error', () => {});
+if (deployments !== undefined) process.exit(await deploy(deployments, interruption.signal));
 // The timers of interrupted faults would keep the process alive.
 process.exit(await torture(interruption.signal, hasMachines));

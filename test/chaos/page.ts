@@ -36,7 +36,8 @@ const TONES = { passed: 'good', failed: 'bad', undecided: 'warning' } as const;
 const MEANINGS = {
   passed: 'Both checkers found that a single copy of the data could have produced every reply.',
   failed: 'At least one promise was broken. The last round lists what was found.',
-  undecided: 'This is no pass: there were no replies, or porcupine-rs ran out of time for a key.',
+  undecided:
+    'This is no pass: the last round has tested too little, or porcupine-rs ran out of time for a key.',
 };
 const COLOURS = { read: '#3e8fe0', write: '#d99a14' };
 const LEGEND = `Red: faults, which last until the machine runs again. Blue: reads. Yellow: writes. A dot is the median of the
@@ -155,7 +156,7 @@ function latencyPlot({ faults, slices }: Summary, peer: string, domain: readonly
 }
 
 function roundSection(round: Summary, at: number): Section {
-  const { judgement, faults, slices, problems } = round;
+  const { judgement, faults, slices, problems, gaps } = round;
   const end = Math.max(
     1,
     ...faults.map(({ to }) => to),
@@ -171,8 +172,9 @@ function roundSection(round: Summary, at: number): Section {
   const found = [...problems, ...digestOf(judgement, 3).first];
   const hasFile = judgement.violations.length + judgement.illegal.length + judgement.undecided.length > 0;
   const content = [
-    html`<p>${round.setup}<br><code>${commandOf(round)}</code></p>`,
+    html`<p>${round.setup}<br>Errors of calls: ${round.errors}<br><code>${commandOf(round)}</code></p>`,
     found.length > 0 && callout('bad', html`<ul>${found.map((text) => html`<li>${text}</li>`)}</ul>`),
+    gaps.length > 0 && callout('warning', `Too little was tested: ${gaps.join('; ')}.`),
     hasFile &&
       html`<p><a href="${REJECTED_FILE}">${REJECTED_FILE}</a> contains all calls of the keys that did not pass.</p>`,
     !round.isComplete &&

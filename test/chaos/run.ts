@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '../support/random.js';
 import { type Fault, pickFault, type Target } from './faults.js';
-import { type Call, History, nowMs } from './history.js';
+import { type Call, History, isServed, nowMs } from './history.js';
 import { Holdfast } from './holdfast.js';
-import { type Judgement, judge } from './judge.js';
+import { type Judgement, judge, worstOf } from './judge.js';
 import { Machines } from './machines.js';
 import { Sentinel } from './sentinel.js';
 import { starve } from './starvation.js';
@@ -18,6 +18,8 @@ const TICK_MS = 4;
 const OVERTIME_MS = 180_000;
 /** A time without faults, in which followers can obtain read leases again. */
 const CALM_MS = 1_500;
+/** The errors of calls that no fault explains. After `FAULTED`, a restart would hide that the store has shut itself down. */
+const DEFECT = /^(FAULTED|CORRUPT|WRONGTYPE|TypeError|RangeError|ReferenceError)\b/;
 
 /** Options of a round. The same seed leads to the same kinds of faults, but their timing is real and differs. */
 export interface RoundOptions {
@@ -55,6 +57,8 @@ export class Round {
   readonly faults = new Set<FaultRecord>();
   /** Broken promises that a history does not show, such as a crash or a cluster that does not recover. */
   readonly problems: string[] = [];
+  /** What the round should have tested, and has not. With any of these, it is undecided at best. */
+  readonly gaps: string[] = [];
   phase: 'starting' | 'causing faults' | 'recovering' | 'checking' = 'starting';
   /** The settings of the system, in words. */
   setup = '';
@@ -93,7 +97,8 @@ export class Round {
     signal?.removeEventListener('abort', interrupt);
     this.phase = 'checking';
     const judgement = await judge(this.history);
-    return this.problems.length > 0 ? { ...judgement, verdict: 'failed' } : judgement;
+    const own = this.problems.length > 0 ? 'failed' : this.gaps.length > 0 ? 'undecided' : 'passed';
+    return { ...judgement, verdict: worstOf([judgement.verdict, own]) };
   }
 
   async #onMachines(): Promise<void> {
@@ -142,26 +147,42 @@ export class Round {
     const cause: Cause = (kind, fault, peer, ms) => this.#record(kind, [peer], fault(target, peer, ms));
     const pids = NAMES.map((name) => system.application(name).pid);
     if (script !== undefined) await script(cause);
-    else if (starved) await this.#record('starvation', NAMES, starve(pids, seconds));
+    else if (starved) await this.#record('starvation', NAMES, starve(pids, seconds, this.#end.signal));
     else await this.#disturb(target, cause);
     this.#end.signal.throwIfAborted();
     this.phase = 'recovering';
     const calmFromMs = nowMs();
     await system.heal();
     this.healMs = Math.round(nowMs() - calmFromMs);
-    await Promise.all(NAMES.map((name) => system.application(name).ask('stopClients')));
+    const ways = await Promise.all(
+      NAMES.map((name) => system.application(name).ask<string[]>('stopClients')),
+    );
     await this.history.finish((keys) => system.read(keys));
     this.problems.push(...((await system.inspect?.()) ?? []));
     this.elections = (await system.terms()) - firstTerms;
+    this.gaps.push(...this.#findGaps(ways.flat(), system));
+  }
+
+  /** A system that refuses all calls is linearizable, and so is one that is never disturbed. */
+  *#findGaps(ways: readonly string[], { leaseReads }: System): Generator<string> {
+    const served = this.history.calls.filter(isServed);
+    if (this.faults.size === 0) yield 'no fault occurred';
+    for (const name of NAMES) {
+      if (!served.some(({ peer }) => peer === name)) yield `no call on machine ${name} had a reply`;
+    }
+    for (const name of new Set(ways)) {
+      if (!served.some(({ way }) => way === name)) yield `no call of "${name}" had a reply`;
+    }
+    if (leaseReads === 0) yield 'no follower has read under a read lease';
   }
 
   #startClients(system: System, peer: string): Promise<void> {
     system.application(peer).onRecord = (record) => {
       const call = record as Call;
       this.history.add(call);
-      if (call.outcome === 'ok') this.replies[call.kind]++;
-      // The next restart would hide that a store has shut itself down.
-      if (call.error === 'FAULTED') this.#end.abort(new Error(`the store on ${peer} is faulted`));
+      if (isServed(call)) this.replies[call.kind]++;
+      if (call.error !== undefined && DEFECT.test(call.error))
+        this.#end.abort(new Error(`${call.way} on ${peer}: ${call.error}`));
     };
     return system.startClients({
       peer,

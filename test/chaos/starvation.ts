@@ -10,7 +10,7 @@ import { Worker } from 'node:worker_threads';
  * threads then gets about 1.5 % of a processor. Unlike a pause of a process, this delays its threads at different
  * times. The priority stays low, because only root may raise it.
  */
-export async function starve(pids: readonly number[], seconds: number): Promise<void> {
+export async function starve(pids: readonly number[], seconds: number, signal: AbortSignal): Promise<void> {
   const rivals = Array.from(
     { length: availableParallelism() },
     () => new Worker('for (;;);', { eval: true, execArgv: [] }),
@@ -18,7 +18,7 @@ export async function starve(pids: readonly number[], seconds: number): Promise<
   try {
     await Promise.all(rivals.map((rival) => once(rival, 'online')));
     for (const thread of pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`))) lower(Number(thread));
-    await sleep(seconds * 1_000);
+    await sleep(seconds * 1_000, undefined, { signal });
   } finally {
     await Promise.all(rivals.map((rival) => rival.terminate()));
   }

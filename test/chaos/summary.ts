@@ -7,6 +7,8 @@ import type { Round } from './run.js';
 
 /** The calls that began in this time form one point of a plot. */
 export const SLICE_MS = 250;
+/** The text of an error is cut to this number of characters. */
+const ERROR_LENGTH = 60;
 
 /** The calls of one kind that began on one machine in one slice of time. */
 export interface Slice {
@@ -31,7 +33,12 @@ export interface WayTotals {
 
 /** A finished round. */
 export interface Summary
-  extends Pick<Round, 'options' | 'setup' | 'problems' | 'replies' | 'leaseReads' | 'elections' | 'healMs'> {
+  extends Pick<
+    Round,
+    'options' | 'setup' | 'problems' | 'gaps' | 'replies' | 'leaseReads' | 'elections' | 'healMs'
+  > {
+  /** The errors of the failed calls with their numbers, in words. */
+  readonly errors: string;
   readonly judgement: Judgement;
   /** Whether the final values were read. If not, a lost write shows only if a later call has missed it. */
   readonly isComplete: boolean;
@@ -67,9 +74,21 @@ function slicesOf({ history }: Round): Slice[] {
   });
 }
 
+function errorsOf({ history }: Round): string {
+  const counts = new Map<string, number>();
+  for (const { error } of history.calls) {
+    if (error === undefined) continue;
+    // The messages of one kind differ in their times and addresses.
+    const text = error.replace(/\d+/g, 'N').slice(0, ERROR_LENGTH);
+    counts.set(text, (counts.get(text) ?? 0) + 1);
+  }
+  const sorted = [...counts].sort(([, a], [, b]) => b - a);
+  return sorted.map(([text, count]) => `${formatNumber(count)} × ${text}`).join('; ') || 'none';
+}
+
 /** Returns the summary of a round that has ended. */
 export function summarize(round: Round, judgement: Judgement): Summary {
-  const { options, setup, problems, replies, leaseReads, elections, healMs, history } = round;
+  const { options, setup, problems, gaps, replies, leaseReads, elections, healMs, history } = round;
   const seconds = (ms: number) => (ms - history.zeroMs) / 1_000;
   const faults = [...round.faults].map(({ kind, peer, beganMs, endedMs = nowMs() }) => {
     return { kind, peer, from: seconds(beganMs), to: seconds(endedMs) };
@@ -80,6 +99,8 @@ export function summarize(round: Round, judgement: Judgement): Summary {
     options,
     setup,
     problems,
+    gaps,
+    errors: errorsOf(round),
     replies,
     leaseReads,
     elections,

@@ -62,6 +62,8 @@ export function waysOfStore(store, { localReads }) {
   if (store.respAddress)
     clients.push(waysOfClient('port', () => new Redis({ ...store.respAddress, ...options })));
   const write = (name, keys, call) => ({ name, keys, call, isRefusal: (error) => !error.mayTakeEffect });
+  // A peer often has no lease, so this error of `store.leased` is not recorded.
+  const isExpected = (error) => error.code === 'NOT_LEASED';
   return {
     write: [
       ...times(
@@ -78,7 +80,7 @@ export function waysOfStore(store, { localReads }) {
     read: [
       ...times(8, { name: 'get', call: async ([key]) => [await store.get(key)] }),
       ...times(3, { name: 'mget', keys: 2, call: (keys) => store.mget(keys) }),
-      ...times(2, { name: 'leased get', call: ([key]) => [store.leased.get(key)] }),
+      ...times(2, { name: 'leased get', call: ([key]) => [store.leased.get(key)], isExpected }),
       ...times(localReads ? 4 : 0, { name: 'local get', call: ([key]) => [store.local.get(key)] }),
       ...clients.flatMap((client) => client.read),
     ],

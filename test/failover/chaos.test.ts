@@ -29,14 +29,28 @@ test.each(seeds)(
   { timeout: (seconds + 90) * 1_000 },
   async (seed) => {
     const round = new Round({ seed, seconds });
-    const { verdict, violations } = await round.run();
+    const { verdict, violations, undecided } = await round.run();
     expect([...round.problems, ...violations.slice(0, 10)]).toEqual([]);
-    expect(verdict).toBe('passed');
+    expect(undecided).toEqual([]);
+    // On a busy machine, a short round can miss a rare kind of call.
+    expect(verdict).toBe(round.gaps.length === 0 ? 'passed' : 'undecided');
     expect(round.healMs).toBeLessThan(10_000);
     expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
     expect(round.faults.size).toBeGreaterThan(1);
   },
 );
+
+test('a round without a fault does not pass', { timeout: 90_000 }, async () => {
+  const round: Round = new Round({
+    seed: 1,
+    seconds: 0,
+    async script() {
+      while (round.replies.write === 0 || round.replies.read === 0) await sleep(10);
+    },
+  });
+  expect(await round.run()).toMatchObject({ verdict: 'undecided', violations: [], undecided: [] });
+  expect(round.gaps).toContain('no fault occurred');
+});
 
 test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
   'both checkers reject Redis with Sentinel after its primary was cut off',
