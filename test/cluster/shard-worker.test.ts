@@ -17,16 +17,16 @@ import { InvariantError } from '../../src/raft/invariant.js';
 const WAIT = { timeout: 10_000 };
 
 /** Creates a worker that stops at the end of the test. `begin` opens its shard. */
-function createWorker(platform: Platform = processPlatform) {
+function createWorker(platform: Platform = processPlatform, hasPeers = true) {
   const replica = native.replicaCreate();
   const { port1, port2 } = new MessageChannel();
-  const self = { name: 'a', address: '127.0.0.1:1' };
+  const self = { name: 'a', address: hasPeers ? '127.0.0.1:1' : '' };
   const backlog = backlogBytes();
   const setup: WorkerSetup = {
     settings: workerSettingsOf(
       checkOpenOptions({
         name: self.name,
-        peers: { a: self.address },
+        ...(hasPeers && { peers: { a: self.address } }),
         rollbackWindowMs: 0,
         snapshotLogBytes: 1e9,
       }),
@@ -51,12 +51,12 @@ function createWorker(platform: Platform = processPlatform) {
     port2.close();
   });
   const founding = foundingOf([{ ...self, id: 1 }], { shards: 1, timers, version: 1, limits: { ...limits } });
-  const begin = () =>
+  const begin = (restarted = false) =>
     worker.begin({
       type: 'founded',
       founding,
       self: 1,
-      restarted: false,
+      restarted,
       isSameBoot: false,
       incomplete: false,
     });
@@ -72,6 +72,21 @@ test('requests that arrive before the shards are open get their own replies', as
   const late = client.request(['RPUSH', 'list', 'a', 'b', 'c'], decodeText);
   expect(await Promise.all([early, late])).toEqual(['OK', 3]);
 });
+
+test.each([true, false])(
+  'a restarted voter waits for its promises only with peers: %s (E5)',
+  async (hasPeers) => {
+    // This clock stands still, so the promises never end.
+    const now = processClock.now();
+    const { worker, begin } = createWorker(
+      { ...processPlatform, clock: { ...processClock, now: () => now } },
+      hasPeers,
+    );
+    await begin(true);
+    worker.host(0)?.campaign();
+    expect(worker.host(0)?.status()).toMatchObject({ role: 'leader', leased: !hasPeers });
+  },
+);
 
 test('a broken invariant during a request of an operator faults the store', async () => {
   const { worker, begin } = createWorker();
