@@ -206,6 +206,11 @@ export interface WorkerSetup {
   /** The random id of this start of the process (rule I3). */
   readonly runId: string;
   /**
+   * When this process had the lock of its directory, by the lease clock. No earlier run can have promised anything
+   * since then (rule E5). Most of that promise has passed when the threads have started and read their logs.
+   */
+  readonly lockedAtMs: number;
+  /**
    * The shards of this worker, with their native replicas. `disk` is the port to the disk thread, if there is
    * a directory.
    */

@@ -1,6 +1,6 @@
 import { quorumOf } from './configuration.js';
 import type { Core } from './core.js';
-import type { LogIndex, MemberId, Milliseconds } from './types.js';
+import type { LogIndex, MemberId, Milliseconds, RaftOptions } from './types.js';
 
 /**
  * The voter's side of the lease: the end of its longest promise to any leader. A new term does not reset it,
@@ -16,9 +16,9 @@ export class Promises {
    */
   readonly #forgottenUntil: Milliseconds;
 
-  constructor(core: Core, restarted: boolean) {
+  constructor(core: Core, { restarted, startedAt = core.now }: RaftOptions) {
     this.#core = core;
-    this.#forgottenUntil = restarted ? core.now + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
+    this.#forgottenUntil = restarted ? startedAt + core.timers.leaseMs : Number.NEGATIVE_INFINITY;
   }
 
   /** E4: promises support for `leaseMs` after a message of the leader. */

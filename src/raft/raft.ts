@@ -71,7 +71,7 @@ export class Raft {
   constructor(options: RaftOptions, rules: Rules = new Rules()) {
     checkTimers(options.timers);
     this.#core = new Core(options, rules);
-    this.#promises = new Promises(this.#core, options.restarted);
+    this.#promises = new Promises(this.#core, options);
     this.#recovery = new Recovery(this.#core, options.incomplete ?? false);
     this.#election = new Election(this.#core, this.#promises, this.#recovery);
     this.#follower = new Follower(this.#core);

@@ -282,6 +282,8 @@ export interface RaftOptions {
   readonly entries: readonly Entry[];
   /** E5: whether this incarnation ran before. It may have made promises that are no longer known. */
   readonly restarted: boolean;
+  /** E5: a time at which the earlier runs had certainly ended. Default: `now`. */
+  readonly startedAt?: Milliseconds;
   /** P1: whether the host reports normal entries as durable before they are synced. Default: false. */
   readonly unsynced?: boolean;
   /** P2: whether `entries` may lack acknowledged entries, after a power failure. Default: false. */

@@ -13,25 +13,27 @@ import { native } from '../../src/native/addon.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { checkOpenOptions, workerSettingsOf } from '../../src/options/open.js';
 import { InvariantError } from '../../src/raft/invariant.js';
+import { TIMERS } from '../../src/raft/limits.js';
 
 const WAIT = { timeout: 10_000 };
 
 /** Creates a worker that stops at the end of the test. `begin` opens its shard. */
-function createWorker(platform: Platform = processPlatform, hasPeers = true) {
+function createWorker(platform: Platform = processPlatform, lockedAtMs = platform.clock.now()) {
   const replica = native.replicaCreate();
   const { port1, port2 } = new MessageChannel();
-  const self = { name: 'a', address: hasPeers ? '127.0.0.1:1' : '' };
+  const self = { name: 'a', address: '127.0.0.1:1' };
   const backlog = backlogBytes();
   const setup: WorkerSetup = {
     settings: workerSettingsOf(
       checkOpenOptions({
         name: self.name,
-        ...(hasPeers && { peers: { a: self.address } }),
+        peers: { a: self.address },
         rollbackWindowMs: 0,
         snapshotLogBytes: 1e9,
       }),
     ),
     runId: 'run',
+    lockedAtMs,
     shards: [{ shard: 0, replica, disk: undefined }],
     freshness: new Float64Array(1),
     backlog,
@@ -73,18 +75,20 @@ test('requests that arrive before the shards are open get their own replies', as
   expect(await Promise.all([early, late])).toEqual(['OK', 3]);
 });
 
-test.each([true, false])(
-  'a restarted voter waits for its promises only with peers: %s (E5)',
-  async (hasPeers) => {
-    // This clock stands still, so the promises never end.
-    const now = processClock.now();
+test.each([
+  [TIMERS.leaseMs - 1, false],
+  [TIMERS.leaseMs, true],
+])(
+  'a restarted voter counts its promise from the lock: after %i ms, it serves: %s (E5)',
+  async (ms, leased) => {
+    const now = Math.floor(processClock.now());
     const { worker, begin } = createWorker(
       { ...processPlatform, clock: { ...processClock, now: () => now } },
-      hasPeers,
+      now - ms,
     );
     await begin(true);
     worker.host(0)?.campaign();
-    expect(worker.host(0)?.status()).toMatchObject({ role: 'leader', leased: !hasPeers });
+    expect(worker.host(0)?.status()).toMatchObject({ role: 'leader', leased });
   },
 );
 

@@ -356,7 +356,7 @@ const defects = {
   },
   'witness-only-votes': {
     text: 'W2: a witness never wins an election, so a copy cannot get the entries that it lacks',
-    seed: 16,
+    seed: 20,
     install: afterReady((ready, raft) => {
       const messages = ready.messages.filter(({ type }) => type !== 'preVote');
       return raft.isWitness ? { ...ready, messages } : ready;
@@ -365,7 +365,7 @@ const defects = {
   },
   'witness-ignores-its-log': {
     text: 'W1: a witness votes for a copy that lacks entries of its log',
-    seed: 53,
+    seed: 90,
     install: () =>
       replace(Raft.prototype, 'step', (original) => {
         return function (this: Raft, now, message) {

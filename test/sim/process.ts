@@ -234,6 +234,7 @@ export class Process {
         rollbackWindowMs: swarm.rollbackWindowMs ?? 0,
       },
       runId: this.#peer.runId,
+      lockedAtMs: this.now,
       shards: this.replicas.map(({ id }, shard) => ({
         shard,
         replica: id,

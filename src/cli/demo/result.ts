@@ -72,7 +72,7 @@ export function resultTable(result: DemoResult): string {
   return tableOf(rows, { align: ['left', 'right'] });
 }
 
-/** Explains why the rate of the demo is below that of the benchmark, in lines for a terminal. */
+/** Explains what limits the rate of the demo, in lines for a terminal. */
 export function rateExplanation(result: DemoResult, inFlight: number, processors: number): string {
   const busy = (result.lastWritesPerSecond * result.cpuUsPerWrite) / 1_000_000;
   return [

@@ -313,6 +313,7 @@ export class Peer {
     const setup: WorkerSetup = {
       settings: workerSettingsOf(this.#options),
       runId: this.#runId,
+      lockedAtMs: native.boottimeMs(),
       shards,
       freshness: this.#freshness,
       backlog: this.#backlog,

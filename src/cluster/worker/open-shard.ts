@@ -119,14 +119,6 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   };
 }
 
-/**
- * Whether this store was founded without peers and accepts no connections. No other process can then have a lease that
- * its previous run has supported. So it need not wait for forgotten promises (rule E5), which would double the time of `open()`.
- */
-function isAlone({ founding, setup }: ShardDeps): boolean {
-  return founding.members.every(({ address }) => address === '') && setup.settings.listen === undefined;
-}
-
 /** Creates the Raft core from the content of the storage. `configuration` is the one at the snapshot. */
 function newRaft(
   deps: ShardDeps,
@@ -149,7 +141,8 @@ function newRaft(
     snapshot: mark,
     entries,
     isWitness: setup.settings.role === 'witness',
-    restarted: deps.restarted && !isAlone(deps),
+    restarted: deps.restarted,
+    startedAt: setup.lockedAtMs,
     unsynced: setup.settings.fsync === 'everysec',
     incomplete: deps.incomplete,
   };
