@@ -41,6 +41,8 @@ function markdownOf(path) {
     const names = readdirSync(join(ROOT, path)).filter((name) => !NOT_LISTED.includes(name));
     return head + names.map((name) => `- [${name}](${posix.basename(path)}/${name})\n`).join('');
   }
+  // The source of a generated page would be megabytes of markup.
+  if (path.endsWith('.html')) return `${head}Open this file of the repository in a browser.\n`;
   const fence = '````';
   return `${head}${fence}${LANGUAGES[posix.extname(path)] ?? 'text'}\n${read(path)}${fence}\n`;
 }

@@ -95,6 +95,8 @@ export class Round {
     }
     clearTimeout(timer);
     signal?.removeEventListener('abort', interrupt);
+    // This also applies to a round that Ctrl-C has ended early.
+    if (this.faults.size === 0) this.gaps.unshift('no fault occurred');
     this.phase = 'checking';
     const judgement = await judge(this.history);
     const own = this.problems.length > 0 ? 'failed' : this.gaps.length > 0 ? 'undecided' : 'passed';
@@ -163,10 +165,9 @@ export class Round {
     this.gaps.push(...this.#findGaps(ways.flat(), system));
   }
 
-  /** A system that refuses all calls is linearizable, and so is one that is never disturbed. */
+  /** A system that refuses all calls is linearizable, so each kind of call needs a reply. */
   *#findGaps(ways: readonly string[], { leaseReads }: System): Generator<string> {
     const served = this.history.calls.filter(isServed);
-    if (this.faults.size === 0) yield 'no fault occurred';
     for (const name of NAMES) {
       if (!served.some(({ peer }) => peer === name)) yield `no call on machine ${name} had a reply`;
     }
