@@ -32,13 +32,12 @@ import { type Address, formatAddress, parseAddress } from './address.js';
 import { Backlog, backlogBytes, freeSlot } from './backlog.js';
 import { type Frame, FrameKind } from './codec/frame.js';
 import { encodeJson } from './codec/json-body.js';
-import { allocateReceived, type Connection } from './connection.js';
+import type { Connection } from './connection.js';
 import { type ConnectionRole, encodeRefusal, type Hello, zeroId } from './handshake.js';
 import { type LinkLimits, linkPeersMax } from './limits.js';
 import { assignTargets, type LinkPeer, type LinkTarget, leadsTo } from './link-targets.js';
 import { type PeerConnection, PeerLink, type PeerLinkHost, type PeerStatistics } from './peer-link.js';
 import { MutualRefusal, performHandshake } from './socket-handshake.js';
-import { withSharedReadBuffer } from './socket-io.js';
 import { StatusServer } from './status-server.js';
 import type { TlsMaterial } from './tls.js';
 
@@ -331,14 +330,7 @@ export class Link {
     const number = this.#accepted;
     const label = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
     this.#acceptor.accept(socket, {
-      admit: (admitted) => {
-        if (admitted instanceof TLSSocket) return this.#performHandshake(admitted, label, number);
-        // The acceptor has looked at the first bytes, which the new socket would not deliver.
-        const unread: Buffer | null = admitted.read();
-        const plain = withSharedReadBuffer(admitted, allocateReceived);
-        this.#performHandshake(plain, label, number);
-        if (unread !== null) plain.emit('data', unread);
-      },
+      admit: (admitted) => this.#performHandshake(admitted, label, number),
       refuse: (error) => {
         this.#reportRefusal(undefined, new HoldfastError(error.code, `${label}: ${error.message}`));
         return encodeRefusal(error);

@@ -37,16 +37,16 @@ export function sharedReading(socketOf: () => Socket, allocate: (bytes: number) 
   return { buffer: READ_BUFFER, callback };
 }
 
-/** Replaces a socket without unread bytes by one with {@link sharedReading}, which servers do not offer. */
-export function withSharedReadBuffer(
-  accepted: Socket & WithHandle,
-  allocate: (bytes: number) => Buffer = Buffer.allocUnsafe,
-): Socket {
+/**
+ * Replaces a socket by one with {@link sharedReading}, which servers do not offer. The socket must not have begun to
+ * read: on Node.js 26, the new one would then receive nothing.
+ */
+export function withSharedReadBuffer(accepted: Socket & WithHandle): Socket {
   const { _handle: handle } = accepted;
   if (!handle) return accepted;
   accepted._handle = null;
   accepted.destroy();
-  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket, allocate) };
+  const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket, Buffer.allocUnsafe) };
   const socket: Socket = new Socket(options as SocketConstructorOpts);
   return socket;
 }
