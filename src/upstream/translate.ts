@@ -116,7 +116,8 @@ function withKnownTrimming(name: string, argv: Argv): Argv {
   const kept = argv.slice(0, 2);
   let [at, isTrimming] = [2, false];
   let strategy: Buffer | undefined;
-  while (at < argv.length && !(name === 'XADD' && /^[\d*]/.test(nameOf(argv[at])))) {
+  // The id of `XADD` ends its options. A server passes it on as the client has written it, for example as `+1`.
+  while (at < argv.length && (name !== 'XADD' || /^[A-Z]/.test(nameOf(argv[at])))) {
     const option = nameOf(argv[at]);
     let width = 1;
     if (option === 'MAXLEN' || option === 'MINID') {

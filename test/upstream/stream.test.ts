@@ -82,6 +82,8 @@ test.each([
   ['XACKDEL x g KEEPREF IDS 2 1-0 3-0', ['XACK x g 1-0', 'XDEL x 1-0']],
   ['XADD x KEEPREF MAXLEN = 2 LIMIT 9 5-0 LIMIT v', ['XADD x MAXLEN 2 5-0 LIMIT v']],
   ['XADD x DELREF 5-0 f v', ['XADD x 5-0 f v']],
+  ['XADD x KEEPREF +5 f v', ['XADD x 5-0 f v']],
+  ['XADD x 1798278428872-18446744073709551615 f v', ['XADD x 1798278428872-18446744073709551615 f v']],
   ['XTRIM x MINID 3-0 KEEPREF', ['XTRIM x MINID 3-0']],
 ])('%s has the effect of %s', (line, equivalent) => {
   using translated = new Keyspace();
