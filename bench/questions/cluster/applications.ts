@@ -12,20 +12,12 @@ interface Extent extends Plan {
 }
 
 const TINY: Extent = { contenders: USUAL, seconds: 0.1, samples: 1 };
-const FULL: Extent = {
-  contenders: USUAL,
-  warmUpSeconds: 4,
-  seconds: 1.5,
-  samples: 2,
-  stepSeconds: 1,
-  rounds: 3,
-};
 
 const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.5, samples: 1 },
   default: { contenders: USUAL, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
-  full: FULL,
+  full: { contenders: USUAL, warmUpSeconds: 4, seconds: 1, samples: 3, stepSeconds: 0.5 },
 };
 
 interface Definition extends Omit<Question, 'run'>, Subject {
@@ -73,7 +65,7 @@ export const typicalRequest = define({
     tiny: { ...TINY, stepSeconds: 0.1 },
     quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
     default: { contenders: USUAL, warmUpSeconds: 2, seconds: 0.6, samples: 3, stepSeconds: 0.35 },
-    full: FULL,
+    full: { contenders: USUAL, warmUpSeconds: 4, seconds: 1, samples: 3, stepSeconds: 0.5, rounds: 2 },
   },
 });
 
@@ -154,7 +146,7 @@ const MIX_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: TINY,
   quick: { contenders: MAIN_PAIR, seconds: 0.2, samples: 1 },
   default: { contenders: USUAL, seconds: 0.3, samples: 1 },
-  full: { contenders: USUAL, seconds: 1.5, samples: 3 },
+  full: { contenders: USUAL, seconds: 0.6, samples: 3 },
 };
 
 /** The mixes of YCSB. */
@@ -163,23 +155,20 @@ export const ycsb: Question = {
   title: 'How fast are the standard mixes of reads and writes?',
   method:
     'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
-    'of E, all systems but etcd keep the keys in a sorted set. Only a full run starts new processes for each mix. ' +
-    `Other runs have cold figures for A alone. ${COMMON_METHOD}`,
+    'of E, all systems but etcd keep the keys in a sorted set. All mixes run in the same processes, ' +
+    `so only A has cold figures. ${COMMON_METHOD}`,
   seconds: { quick: 11, default: 51, full: 560 },
   async run(context) {
     const extent = MIX_EXTENTS[context.size];
     const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');
     const contenders = available(context, extent.contenders);
-    const batches = context.size === 'full' ? MIXES.map((mix) => [mix]) : [MIXES];
-    const turns = batches.flatMap((mixes) =>
-      contenders.map(
-        (contender): Turn => ({
-          contender,
-          async measure(deployment) {
-            for (const [at, mix] of mixes.entries()) await figures.measure(deployment, mix, at === 0);
-          },
-        }),
-      ),
+    const turns = contenders.map(
+      (contender): Turn => ({
+        contender,
+        async measure(deployment) {
+          for (const [at, mix] of MIXES.entries()) await figures.measure(deployment, mix, at === 0);
+        },
+      }),
     );
     await takeTurns(context, turns);
   },

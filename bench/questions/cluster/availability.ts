@@ -11,8 +11,8 @@ import { type Fault, type Outcome, runFault } from './faults.js';
 import { cost, latency } from './figures.js';
 import type { Verdict } from './verdict.js';
 
-const FAULTS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 5, full: 10 };
-/** A full run has this many kills and cuts of holdfast, because a rare long pause would hide among ten. */
+const FAULTS: Readonly<Record<Size, number>> = { tiny: 1, quick: 1, default: 5, full: 5 };
+/** A full run has this many kills and cuts of holdfast, because a rare long pause would hide among five. */
 const MANY_FAULTS = 100;
 /** Systems with such a heartbeat need seconds for a failover. */
 const SLOW_HEARTBEAT_MS = 500;

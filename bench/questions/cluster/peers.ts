@@ -27,7 +27,7 @@ const EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: ALL, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
   quick: { contenders: PAIR, warmUpSeconds: 0.3, seconds: 0.3, samples: 1 },
   default: { contenders: PAIR, warmUpSeconds: 0.6, seconds: 0.4, samples: 2 },
-  full: { contenders: [...ALL, 'holdfastOnDisk'], warmUpSeconds: 5, seconds: 2, samples: 3 },
+  full: { contenders: ALL, warmUpSeconds: 3, seconds: 0.7, samples: 3 },
 };
 
 /** Latency and cost against the number of machines. */

@@ -34,7 +34,7 @@ const PORT_EXTENTS: Readonly<
   tiny: { contenders: WITH_VALKEY, seconds: 0.05, samples: 1 },
   quick: { contenders: MAIN_PAIR, seconds: 0.3, samples: 1 },
   default: { contenders: WITH_VALKEY, seconds: 0.3, samples: 3 },
-  full: { contenders: WITH_VALKEY, seconds: 2, samples: 5 },
+  full: { contenders: WITH_VALKEY, seconds: 1, samples: 3 },
 };
 
 /** Runs redis-benchmark with its 50 connections against the server on `machine`. Returns the requests per second. */
@@ -119,7 +119,7 @@ const QUEUE_EXTENTS: Readonly<
   tiny: { contenders: WITH_VALKEY, jobs: 100, samples: 1 },
   quick: { contenders: MAIN_PAIR, jobs: 1_000, samples: 1 },
   default: { contenders: MAIN_PAIR, jobs: 1_500, samples: 3 },
-  full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk', 'redisCluster'], jobs: 5_000, samples: 5 },
+  full: { contenders: [...WITH_VALKEY, 'holdfastOnDisk'], jobs: 4_000, samples: 3 },
 };
 
 /** The throughput of BullMQ in one of the three processes. */

@@ -19,7 +19,7 @@ import { bars, cost } from './figures.js';
 
 const CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
 const KEYS = 1_000;
-const SAMPLES: Readonly<Record<Size, number>> = { tiny: 1, quick: 2, default: 5, full: 20 };
+const SAMPLES: Readonly<Record<Size, number>> = { tiny: 1, quick: 2, default: 5, full: 10 };
 const ACKNOWLEDGED = 'synced to the disk of one machine';
 
 /** The times of one start. */

@@ -24,7 +24,6 @@ interface Extent {
   /** The duration of each sample. */
   readonly seconds: number;
   readonly samples: number;
-  readonly rounds?: number;
 }
 
 /** Systems that acknowledge a write only when a majority has it. */
@@ -40,7 +39,7 @@ const SINGLE_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: REPLICATING, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
   quick: { contenders: ['holdfast', 'redisWithWait'], warmUpSeconds: 2.5, seconds: 0.25, samples: 2 },
   default: { contenders: REPLICATING, warmUpSeconds: 4, seconds: 0.3, samples: 3 },
-  full: { contenders: REPLICATING, warmUpSeconds: 12, seconds: 1, samples: 3, rounds: 3 },
+  full: { contenders: REPLICATING, warmUpSeconds: 12, seconds: 1, samples: 5 },
 };
 
 function singleWriteMeasurement(context: Context, { warmUpSeconds, seconds, samples }: Extent) {
@@ -94,7 +93,7 @@ export const singleWrite: Question = {
     const extent = SINGLE_EXTENTS[context.size];
     const measure = singleWriteMeasurement(context, extent);
     const turns = available(context, extent.contenders).map((contender) => ({ contender, measure }));
-    await takeTurns(context, turns, extent.rounds);
+    await takeTurns(context, turns);
   },
 };
 
@@ -102,7 +101,7 @@ const MIXED_EXTENTS: Readonly<Record<Size, Extent>> = {
   tiny: { contenders: USUAL, warmUpSeconds: 0.1, seconds: 0.1, samples: 1 },
   quick: { contenders: MAIN_PAIR, warmUpSeconds: 0.6, seconds: 0.4, samples: 1 },
   default: { contenders: USUAL, warmUpSeconds: 0.7, seconds: 0.4, samples: 2 },
-  full: { contenders: USUAL, warmUpSeconds: 3, seconds: 1.5, samples: 2, rounds: 3 },
+  full: { contenders: USUAL, warmUpSeconds: 4, seconds: 1, samples: 3 },
 };
 
 /** The throughput of writes. */
@@ -115,7 +114,7 @@ export const manyWrites: Question = {
     'for a replica here, and ioredis uses automatic pipelining.',
   seconds: { quick: 7, default: 23, full: 230 },
   async run(context) {
-    const { contenders, warmUpSeconds, seconds, samples, rounds } = MIXED_EXTENTS[context.size];
+    const { contenders, warmUpSeconds, seconds, samples } = MIXED_EXTENTS[context.size];
     const quantity = rate('writes');
     const addTotal = bars(context, { id: 'total', title: 'Writes per second of all processes', quantity });
     const addSlowest = bars(context, {
@@ -140,6 +139,6 @@ export const manyWrites: Question = {
       contender,
       measure,
     }));
-    await takeTurns(context, turns, rounds);
+    await takeTurns(context, turns);
   },
 };

@@ -8,7 +8,7 @@ const PLANS = {
   tiny: { keys: 1_000, calls: 1_000, rounds: 1 },
   quick: { keys: 100_000, calls: 50_000, rounds: 2 },
   default: { keys: 100_000, calls: 100_000, rounds: 3 },
-  full: { keys: 100_000, calls: 500_000, rounds: 7 },
+  full: { keys: 100_000, calls: 200_000, rounds: 5 },
 };
 
 const ON_STRINGS = [

@@ -15,7 +15,7 @@ const PLANS = {
   tiny: { keys: 2_000, seconds: 0.3, warmSeconds: 0.05, names: ['keyspace', 'map'] },
   quick: { keys: 300_000, seconds: 2, warmSeconds: 0.5, names: ['keyspace', 'map'] },
   default: { keys: 1_000_000, seconds: 10, warmSeconds: 2, names: ['keyspace', 'map', 'lruCache'] },
-  full: { keys: 10_000_000, seconds: 60, warmSeconds: 2, names: ['keyspace', 'map', 'lruCache'] },
+  full: { keys: 10_000_000, seconds: 20, warmSeconds: 2, names: ['keyspace', 'map', 'lruCache'] },
 } as const;
 type Plan = (typeof PLANS)[keyof typeof PLANS];
 

@@ -9,7 +9,7 @@ const PLANS = {
   tiny: { keys: 1_000, rounds: 1 },
   quick: { keys: 250_000, rounds: 1 },
   default: { keys: 1_000_000, rounds: 3 },
-  full: { keys: 1_000_000, rounds: 7 },
+  full: { keys: 1_000_000, rounds: 3 },
 };
 
 /** The measurements of one run. */

@@ -9,7 +9,7 @@ const PLANS = {
   tiny: { sizes: [2_000], calls: 1_000 },
   quick: { sizes: [10_000, 300_000], calls: 50_000 },
   default: { sizes: [10_000, 100_000, 1_000_000], calls: 300_000 },
-  full: { sizes: [10_000, 100_000, 1_000_000, 3_000_000, 10_000_000], calls: 1_000_000 },
+  full: { sizes: [10_000, 100_000, 1_000_000, 10_000_000], calls: 500_000 },
 };
 
 interface Measured {

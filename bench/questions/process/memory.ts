@@ -20,7 +20,7 @@ const PLANS = {
   tiny: { keys: 1_000, shapes: ['records'], rounds: 1 },
   quick: { keys: 500_000, shapes: ['strings'], rounds: 1 },
   default: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 1 },
-  full: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 3 },
+  full: { keys: 1_000_000, shapes: ['strings', 'records'], rounds: 1 },
 } as const;
 
 /** A growing `Map` makes V8 enlarge its young generation by some 30 MB. That fixed cost must not count for the keys. */
