@@ -17,6 +17,7 @@ pub mod activity;
 mod binding;
 pub mod clock;
 pub mod command;
+mod disk;
 pub mod glob;
 mod heap;
 pub mod keyspace;

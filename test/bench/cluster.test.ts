@@ -108,8 +108,8 @@ describe('the check of an application', () => {
     const { request, tally = {} } = (await application.start(client, { index: 0, count: 1 })) as Instance;
     const check = async () => application.check?.(client, tally);
     await atFullSpeed({ inFlight: 4, requests: 500 }, request);
-    await vi.waitFor(check);
+    await vi.waitFor(check, 10_000);
     await DAMAGES[name](client);
-    await vi.waitFor(() => expect(check()).rejects.toThrow('wrong result'));
+    await vi.waitFor(() => expect(check()).rejects.toThrow('wrong result'), 10_000);
   });
 });

@@ -163,8 +163,12 @@ export class Sentinel implements System {
   }
 
   async terms(): Promise<number> {
-    const fields = await this.#ask('a', SENTINEL_PORT, 'SENTINEL', 'MASTER', GROUP);
-    return Number(fields[fields.indexOf('config-epoch') + 1]);
+    const epochOf = async (name: string): Promise<number> => {
+      const fields = await this.#ask(name, SENTINEL_PORT, 'SENTINEL', 'MASTER', GROUP);
+      return Number(fields[fields.indexOf('config-epoch') + 1]);
+    };
+    // A sentinel that is cut off has not heard of the latest failover.
+    return Math.max(...(await Promise.all(NAMES.map(epochOf))));
   }
 
   heal(): Promise<void> {

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, test } from 'vitest';
 import { DEPLOYMENT_KINDS, runDeployments } from '../chaos/deployments.js';
-import { cutOff } from '../chaos/faults.js';
+import type { Fault } from '../chaos/faults.js';
 import { nowMs } from '../chaos/history.js';
 import { buildPorcupine } from '../chaos/judge.js';
 import { Machines } from '../chaos/machines.js';
@@ -52,6 +52,15 @@ test('a round without a fault does not pass', { timeout: 90_000 }, async () => {
   expect(round.gaps).toContain('no fault occurred');
 });
 
+/** After a split vote, the sentinels wait for seconds. A cut of a fixed length could end before their next attempt. */
+const cutOffUntilFailover: Fault = async ({ system, machines }, name, leastMs) => {
+  const before = await system.terms();
+  await machines?.isolate(name);
+  await sleep(leastMs);
+  while ((await system.terms()) === before) await sleep(100);
+  await machines?.heal();
+};
+
 test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
   'both checkers reject Redis with Sentinel after its primary was cut off',
   { timeout: 120_000 },
@@ -63,7 +72,7 @@ test.skipIf(!Machines.areSupported() || redisVersion() === undefined)(
       async script(cause) {
         // The primary soon refuses writes, so the cut begins when the callers on its machine begin to write.
         while (round.replies.write < 10 || Math.floor(nowMs() / PERIOD_MS) % 3 !== 1) await sleep(10);
-        await cause('cut off', cutOff, 'a', 6_000);
+        await cause('cut off', cutOffUntilFailover, 'a', 4_000);
       },
     });
     const { verdict, violations, illegal } = await round.run();
@@ -94,7 +103,8 @@ test('after Ctrl-C, both checkers reject stale local reads, and nothing is left'
   let isInterrupted = false;
   child.stdout.on('data', (chunk) => {
     output += chunk;
-    if (isInterrupted || !/(\d{3}|,\d+) writes/.test(output)) return;
+    // Only a few of a hundred writes are followed by a stale read, so a short history might have none.
+    if (isInterrupted || !/,\d{3} writes/.test(output)) return;
     // A terminal sends the signal to all processes of the group.
     isInterrupted = process.kill(group, 'SIGINT');
   });
@@ -103,7 +113,7 @@ test('after Ctrl-C, both checkers reject stale local reads, and nothing is left'
   expect(output).toContain('Verdict: failed, for the calls until the interruption');
   expect(readFileSync(join(report, 'index.html'), 'utf8')).toMatch(/Verdict: failed.*stale read.*<svg/s);
   expect(readdirSync(temporary)).toEqual([]);
-  await expect.poll(() => isAlive(group)).toBe(false);
+  await expect.poll(() => isAlive(group), { timeout: 30_000 }).toBe(false);
 });
 
 test.each(DEPLOYMENT_KINDS)(

@@ -93,13 +93,12 @@ describe('in a cluster of three', () => {
     const store = await follower();
     await servedByLease(store, 1, () => store.get('a'));
     using client = await RawClient.connect(store.respAddress);
-    await sleep(5_200);
-    // Health checks are no reads.
-    for (let check = 0; check < 10; check++) {
+    // Health checks are no reads, so the lease ends although they continue.
+    const hasLeaseAfterPing = async () => {
       await client.ask(['PING'], 'PONG\r\n');
-      expect((await shardOf(store)).hasReadLease).toBe(false);
-      await sleep(20);
-    }
+      return (await shardOf(store)).hasReadLease;
+    };
+    await expect.poll(hasLeaseAfterPing, PATIENT).toBe(false);
   });
 
   test('a client that always has a read under way returns from barriers to the lease', async () => {

@@ -122,7 +122,7 @@ describe('link', () => {
     const peers = await members(2);
     const a = makePeer(peers, 1);
     await a.link.start();
-    await sleep(60);
+    await until(() => a.link.statistics().get('b')?.lastError !== undefined);
     expect(a.link.statistics().get('b')?.lastError).toMatch(/^peer b at .*ECONNREFUSED/);
     const b = makePeer(peers, 2);
     await b.link.start();

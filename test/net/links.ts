@@ -1,11 +1,11 @@
 /** Links on loopback for tests: real sockets, made and closed per test. */
-import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach } from 'vitest';
 import type { HoldfastError } from '../../src/errors.js';
 import type { Frame } from '../../src/net/codec/frame.js';
 import type { Hello } from '../../src/net/handshake.js';
 import { Link, type LinkOptions, type LinkPeer } from '../../src/net/link.js';
+import { freePort } from '../support/ports.js';
 import { helloOf } from './hello.js';
 
 let links: Link[] = [];
@@ -14,16 +14,6 @@ afterEach(async () => {
   links = [];
   await Promise.all(open.map((link) => link.close()));
 });
-
-/** Returns a port that is free now. */
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  if (address === null || typeof address === 'string') throw new Error('no port');
-  return address.port;
-}
 
 /** The processes a, b, ... on free ports. Their member ids are 1, 2, ... */
 export async function members(count: number): Promise<LinkPeer[]> {

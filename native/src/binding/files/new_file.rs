@@ -4,6 +4,7 @@
 //! number.
 
 use crate::binding::runtime::guard::{caught, finalize, release};
+use crate::disk;
 use crate::rdb::write::NewFile;
 use napi::bindgen_prelude::{AsyncTask, Either3, Env, Task};
 use napi_derive::napi;
@@ -91,7 +92,7 @@ impl Task for TakingPlace {
             return Ok(Ok(()));
         };
         run(|| {
-            new.file().sync_all()?;
+            disk::sync_all(new.file())?;
             new.commit()
         })
     }

@@ -1,8 +1,8 @@
 //! Syncs several files at the same time.
 
+use crate::disk;
 use napi_derive::napi;
 use std::fs::File;
-use std::io;
 use std::mem::ManuallyDrop;
 use std::os::fd::FromRawFd;
 use std::thread;
@@ -38,26 +38,12 @@ pub fn sync_files(descriptors: Vec<i32>) -> Vec<i32> {
     })
 }
 
-fn is_unsupported(error: &io::Error) -> bool {
-    matches!(
-        error.raw_os_error(),
-        Some(libc::ENOTSUP | libc::ENOTTY | libc::EINVAL)
-    )
-}
-
 fn sync(descriptor: i32) -> i32 {
     if descriptor < 0 {
         return -libc::EBADF;
     }
     // SAFETY: the caller keeps the descriptor open during the call, and the file is never dropped.
     let file = ManuallyDrop::new(unsafe { File::from_raw_fd(descriptor) });
-    let error = match file.sync_data() {
-        // On macOS this is `F_FULLFSYNC`, which some file systems lack. Node.js then uses `fsync`, too.
-        Err(error) if cfg!(target_os = "macos") && is_unsupported(&error) => {
-            // SAFETY: takes no pointers.
-            (unsafe { libc::fsync(descriptor) } != 0).then(io::Error::last_os_error)
-        }
-        result => result.err(),
-    };
+    let error = disk::sync_data(&file).err();
     error.map_or(0, |error| -error.raw_os_error().unwrap_or(libc::EIO))
 }

@@ -2,6 +2,7 @@
 
 use super::new_file::NewFile;
 use super::snapshot::{Role, Snapshot, Source, Step};
+use crate::disk;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -53,7 +54,7 @@ pub(in crate::rdb) fn write_file<S: Source>(snapshot: &Snapshot<S>, file: &File)
         written
     })?;
     if written.is_some() {
-        file.sync_all()?;
+        disk::sync_all(file)?;
     }
     Ok(written)
 }
@@ -65,7 +66,7 @@ pub(in crate::rdb) fn write_file<S: Source>(snapshot: &Snapshot<S>, file: &File)
 fn sync_early(file: &File, positions: &Receiver<u64>) -> io::Result<()> {
     let mut synced = 0;
     for written in positions {
-        file.sync_data()?;
+        disk::sync_data(file)?;
         drop_from_memory(file, synced, written - synced);
         synced = written;
     }

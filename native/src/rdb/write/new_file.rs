@@ -3,6 +3,7 @@
 //! A process that is killed meanwhile leaves its temporary file. So each writer locks its file, and the kernel ends
 //! this lock with the process. The next writer of the same path removes the temporary files without a lock.
 
+use crate::disk;
 use crate::lazy_free::drop_lazily;
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata, Permissions, TryLockError};
@@ -78,7 +79,7 @@ impl NewFile {
         // would block the sync of the folder.
         let replaced = File::open(&self.target);
         self.file.persist(&self.target)?;
-        let synced = folder.sync_all();
+        let synced = disk::sync_all(&folder);
         drop_lazily(replaced, self.old.map_or(0, |old| old.len() as usize));
         synced
     }

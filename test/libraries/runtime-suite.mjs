@@ -1,0 +1,101 @@
+/**
+ * A short suite that is copied into a project with the installed tarball. It needs no test runner, so that each runtime
+ * can run it. Each check uses a part of the runtime that holdfast depends on, and prints its name when it has passed.
+ */
+import { deepStrictEqual as assertEqual } from 'node:assert';
+import { once } from 'node:events';
+import { mkdtempSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { Keyspace, open } from 'holdfast';
+
+const directory = mkdtempSync('suite-');
+
+/** Returns an address for each name. All ports are held until the last one is known, so that they differ. */
+async function freeAddresses(names) {
+  const servers = names.map(() => createServer().listen(0, '127.0.0.1'));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const addresses = names.map((name, at) => [name, `127.0.0.1:${servers[at].address().port}`]);
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return Object.fromEntries(addresses);
+}
+
+/** Sends requests and `QUIT` to a port for Redis clients, and returns all that it has replied. */
+async function exchange({ host, port }, requests) {
+  const socket = connect(port, host).setEncoding('latin1');
+  socket.write(`${requests}QUIT\r\n`);
+  let replies = '';
+  for await (const piece of socket) replies += piece;
+  return replies;
+}
+
+const CHECKS = {
+  async 'native calls'() {
+    const keyspace = new Keyspace();
+    keyspace.hset('cart', { sku: 'é' });
+    assertEqual({ ...keyspace.hgetall('cart') }, { sku: 'é' });
+    assertEqual(keyspace.call('EVAL', 'return cjson.encode({1})', 0), '[1]');
+    keyspace.close();
+  },
+
+  async 'wake-ups'() {
+    const store = await open();
+    const feed = await store.subscribe('news');
+    const popped = store.call('BLPOP', 'jobs', 0);
+    await store.publish('news', 'hello');
+    await store.rpush('jobs', 'first');
+    assertEqual(await popped, ['jobs', 'first']);
+    assertEqual((await feed[Symbol.asyncIterator]().next()).value.message, 'hello');
+    await store.close();
+  },
+
+  async 'a log'() {
+    for (const expected of [1, 2]) {
+      const store = await open({ dir: join(directory, 'log') });
+      assertEqual(await store.incr('n'), expected);
+      await store.close();
+    }
+  },
+
+  async 'RDB files'() {
+    const [path, store] = [join(directory, 'dump.rdb'), await open()];
+    await store.set('saved', 'yes');
+    await store.save(path);
+    await store.del('saved');
+    await store.load(path);
+    assertEqual(await store.get('saved'), 'yes');
+    await store.close();
+  },
+
+  async 'the port'() {
+    const store = await open({ resp: { port: 0 } });
+    // The reply is longer than a socket accepts at once, so the short replies around it show a wrong order of writes.
+    const long = 'x'.repeat(8_000_000);
+    await store.set('long', long);
+    const replies = await exchange(store.respAddress, 'PING\r\nGET long\r\nINCR n\r\n');
+    assertEqual(replies.replace(long, '...'), '+PONG\r\n$8000000\r\n...\r\n:1\r\n+OK\r\n');
+    await store.close();
+  },
+
+  async 'a cluster'() {
+    const peers = await freeAddresses(['a', 'b', 'c']);
+    const start = (name) => open({ name, peers, dir: join(directory, name), closeTimeoutMs: 500 });
+    const stores = await Promise.all(Object.keys(peers).map(start));
+    const long = 'x'.repeat(8_000_000);
+    await stores[0].set('long', long);
+    // Each peer is replaced once, so one of these rounds changes the leader.
+    for (const [at, name] of Object.keys(peers).entries()) {
+      await stores[at].close();
+      await stores[(at + 1) % 3].incr('n');
+      stores[at] = await start(name);
+    }
+    for (const store of stores) assertEqual((await store.mget(['n', 'long'])).join() === `3,${long}`, true);
+    await Promise.all(stores.map((store) => store.close()));
+  },
+};
+
+// The program must also end by itself, which shows that the closed stores keep nothing alive.
+for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(CHECKS)) {
+  await CHECKS[name]();
+  console.log(`passed: ${name}`);
+}
