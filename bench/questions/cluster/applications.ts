@@ -60,7 +60,7 @@ export const typicalRequest = define({
   application: 'mostlyReads',
   perSecond: 170,
   needsDataTypes: false,
-  seconds: { quick: 17, default: 67, full: 450 },
+  seconds: { quick: 17, default: 67, full: 195 },
   extents: {
     tiny: { ...TINY, stepSeconds: 0.1 },
     quick: { contenders: MAIN_PAIR, warmUpSeconds: 2, seconds: 0.6, samples: 2, stepSeconds: 0.25 },
@@ -79,7 +79,7 @@ const sessions = define({
   application: 'sessions',
   perSecond: 150,
   needsDataTypes: false,
-  seconds: { quick: 8, default: 29, full: 380 },
+  seconds: { quick: 8, default: 29, full: 95 },
 });
 
 const cart = define({
@@ -91,7 +91,7 @@ const cart = define({
   application: 'cart',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 330 },
+  seconds: { quick: 7, default: 22, full: 85 },
 });
 
 const leaderboard = define({
@@ -103,7 +103,7 @@ const leaderboard = define({
   application: 'leaderboard',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 330 },
+  seconds: { quick: 7, default: 22, full: 85 },
 });
 
 const push = define({
@@ -115,7 +115,7 @@ const push = define({
   application: 'push',
   perSecond: 150,
   needsDataTypes: true,
-  seconds: { quick: 7, default: 22, full: 300 },
+  seconds: { quick: 7, default: 22, full: 85 },
 });
 
 const jobQueue = define({
@@ -127,7 +127,7 @@ const jobQueue = define({
   application: 'jobQueue',
   perSecond: 50,
   needsDataTypes: true,
-  seconds: { quick: 9, default: 27, full: 330 },
+  seconds: { quick: 9, default: 27, full: 85 },
 });
 
 /** Five further applications. */
@@ -157,7 +157,7 @@ export const ycsb: Question = {
     'The mixes follow the workloads A to F of YCSB, on 10,000 records that are strings of 1,000 bytes. For the scans ' +
     'of E, all systems but etcd keep the keys in a sorted set. All mixes run in the same processes, ' +
     `so only A has cold figures. ${COMMON_METHOD}`,
-  seconds: { quick: 11, default: 51, full: 560 },
+  seconds: { quick: 11, default: 51, full: 180 },
   async run(context) {
     const extent = MIX_EXTENTS[context.size];
     const figures = new ApplicationFigures(context, extent, '150 requests/s, or 50 in mix E');

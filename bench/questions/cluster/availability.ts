@@ -141,26 +141,26 @@ export const availability: readonly Question[] = [
     'kill',
     'What happens when the leader crashes?',
     'SIGKILL ends the processes of the store on the machine of the leader. With holdfast, that is the application process.',
-    { quick: 7, default: 68, full: 470 },
+    { quick: 7, default: 68, full: 340 },
   ),
   define(
     'stop',
     'What happens when the leader hangs?',
     'SIGSTOP halts the processes of the store on the machine of the leader. They continue after the failover.',
-    { quick: 9, default: 68, full: 130 },
+    { quick: 9, default: 68, full: 65 },
   ),
   define(
     'cut',
     'What happens when the network cuts off the leader?',
     'The machine of the leader loses all packets until after the failover, while its application process continues. ' +
       'Redis and Valkey run without min-replicas-to-write, which would shorten the time in which writes are lost.',
-    { quick: 9, default: 70, full: 420 },
+    { quick: 9, default: 70, full: 335 },
   ),
   define(
     'deployment',
     'What happens when I deploy my application?',
     'Each application process in turn closes its connection and is replaced. With holdfast, this restarts each peer. ' +
       'The servers of the other systems are not affected.',
-    { quick: 8, default: 75, full: 145 },
+    { quick: 8, default: 75, full: 90 },
   ),
 ];

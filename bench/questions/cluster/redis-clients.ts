@@ -75,7 +75,7 @@ export const port: Question = {
   method:
     'redis-benchmark uses 50 connections and 10,000 keys with values of 100 bytes. Each peer of holdfast returns ' +
     'current data and accepts writes. A replica of Redis does neither, so its primary stands beside both kinds of peers.',
-  seconds: { quick: 7, default: 16, full: 135 },
+  seconds: { quick: 7, default: 16, full: 45 },
   async run(context) {
     if (toolOf('benchmark') === undefined) {
       return context.missing('redis-benchmark', 'install it on the PATH (Debian: redis-tools)');
@@ -129,7 +129,7 @@ export const queueThroughput: Question = {
   method:
     `One of three processes fills a queue, and then empties it with jobs that do nothing, both with ${JOBS_AT_A_TIME} ` +
     'jobs at a time. The first pass warms it up. Redis has no follower: its client is remote in both rows.',
-  seconds: { quick: 7, default: 17, full: 240 },
+  seconds: { quick: 7, default: 17, full: 80 },
   async run(context) {
     const { contenders, jobs, samples } = QUEUE_EXTENTS[context.size];
     const title = `Jobs per second, ${JOBS_AT_A_TIME} at a time`;

@@ -107,7 +107,7 @@ export const start: Question = {
   method:
     'A new process imports the package, opens a store without peers on a log of 1,000 writes, and reads from it. For ' +
     'Redis, a new process imports ioredis, and redis-server starts on an append-only file with the same writes.',
-  seconds: { quick: 3, default: 7, full: 25 },
+  seconds: { quick: 3, default: 7, full: 10 },
   async run(context) {
     const add = bars(context, { id: 'time', title: 'Time to start', quantity: cost('time', 'ms') });
     const measure = (system: System, prepare: (dir: string) => Promise<() => Promise<Start>>) =>

@@ -88,7 +88,7 @@ export const singleWrite: Question = {
   method:
     'One caller sets keys to values of 100 bytes, and waits for each reply. For Redis, a write is SET and WAIT 1 in ' +
     'one packet. The first writes are those of new processes.',
-  seconds: { quick: 12, default: 46, full: 280 },
+  seconds: { quick: 12, default: 46, full: 130 },
   async run(context) {
     const extent = SINGLE_EXTENTS[context.size];
     const measure = singleWriteMeasurement(context, extent);
@@ -112,7 +112,7 @@ export const manyWrites: Question = {
     `Each of three processes has ${MIXED_IN_FLIGHT} writes at a time. The mix has equal parts of SET, DEL, HINCRBY, ` +
     'ZINCRBY, LPUSH, LPOP, a transaction and a script, and the run checks its counters. Redis and Valkey do not wait ' +
     'for a replica here, and ioredis uses automatic pipelining.',
-  seconds: { quick: 7, default: 23, full: 230 },
+  seconds: { quick: 7, default: 23, full: 80 },
   async run(context) {
     const { contenders, warmUpSeconds, seconds, samples } = MIXED_EXTENTS[context.size];
     const quantity = rate('writes');

@@ -24,7 +24,7 @@ export const calls: Question = {
   method:
     'One caller reads and writes random keys with values of 100 bytes, and checks each value that it reads. ' +
     'Each sample comes from a new process after a warm-up, and the stores take turns.',
-  seconds: { quick: 15, default: 33, full: 180 },
+  seconds: { quick: 15, default: 33, full: 85 },
   async run(context) {
     const { keys, calls, rounds } = PLANS[context.size];
     const names = await availableStores(context, ['keyspace', 'awaited', 'map', 'lruCache', 'lmdb']);

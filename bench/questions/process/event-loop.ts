@@ -141,7 +141,7 @@ export const eventLoop: Question = {
     `An HTTP server receives ${counted(REQUESTS_PER_SECOND)} requests a second from another process, and each reads and ` +
     `replaces a session of 100 bytes. Meanwhile the server adds ${counted(KEYS_PER_SECOND)} sessions a second until ` +
     'the store is full. No garbage collection is forced.',
-  seconds: { quick: 12, default: 68, full: 490 },
+  seconds: { quick: 12, default: 68, full: 370 },
   async run(context) {
     const plan = PLANS[context.size];
     if (!fits(context, plan.keys)) return;

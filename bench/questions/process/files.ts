@@ -92,7 +92,7 @@ export const files: Question = {
   method:
     'Each store writes random strings of 100 bytes to a file and syncs it. A new process loads the file from the page ' +
     'cache. Redis and Valkey load the RDB file of holdfast, and write their own with SAVE.',
-  seconds: { quick: 5, default: 40, full: 95 },
+  seconds: { quick: 5, default: 40, full: 40 },
   async run(context) {
     const { keys, rounds } = PLANS[context.size];
     const servers = availableServers(context);

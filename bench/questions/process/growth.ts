@@ -54,7 +54,7 @@ export const growth: Question = {
   method:
     'For each point, a new process fills a store with strings of 100 bytes. Then one caller reads and overwrites ' +
     'random keys. A point is the mean of all its calls, so it includes the garbage collections among them.',
-  seconds: { quick: 9, default: 30, full: 240 },
+  seconds: { quick: 9, default: 30, full: 180 },
   async run(context) {
     const { sizes, calls } = PLANS[context.size];
     const names = await availableStores(context, ['keyspace', 'map', 'lruCache', 'lmdb']);

@@ -52,7 +52,7 @@ export const memory: Question = {
   method:
     'The growth of the resident memory of a process, from an empty store to a full one, divided by the number of keys. ' +
     'Node.js collects its garbage before both readings. Redis and Valkey load the same data from an RDB file.',
-  seconds: { quick: 10, default: 35, full: 105 },
+  seconds: { quick: 10, default: 35, full: 45 },
   async run(context) {
     const { keys, shapes, rounds } = PLANS[context.size];
     const names = await availableStores(context, ['keyspace', 'map', 'lruCache', 'lmdb']);
