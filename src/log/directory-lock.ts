@@ -1,10 +1,10 @@
 import { closeSync, ftruncateSync, readFileSync, writeSync } from 'node:fs';
 import { constants, hostname } from 'node:os';
 import { join } from 'node:path';
-import { getSystemErrorMap } from 'node:util';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { openPrivateSync } from '../private-files.js';
+import { describeErrno } from '../system-error.js';
 import { fileError, makeDirectory, type OpenFile } from './durable-file.js';
 
 const fileName = 'lock';
@@ -78,7 +78,7 @@ function inUse(dir: string, path: string): HoldfastError {
 }
 
 function noLocks(path: string, errno: number): HoldfastError {
-  const [code, reason] = getSystemErrorMap().get(errno) ?? ['EIO', 'i/o error'];
+  const [code, reason] = describeErrno(errno);
   const text = `cannot lock ${path} (${code}: ${reason}); use a directory on a file system with locks`;
   return new HoldfastError('IO', text);
 }

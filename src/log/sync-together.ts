@@ -1,17 +1,11 @@
-import { getSystemErrorMap } from 'node:util';
 import { native } from '../native/addon.js';
+import { systemError } from '../system-error.js';
 
 /** A log with writes that are not durable yet. */
 export interface UnsyncedLog {
   readonly fd: number;
   /** Ends the sync of the log. It calls `datasync`, which throws if the sync of `fd` has failed. */
   finish(datasync: () => void): void;
-}
-
-/** Returns an error like those of `fdatasyncSync`. */
-function syncError(errno: number): Error {
-  const [code, text] = getSystemErrorMap().get(errno) ?? ['EIO', `error ${-errno}`];
-  return Object.assign(new Error(`${code}: ${text}, fdatasync`), { errno, code, syscall: 'fdatasync' });
 }
 
 /**
@@ -26,7 +20,7 @@ export function syncTogether(logs: readonly UnsyncedLog[]): void {
   for (const [at, errno] of errnos.entries()) {
     if (errno === 0) continue;
     logs[at]?.finish(() => {
-      throw syncError(errno);
+      throw systemError(errno, 'fdatasync');
     });
   }
   for (const [at, errno] of errnos.entries()) if (errno === 0) logs[at]?.finish(() => {});

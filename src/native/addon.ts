@@ -29,6 +29,7 @@ import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
 import type { PipelineFunctions } from './pipeline.js';
 import { type Makers, makers } from './reply-makers.js';
+import { checkRuntime } from './runtime.js';
 
 export type * from './addon-rdb.js';
 
@@ -512,6 +513,7 @@ const INSTALLATION =
 
 /** Loads the addon from `build/`, or from the package of this platform. */
 function loadAddon(): Native {
+  checkRuntime();
   const require = createRequire(import.meta.url);
   const { platform, arch } = process;
   const system = `${platform}-${arch}`;

@@ -8,19 +8,29 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
 
 /** Node.js has no public access to the handle of a socket. */
-type WithHandle = Duplex & { _handle?: { fd: number; writeQueueSize: number } | null };
+type WithHandle = Duplex & {
+  _handle?: { fd: number; writeQueueSize: number; useUserBuffer?: unknown } | null;
+};
+
+/**
+ * Returns the private handle of an open socket. Bun also has a `_handle`, but with its own queue of writes and its own
+ * way to read. A handle without the method for `onread` is ignored, so that all reads and writes use the stream.
+ */
+function handleOf(socket: WithHandle): WithHandle['_handle'] {
+  return typeof socket._handle?.useUserBuffer === 'function' ? socket._handle : undefined;
+}
 
 /** All sockets of a thread read into this buffer. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(64 * 1024);
 
 /** Returns the file descriptor of an open socket, or a negative number. */
 export function descriptorOf(socket: WithHandle): number {
-  return socket._handle?.fd ?? -1;
+  return handleOf(socket)?.fd ?? -1;
 }
 
 /** Returns the bytes of a started write that the system has not taken. `writableLength` only falls when the write ends. */
 export function unwrittenBytesOf(socket: WithHandle): number {
-  return socket._handle?.writeQueueSize ?? 0;
+  return handleOf(socket)?.writeQueueSize ?? 0;
 }
 
 /**
@@ -39,11 +49,11 @@ export function sharedReading(socketOf: () => Socket, allocate: (bytes: number) 
 
 /**
  * Replaces a socket by one with {@link sharedReading}, which servers do not offer. The socket must not have begun to
- * read: on Node.js 26, the new one would then receive nothing.
+ * read: on Node.js 26, the new one would then receive nothing. Without a handle, the same socket begins to read.
  */
 export function withSharedReadBuffer(accepted: Socket & WithHandle): Socket {
-  const { _handle: handle } = accepted;
-  if (!handle) return accepted;
+  const handle = handleOf(accepted);
+  if (!handle) return accepted.resume();
   accepted._handle = null;
   accepted.destroy();
   const options = { handle, allowHalfOpen: true, onread: sharedReading(() => socket, Buffer.allocUnsafe) };

@@ -1,9 +1,9 @@
 /** Jobs on native threads: saves, loads and digests. The calling thread polls their progress. */
 import type { NativeJob, NativeSystemError } from '../native/addon.js';
+import { systemError } from '../system-error.js';
 import { sleep } from '../timers.js';
 import { asFailure } from './corrupt.js';
 import { threadsMax } from './pool.js';
-import { systemError } from './system-error.js';
 import type { Watched } from './watched.js';
 
 /** Interval for polling the native threads. */

@@ -4,7 +4,7 @@
  */
 import { HoldfastError } from '../errors.js';
 import { type NativeAnswer, type NativeNewFile, native } from '../native/addon.js';
-import { systemError } from './system-error.js';
+import { systemError } from '../system-error.js';
 
 /** A new file under a temporary name. The caller opens it by that name to write it. */
 export class NewFile {

@@ -1,14 +1,20 @@
-/** The tarball of `npm run package` in a new project, with each package manager. Its dependencies come from the registry. */
-import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+/**
+ * The tarball of `npm run package` in a new project, with each package manager and each runtime.
+ * Its dependencies come from the registry.
+ */
+import { execFile, spawnSync } from 'node:child_process';
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { LINES, nodeOf } from '../lines/lines.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
 const TIMEOUT_MS = 180_000;
 const OUT = join(ROOT, 'build', 'npm');
+const NPM_INSTALL = ['install', '--no-audit', '--prefer-offline'];
+const SUITE = 'runtime-suite.mjs';
 const installed = (name: string) => join(import.meta.dirname, 'node_modules', '.bin', name);
 
 /** A store with a log also needs the files of the worker threads. */
@@ -34,14 +40,54 @@ test('the tarball names no other package of ours, and has the licenses of the ad
   expect(read('LICENSE')).toContain('Lua.org, PUC-Rio');
 });
 
-test.each([
-  ['npm', 'npm', ['install', '--no-audit', '--prefer-offline']],
-  ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
-  ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
-])('%s installs the tarball, and a store opens', { timeout: TIMEOUT_MS }, async (_, manager, args) => {
-  using project = temporaryDirectory();
+/** Returns a new project in which `manager` has installed the tarball. */
+async function projectOf(manager: string, ...args: string[]) {
+  const project = temporaryDirectory();
   writeFileSync(join(project.path, 'package.json'), '{ "private": true }');
   await run(project.path, manager, ...args, registry, tarball);
-  expect(await run(project.path, process.execPath, '-e', `(async () => {${PROGRAM}})()`)).toBe('1');
-  expect(await run(project.path, 'node_modules/.bin/holdfast', '--version')).toMatch(/^\d+\.\d+\.\d+/);
+  return project;
+}
+
+const isInstalled = (program: string): boolean => spawnSync(program, ['--version']).status === 0;
+
+test.for([
+  ['npm', 'npm', NPM_INSTALL],
+  ['pnpm', installed('pnpm'), ['add', '--store-dir=store']],
+  ['Yarn', installed('yarn'), ['add', '--cache-folder=cache']],
+  ['Bun', 'bun', ['add', '--cache-dir=cache']],
+] as const)(
+  '%s installs the tarball, and a store opens',
+  { timeout: TIMEOUT_MS },
+  async ([name, manager, args], { skip }) => {
+    skip(name === 'Bun' && !isInstalled(manager));
+    using project = await projectOf(manager, ...args);
+    expect(await run(project.path, process.execPath, '-e', `(async () => {${PROGRAM}})()`)).toBe('1');
+    expect(await run(project.path, 'node_modules/.bin/holdfast', '--version')).toMatch(/^\d+\.\d+\.\d+/);
+  },
+);
+
+describe('the installed package', { timeout: TIMEOUT_MS }, () => {
+  let path = '';
+  beforeAll(async () => {
+    const project = await projectOf('npm', ...NPM_INSTALL);
+    path = project.path;
+    copyFileSync(join(import.meta.dirname, SUITE), join(path, SUITE));
+    return () => project.remove();
+  }, TIMEOUT_MS);
+
+  test.for([
+    [`Node.js ${process.versions.node}`, process.execPath],
+    ...LINES.map((line) => [`Node.js ${line}`, nodeOf(line)]),
+    ['Bun', isInstalled('bun') ? 'bun' : undefined],
+  ])('passes a short suite on %s', async ([, runtime], { skip }) => {
+    if (runtime === undefined) return skip();
+    expect(await run(path, runtime, SUITE)).toMatch(/passed: a cluster$/);
+  });
+
+  test.skipIf(!isInstalled('deno'))('refuses Deno at the import', async () => {
+    await expect(run(path, 'deno', 'run', '--allow-all', SUITE)).rejects.toMatchObject({
+      stdout: '',
+      stderr: expect.stringContaining('holdfast does not support Deno'),
+    });
+  });
 });

@@ -95,7 +95,7 @@ const CHECKS = {
 };
 
 // The program must also end by itself, which shows that the closed stores keep nothing alive.
-for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(CHECKS)) {
-  await CHECKS[name]();
+for (const [name, check] of Object.entries(CHECKS)) {
+  await check();
   console.log(`passed: ${name}`);
 }

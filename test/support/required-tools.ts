@@ -20,6 +20,8 @@ const PROBES = [
   'setpriv --version',
   'ip -V',
   'nft --version',
+  'bun --version',
+  'deno --version',
 ];
 
 const missing = [

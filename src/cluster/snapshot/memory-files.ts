@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { native } from '../../native/addon.js';
 import type { SnapshotMark } from '../../raft/types.js';
-import { systemError } from '../../rdb/system-error.js';
+import { systemError } from '../../system-error.js';
 
 /** Files without a directory entry. On systems without such files, they are in a temporary directory. */
 export class MemoryFiles {

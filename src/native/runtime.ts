@@ -1,0 +1,17 @@
+/** The first release of Bun, as major and minor version, that passes the tests. */
+const BUN_MIN = [1, 5] as const;
+
+/**
+ * Throws if this program runs in a runtime that holdfast is known to fail in. These failures would come late and
+ * without a hint: a crash of Bun 1.3 when a worker thread ends, or a `close()` that never returns in Deno.
+ */
+export function checkRuntime(): void {
+  const { bun, deno } = process.versions;
+  const remedy = `run this program with Node.js, or with Bun ${BUN_MIN.join('.')} or later`;
+  if (deno !== undefined)
+    throw new Error(`holdfast does not support Deno, because its worker threads differ; ${remedy}`);
+  if (bun === undefined) return;
+  const [major = 0, minor = 0] = bun.split('.').map(Number);
+  if ((major - BUN_MIN[0] || minor - BUN_MIN[1]) < 0)
+    throw new Error(`holdfast does not support Bun ${bun}; ${remedy}`);
+}
