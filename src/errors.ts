@@ -34,6 +34,8 @@ export type ErrorCode =
   | 'CONFLICT'
   /** `lock`: the lock was still held after `waitMs`. */
   | 'LOCKED'
+  /** `json`: a string is no JSON, or the schema refuses a value. `cause` contains the issues of the schema. */
+  | 'INVALID_VALUE'
   /** The request was repeated after its session had expired. It may have taken effect. */
   | 'SESSION_EXPIRED'
   /** An invariant is broken. The store refuses all further calls. */

@@ -14,6 +14,8 @@ export const limits = {
   pendingCallsMax: 200_000,
   /** The same limit for the size of their requests. A single request may be larger. */
   pendingBytesMax: 256 * MiB,
+  /** The longest delay of Node's timers. A longer one fires at once. */
+  timerMsMax: 2 ** 31 - 1,
   /** How long `close()` waits for pending calls, and on a peer also for new leaders. */
   closeDrainMs: 3_000,
   /** Size of a frame between peers, including its header. A request with a value of 512 MiB fits. */

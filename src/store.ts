@@ -9,6 +9,7 @@ import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER, Meter } from './commands/api/meter.js';
 import type { OneOrMore } from './commands/arguments.js';
+import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
 import { digestOf } from './digest.js';
@@ -374,6 +375,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
+    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close();
     const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }

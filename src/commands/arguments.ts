@@ -24,8 +24,10 @@ function describe(value: unknown): string {
   return typeof value === 'object' ? 'an object' : typeof value;
 }
 
-function wrongType(name: string, expected: string, value: unknown): TypeError {
-  return new TypeError(`${name} must be ${expected}, not ${describe(value)}`);
+const JSON_ADVICE = '; use JSON.stringify, or store.json().set(key, value)';
+
+function wrongType(name: string, expected: string, value: unknown, advice = ''): TypeError {
+  return new TypeError(`${name} must be ${expected}, not ${describe(value)}${advice}`);
 }
 
 /** A key, field, member or pattern. */
@@ -37,7 +39,10 @@ export function bytes(value: Bytes, name: string): Bytes {
 /** A value: bytes, or a number, which is sent as decimal text. */
 export function argument(value: Argument, name: string): Argument {
   if (typeof value === 'string' || typeof value === 'bigint' || isUint8Array(value)) return value;
-  if (typeof value !== 'number') throw wrongType(name, 'a string, a Uint8Array, a number or a bigint', value);
+  if (typeof value !== 'number') {
+    const advice = name === 'value' && typeof value === 'object' && value !== null ? JSON_ADVICE : '';
+    throw wrongType(name, 'a string, a Uint8Array, a number or a bigint', value, advice);
+  }
   if (!Number.isFinite(value)) throw new RangeError(`${name} must be a finite number, not ${value}`);
   return value;
 }

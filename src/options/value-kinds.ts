@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { EVENTS, type Logger } from '../events.js';
+import { limits } from '../limits.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
 import * as checks from '../option-checks.js';
@@ -10,7 +11,7 @@ import { type Checked, checkGroup, type Kind, type Rows } from './rows.js';
 import * as syntax from './syntax.js';
 
 /** The longest delay of Node's timers. A longer one fires at once. */
-export const TIMER_MS_MAX = 2 ** 31 - 1;
+export const TIMER_MS_MAX = limits.timerMsMax;
 const MS_PER_HOUR = 3_600_000;
 const PORT_MAX = 65_535;
 /** The letters of `notify-keyspace-events`. */

@@ -16,6 +16,9 @@ import type { FieldValue } from '../families/hashes.js';
 import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
+import { COMPUTATIONS, Computations } from '../json/computations.js';
+import type { StandardSchema } from '../json/schema.js';
+import { JsonValues } from '../json/values.js';
 import { checkNames } from '../options.js';
 import type { Async, Bulk } from '../variants.js';
 import { type AsyncFastPathApi, fastAsyncReads, HANDLE } from './fast-path.js';
@@ -38,6 +41,8 @@ export class AsyncCommands<B extends Bulk> {
   readonly [HANDLE]: NativeHandle<Bulk> | undefined;
   /** @internal */
   readonly [METER]: Meter;
+  /** @internal */
+  readonly [COMPUTATIONS]: Computations = new Computations(this);
   readonly #executor: Executor;
   readonly #bytes: boolean;
   readonly #runner: AttemptRunner<ReplyValue>;
@@ -103,6 +108,19 @@ export class AsyncCommands<B extends Bulk> {
    */
   lock(name: string, options: LockOptions): Promise<Lock> {
     return Lock.acquire(this.#executor, name, options);
+  }
+
+  /**
+   * Returns methods that store values as JSON, and that compute a missing value once for all callers. With a `schema`,
+   * each value is checked when it is written and when it is read. A type argument alone checks nothing at run time.
+   *
+   * @throws TypeError if `schema` is no Standard Schema.
+   * @example
+   * const users = store.json<{ name: string }>(); // or, with Zod: store.json(z.object({ name: z.string() }))
+   * await users.set('user:42', { name: 'Ann' }, { ex: 3600 });
+   */
+  json<Input = unknown, Output = Input>(schema?: StandardSchema<Input, Output>): JsonValues<Input, Output> {
+    return new JsonValues(this, this[COMPUTATIONS], schema);
   }
 
   /**

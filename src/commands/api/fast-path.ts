@@ -172,7 +172,9 @@ export const fastReads = {
 /** Fast paths for writes. */
 export const fastWrites = {
   set(key, value, options) {
-    if (options !== undefined) return this[RUN](stringWrites.set, [key, value, options]);
+    // The addon refuses an object, too, but without the advice to use JSON.
+    if (options !== undefined || (typeof value === 'object' && !isBytes(value)))
+      return this[RUN](stringWrites.set, [key, value, options]);
     this[HANDLE].set(key, value);
     return true;
   },

@@ -1,0 +1,91 @@
+/** Converts values to JSON text and back, and checks them with a schema of the application. */
+import { isMap, isPromise, isSet } from 'node:util/types';
+import { HoldfastError } from '../../errors.js';
+import type { Bytes } from '../../native/addon.js';
+import { subjectOf } from '../call-error.js';
+import { requestOf } from '../client-api.js';
+
+/** One reason for which a schema refuses a value. */
+export interface SchemaIssue {
+  /** The text of the schema library. */
+  readonly message: string;
+  /** The properties that lead to the refused part of the value. */
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+/** The result of a schema: the value for the application, or the reasons for the refusal. */
+export type SchemaResult<Output> =
+  | { readonly value: Output; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+/**
+ * A schema of a library that implements version 1 of [Standard Schema](https://standardschema.dev), such as Zod, Valibot
+ * or ArkType. It accepts values of the type `Input`, and converts them to `Output`.
+ */
+export interface StandardSchema<Input = unknown, Output = Input> {
+  /** The part of the standard that holdfast uses. */
+  readonly '~standard': {
+    readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+  };
+}
+
+/** Throws a `TypeError` if `schema` is neither `undefined` nor a Standard Schema. */
+export function checkSchema(schema: StandardSchema<unknown, unknown> | undefined): void {
+  if (schema === undefined || typeof schema?.['~standard']?.validate === 'function') return;
+  throw new TypeError(
+    'json takes a Standard Schema, such as one of Zod, or nothing; to read a key, call json().get(key)',
+  );
+}
+
+/** Returns the JSON text of `value`. Throws a `TypeError` if JSON cannot express the value. */
+export function textOf(value: unknown): string {
+  const text: string | undefined = JSON.stringify(value, refuseLosses);
+  if (text === undefined) throw new TypeError(`JSON has no ${typeof value}; use null for a missing value`);
+  return text;
+}
+
+/** `JSON.stringify` would silently write `{}` or `null` for these values, and a reader would notice the loss much later. */
+function refuseLosses(property: string, value: unknown): unknown {
+  const lost = lostKindOf(value);
+  if (lost === undefined) return value;
+  const place = property === '' ? '' : ` in the property ${JSON.stringify(property)}`;
+  throw new TypeError(`JSON cannot express ${lost}${place}`);
+}
+
+function lostKindOf(value: unknown): string | undefined {
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
+  if (typeof value !== 'object') return undefined;
+  if (isMap(value)) return 'a Map';
+  if (isSet(value)) return 'a Set';
+  return isPromise(value) ? 'a promise' : undefined;
+}
+
+/** Parses the text of `key`. Throws `INVALID_VALUE` if it is no JSON. */
+export function parse(key: Bytes, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    // The message of the cause quotes the value, which must not reach a log.
+    throw invalidValue(key, 'is no JSON', cause);
+  }
+}
+
+/** Returns the value of a successful check. Otherwise throws `INVALID_VALUE`, with all issues as its `cause`. */
+export function outputOf<Output>(key: Bytes, result: SchemaResult<Output>): Output {
+  if (!result.issues) return result.value;
+  const { message, path = [] } = result.issues[0] ?? { message: 'no reason' };
+  const place = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.');
+  throw invalidValue(key, `does not fit the schema${place && ` at ${place}`}: ${message}`, result.issues);
+}
+
+function invalidValue(key: Bytes, reason: string, cause: unknown): HoldfastError {
+  const name = keyNameOf(key);
+  const message = `the value for ${JSON.stringify(name)} ${reason}`;
+  return new HoldfastError('INVALID_VALUE', message, { key: name, cause });
+}
+
+/** Returns `key` as the errors of commands contain it. */
+export function keyNameOf(key: Bytes): string | undefined {
+  return subjectOf(requestOf(['GET', key])).key;
+}

@@ -1,0 +1,152 @@
+/** Typed values that are stored as JSON text in ordinary string keys. */
+import { limits } from '../../limits.js';
+import type { Bytes } from '../../native/addon.js';
+import { whole } from '../../option-checks.js';
+import type { AsyncCommands } from '../api/async.js';
+import { bytes } from '../arguments.js';
+import { type ExpiryOptions, stringWrites } from '../families/strings.js';
+import { checkNames, checkSignal } from '../options.js';
+import type { Bulk } from '../variants.js';
+import { claimIdOf, readText } from './claim.js';
+import { type Computations, type Job, untilAborted } from './computations.js';
+import { checkSchema, outputOf, parse, type SchemaResult, type StandardSchema, textOf } from './schema.js';
+
+const TIMEOUT_MS = 60_000;
+const EXPIRY_NAMES = ['ex', 'px', 'exAt', 'pxAt'];
+
+/** Options of `getOrCompute`. The expiry is that of a computed value. Without one, the value stays until it is deleted. */
+export interface ComputeOptions extends ExpiryOptions {
+  /** Milliseconds that the computation may take. Then its callers reject with `TIMEOUT`. Default: 60,000. */
+  timeoutMs?: number | undefined;
+  /** Ends the wait of this caller, which rejects with the signal's reason. A running computation continues. */
+  signal?: AbortSignal | undefined;
+}
+
+/**
+ * Reads and writes values as JSON text in string keys. `store.json()` returns it. Writes take `Input`, and reads return
+ * `Output`. The two types differ only for a schema that converts values, such as a string to a `Date`.
+ */
+export class JsonValues<Input, Output = Input> {
+  readonly #commands: AsyncCommands<Bulk>;
+  readonly #computations: Computations;
+  readonly #schema: StandardSchema<Input, Output> | undefined;
+
+  /** @internal */
+  constructor(
+    commands: AsyncCommands<Bulk>,
+    computations: Computations,
+    schema: StandardSchema<Input, Output> | undefined,
+  ) {
+    checkSchema(schema);
+    this.#commands = commands;
+    this.#computations = computations;
+    this.#schema = schema;
+  }
+
+  /**
+   * Returns the value of a key, or `undefined` if the key does not exist or is being computed. `null` is a stored value.
+   *
+   * @throws HoldfastError `INVALID_VALUE` if the string is no JSON, or if the schema refuses it; `WRONGTYPE`.
+   * @example
+   * const user = await store.json<{ name: string }>().get('user:42');
+   * console.log(user?.name);
+   */
+  get(key: Bytes): Promise<Output | undefined> {
+    return readText(this.#commands, bytes(key, 'key')).then((text) =>
+      isValue(text) ? this.#decode(key, text) : undefined,
+    );
+  }
+
+  /**
+   * Sets a key to the JSON text of `value`. Without an expiry in `options`, an existing expiry is removed. The schema
+   * checks the value as a reader will receive it, so a `Date` has become a string.
+   *
+   * @throws TypeError at once, if `value` is `undefined`, or contains a Map, Set, promise, bigint, `NaN` or a cycle.
+   * @throws HoldfastError `INVALID_VALUE` if the schema refuses the value; the errors of `set`.
+   * @example
+   * await store.json().set('user:42', { name: 'Ann' }, { ex: 3600 });
+   */
+  set(key: Bytes, value: Input, options: ExpiryOptions = {}): Promise<void> {
+    checkNames('json().set', options, EXPIRY_NAMES);
+    checkWrite(key, options);
+    return this.#write(key, textOf(value), options);
+  }
+
+  /**
+   * Returns the value of a key. If the key is missing, or if the schema refuses its value, calls `compute` and stores the
+   * result. Concurrent callers in all processes share one computation. If its process stops, another one computes after
+   * 5 seconds. If the key is written or deleted meanwhile, the result is returned but not stored.
+   *
+   * If `compute` throws, the callers in its process reject with that error, and another process with callers computes.
+   * The signal for `compute` is aborted after `timeoutMs`, and when the store closes.
+   *
+   * @throws HoldfastError `TIMEOUT` after `timeoutMs`; `INVALID_VALUE` if the key contains no JSON, or if the schema refuses the
+   * result; `WRONGTYPE`; the errors of a write.
+   * @example
+   * const load = async (signal: AbortSignal) => (await fetch('https://example.com/rates', { signal })).json();
+   * const rates = await store.json().getOrCompute('rates', load, { ex: 60 });
+   */
+  getOrCompute<Computed extends Input>(
+    key: Bytes,
+    compute: (signal: AbortSignal) => Computed | PromiseLike<Computed>,
+    options: ComputeOptions = {},
+  ): Promise<unknown extends Output ? Computed : Output> {
+    if (typeof compute !== 'function') throw new TypeError('compute must be a function that returns the value');
+    checkNames('getOrCompute', options, [...EXPIRY_NAMES, 'timeoutMs', 'signal']);
+    const { timeoutMs = TIMEOUT_MS, signal, ...expiry } = options;
+    checkWrite(key, expiry);
+    const job: Job = {
+      key: typeof key === 'string' ? key : Buffer.from(key),
+      expiry,
+      timeoutMs: whole(timeoutMs, "option 'timeoutMs'", 1, limits.timerMsMax),
+      compute: async (ending) => {
+        const text = textOf(await compute(ending));
+        if (this.#schema !== undefined) await this.#decode(job.key, text);
+        return text;
+      },
+    };
+    return this.#getOrCompute(job, checkSignal(signal)) as Promise<unknown extends Output ? Computed : Output>;
+  }
+
+  async #getOrCompute(job: Job, signal: AbortSignal | undefined): Promise<Output> {
+    for (;;) {
+      signal?.throwIfAborted();
+      const seen = await untilAborted(readText(this.#commands, job.key), signal);
+      if (isValue(seen)) {
+        // After a deployment with a new schema, the cache still has values of the old one. They count as missing.
+        const result = await this.#validate(job.key, seen);
+        if (!result.issues) return result.value;
+      }
+      // Each caller parses the text, so that no two callers share an object, and a miss returns the same as a hit.
+      const computed = await this.#computations.join(job, seen, signal);
+      if (computed !== undefined) return this.#decode(job.key, computed);
+    }
+  }
+
+  async #write(key: Bytes, text: string, options: ExpiryOptions): Promise<void> {
+    if (this.#schema !== undefined) {
+      // Most schemas are synchronous. Without an `await`, the write keeps its order with the caller's later commands.
+      const result = this.#validate(key, text);
+      outputOf(key, 'then' in result ? await result : result);
+    }
+    await this.#commands.set(key, text, options);
+  }
+
+  async #decode(key: Bytes, text: string): Promise<Output> {
+    return outputOf(key, await this.#validate(key, text));
+  }
+
+  #validate(key: Bytes, text: string): SchemaResult<Output> | Promise<SchemaResult<Output>> {
+    const value = parse(key, text);
+    return this.#schema?.['~standard'].validate(value) ?? { value: value as Output };
+  }
+}
+
+function isValue(text: string | null): text is string {
+  return text !== null && claimIdOf(text) === undefined;
+}
+
+/** Throws at once for a wrong type of the key or the expiry, although the write itself is sent later. */
+function checkWrite(key: Bytes, expiry: ExpiryOptions): void {
+  stringWrites.set.encode(key, '', expiry);
+}
