@@ -1,4 +1,4 @@
-import { closeSync, ftruncateSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, readFileSync, readlinkSync, writeSync } from 'node:fs';
 import { constants, hostname } from 'node:os';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
@@ -68,12 +68,27 @@ function openLockFile(path: string): number {
 function noteHolder(fd: number): void {
   try {
     ftruncateSync(fd);
-    writeSync(fd, `process ${process.pid} on ${hostname()}\n`);
+    writeSync(fd, ownNote());
   } catch {}
 }
 
+/** Two containers can have the same pid and host name. So on Linux, a second line contains the namespace of the pid. */
+function ownNote(): string {
+  const holder = `process ${process.pid} on ${hostname()}\n`;
+  try {
+    return `${holder}${readlinkSync('/proc/self/ns/pid')}\n`;
+  } catch {
+    return holder;
+  }
+}
+
 function inUse(dir: string, path: string): HoldfastError {
-  const holder = readFileSync(path, 'utf8').trim() || 'another process';
+  const note = readFileSync(path, 'utf8');
+  if (note === ownNote()) {
+    const remedy = "if a development server loads the module again, use openShared('app', options) instead of open()";
+    return new HoldfastError('IO', `${dir} is in use by this process; close that store first, or, ${remedy}`);
+  }
+  const holder = note.split('\n')[0] || 'another process';
   return new HoldfastError('IO', `${dir} is in use by ${holder}; close that store first`);
 }
 

@@ -45,7 +45,7 @@ describe('the lock of a directory', { timeout: 20_000 }, () => {
   it('excludes other stores of the same process until it is released', () => {
     const dir = join(emptyDirectory(), 'new', 'data');
     const lock = DirectoryLock.acquire(dir);
-    expect(() => DirectoryLock.acquire(dir)).toThrow(refused(dir, `process ${process.pid} on ${hostname()}`));
+    expect(() => DirectoryLock.acquire(dir)).toThrow(/is in use by this process; .* openShared\(/);
     lock.release();
     lock.release();
     DirectoryLock.acquire(dir).release();
