@@ -3,8 +3,8 @@ import { isMisuse, messageOf } from '../kinds.js';
 import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';
 
-/** Exit codes. */
-export const EXIT = { fine: 0, failed: 1, usage: 2, unusable: 2 } as const;
+/** Exit codes. The last two are those of a shell, for a command that `exec` cannot start. */
+export const EXIT = { fine: 0, failed: 1, usage: 2, unusable: 2, notExecutable: 126, noCommand: 127 } as const;
 
 /** Invalid use of the command line. */
 export class UsageError extends Error {

@@ -2,9 +2,14 @@ import { constants } from 'node:os';
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
-const DUPLICATE_MS = 500;
+export const DUPLICATE_MS = 500;
 /** A signal that ends a process. */
 export type EndSignal = (typeof SIGNALS)[number];
+
+/** Returns the exit code that shells report for a process that `signal` has ended. */
+export function exitCodeAfter(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal];
+}
 
 /** The command was interrupted by a signal. */
 export class Interrupted extends Error {
@@ -14,20 +19,20 @@ export class Interrupted extends Error {
 
   constructor(signal: EndSignal) {
     super(`interrupted by ${signal}`);
-    this.exitCode = 128 + constants.signals[signal];
+    this.exitCode = exitCodeAfter(signal);
   }
 }
 
 /**
- * Calls the listener for each signal, with the number of signals received. Duplicates of the first one are
- * ignored. The process does not end by itself.
+ * Calls the listener for each signal, with the number of signals received. A signal that closely follows
+ * another one is ignored as its duplicate. The process does not end by itself.
  */
 export function onInterrupt(listener: (signal: EndSignal, times: number) => void): { stop(): void } {
   let times = 0;
-  let firstAtMs: number | undefined;
+  let lastAtMs = Number.NEGATIVE_INFINITY;
   const handle = (signal: NodeJS.Signals) => {
-    if (firstAtMs !== undefined && performance.now() - firstAtMs < DUPLICATE_MS) return;
-    firstAtMs ??= performance.now();
+    if (performance.now() - lastAtMs < DUPLICATE_MS) return;
+    lastAtMs = performance.now();
     times++;
     listener(signal as EndSignal, times);
   };

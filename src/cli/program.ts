@@ -92,6 +92,32 @@ function serve(finish: Finish): Command {
     });
 }
 
+/** The options that make sense for a store in memory that lasts as long as one command. */
+const EXEC_OPTIONS = ['resp.port', 'maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
+
+function exec(finish: Finish): Command {
+  // Variables such as HOLDFAST_RESP_PORT are meant for the command, which may open a store of its own.
+  const flags = FLAGS.filter(({ option }) => EXEC_OPTIONS.includes(option)).map((flag) => ({
+    ...flag,
+    variable: undefined,
+    help: flag.option === 'resp.port' ? 'port of the store (default: a free one)' : flag.help,
+  }));
+  return withFlags(new Command('exec'), flags)
+    .description(
+      'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
+    )
+    .usage('[options] -- <command...>')
+    .argument('<command...>', 'program and its arguments; no shell interprets them')
+    .addHelpText('after', examples('holdfast exec -- npm test', 'holdfast exec --resp-port 6379 -- pytest'))
+    .action(async (words: string[], _, command: Command) => {
+      // Without the separator, holdfast would silently take flags of the command, such as --verbose, for its own.
+      if (process.argv.at(-words.length - 1) !== '--' || words[0] === '')
+        command.error('error: put -- before the command, as in: holdfast exec -- npm test');
+      const { execCommand } = await import('./exec.js');
+      finish(await execCommand(words, flagValuesOf(command)));
+    });
+}
+
 function status(finish: Finish): Command {
   return withCredentials(new Command('status'))
     .description(
@@ -287,7 +313,7 @@ export function program(finish: Finish): Command {
       'after',
       `${examples('holdfast demo')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
-  for (const command of [demo, serve, status, members, upgrade, recover, rdb])
+  for (const command of [demo, serve, exec, status, members, upgrade, recover, rdb])
     root.addCommand(command(finish));
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {

@@ -16,6 +16,7 @@ describe('help', () => {
   it.each([
     ['demo'],
     ['serve'],
+    ['exec'],
     ['status'],
     ['rdb'],
     ['rdb json'],

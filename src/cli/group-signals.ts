@@ -1,0 +1,68 @@
+/** Finds out whether a signal was sent to this process alone, or to its whole process group. */
+import { type ChildProcessByStdio, spawn } from 'node:child_process';
+import type { Readable, Writable } from 'node:stream';
+import { DUPLICATE_MS, type EndSignal } from './interrupt.js';
+
+/**
+ * A terminal sends Ctrl-C to all processes of the group, so a child has already received it. If it were passed on, a
+ * test runner would take it for the second Ctrl-C, and skip its cleanup. `kill` and Docker send a signal to one process,
+ * which has to pass it on.
+ *
+ * Node.js does not report the sender of a signal. So this class keeps an idle `cat` in the group, which any of these
+ * signals ends. If `cat` still echoes a byte, the group has received nothing. `cat` also ends when this process is killed,
+ * because its input closes. On a system without `cat`, each signal counts as sent to this process alone.
+ */
+export class GroupSignals implements AsyncDisposable {
+  #cat: ChildProcessByStdio<Writable, Readable, null> | undefined;
+  #last: { signal: string; atMs: number } | undefined;
+  /** Callers that wait for the echo or for the end of `cat`. */
+  readonly #waiting: (() => void)[] = [];
+  #isDisposed = false;
+
+  constructor() {
+    this.#start();
+  }
+
+  /** Returns whether `signal`, which this process has just received, was sent to the whole group. */
+  async hasReceived(signal: EndSignal): Promise<boolean> {
+    // The end of `cat` can be reported before the signal of this process, or after it.
+    const hasEndedCat = () =>
+      this.#last?.signal === signal && performance.now() - this.#last.atMs < DUPLICATE_MS;
+    if (hasEndedCat()) return true;
+    await this.#afterReaction((input) => input.write('?'));
+    return hasEndedCat();
+  }
+
+  /** Ends `cat`, and waits for its end. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
+    while (this.#cat !== undefined) await this.#afterReaction((input) => input.end());
+  }
+
+  #afterReaction(act: (input: Writable) => void): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#cat === undefined) return resolve();
+      this.#waiting.push(resolve);
+      act(this.#cat.stdin);
+    });
+  }
+
+  #start(): void {
+    const cat = spawn('cat', [], { stdio: ['pipe', 'pipe', 'ignore'] }).on('error', () => {});
+    if (cat.pid === undefined) return;
+    this.#cat = cat;
+    // A write fails if a signal has just ended `cat`, which the event `exit` reports.
+    cat.stdin.on('error', () => {});
+    cat.stdout.on('data', () => this.#wake());
+    cat.once('exit', (_, signal) => {
+      this.#cat = undefined;
+      if (signal !== null) this.#last = { signal, atMs: performance.now() };
+      if (signal !== null && !this.#isDisposed) this.#start();
+      this.#wake();
+    });
+  }
+
+  #wake(): void {
+    for (const resolve of this.#waiting.splice(0)) resolve();
+  }
+}
