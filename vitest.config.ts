@@ -49,6 +49,8 @@ const SLOW = [
   'test/resp/{client-limits,message-order,misuse}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',
+  'test/values/*.test.ts',
+  'test/cli/exec.test.ts',
 ];
 
 /** Test files that take about a minute or more. */
@@ -88,6 +90,7 @@ export default defineConfig({
     alias: {
       'holdfast/rdb': fileURLToPath(new URL('./dist/rdb-tools.js', import.meta.url)),
       'holdfast/ioredis': fileURLToPath(new URL('./dist/ioredis.js', import.meta.url)),
+      'holdfast/node-redis': fileURLToPath(new URL('./dist/node-redis.js', import.meta.url)),
       holdfast: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
     },
   },

@@ -2,11 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { RedisStore } from 'connect-redis';
 import express from 'express';
 import session from 'express-session';
+import { socketOptions } from 'holdfast/node-redis';
 import { createClient } from 'redis';
 import { listenUntilSignal, openStore, status } from './peer.js';
 
@@ -14,10 +13,10 @@ const FIRST_STOCK = { tea: 100_000, teapot: 20 };
 const PRODUCTS = Object.keys(FIRST_STOCK);
 const DAY_MS = 24 * 3_600_000;
 
-// connect-redis needs node-redis, which connects through a Unix domain socket.
-const path = join(tmpdir(), `shop-${process.pid}.sock`);
-const store = await openStore({ resp: { path } });
-const client = await createClient({ socket: { path } }).on('error', console.error).connect();
+const store = await openStore();
+// connect-redis needs a client of node-redis.
+const client = createClient({ socket: socketOptions(store) }).on('error', console.error);
+await client.connect();
 
 // Every process runs this at every start. Only the first write of a key has an effect.
 for (const product of PRODUCTS) await store.compareAndSet(`stock:${product}`, null, FIRST_STOCK[product]);

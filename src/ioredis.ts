@@ -1,15 +1,9 @@
 /** The entry point `holdfast/ioredis`: ioredis clients that use a store of this process, without a port. */
 import type { Duplex } from 'node:stream';
 import { Redis, type RedisOptions } from 'ioredis';
-// The store imports this module with its first client. Node remembers a failed import, so a lack of descriptors at
-// that moment would refuse all later clients.
-import './resp/server/endpoint.js';
 import type { Store } from './store.js';
+import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
 import { clearTimeout, setTimeout } from './timers.js';
-
-/** The delay before a reconnect grows by this time with each attempt, up to the maximum. */
-const RETRY_STEP_MS = 50;
-const RETRY_MS_MAX = 2_000;
 
 /** The options that connect an ioredis client to a store. Their types fit ioredis 5 and 6. */
 export interface StoreConnectionOptions {
@@ -64,9 +58,7 @@ function yieldAfterEnd(client: Redis, store: Store): Redis {
  * const connection = redisOptions(store); // for BullMQ: new Queue('mail', { connection })
  */
 export function redisOptions(store: Store): StoreConnectionOptions {
-  if (typeof store?.connectClient !== 'function') {
-    throw new TypeError('store must be the result of `await open()`');
-  }
+  checkStore(store);
   class Connector extends StoreConnector {
     constructor(options: RedisOptions) {
       super(store, options);
@@ -74,7 +66,7 @@ export function redisOptions(store: Store): StoreConnectionOptions {
   }
   return {
     Connector: Connector as StoreConnectionOptions['Connector'],
-    retryStrategy: (attempts) => (store.isClosed ? null : Math.min(attempts * RETRY_STEP_MS, RETRY_MS_MAX)),
+    retryStrategy: (attempts) => (store.isClosed ? null : retryDelayMs(attempts)),
   };
 }
 

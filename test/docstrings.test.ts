@@ -6,8 +6,9 @@ import { makeProject, ROOT, typeErrorsOf } from './support/markdown.js';
 
 /** The names that an example can use without declaring them. */
 const PRELUDE = `
-import { formatPrometheus, Keyspace, type Lock, open, type Store } from 'holdfast';
+import { formatPrometheus, Keyspace, type Lock, open, openShared, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
 import { readRdb, writeRdb } from 'holdfast/rdb';
 declare const store: Store;
 declare const keyspace: Keyspace;

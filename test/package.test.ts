@@ -33,6 +33,7 @@ test('the tarball contains the compiled code and the documentation only', { time
     manifest.bin.holdfast,
     manifest.exports['.'].default,
     manifest.exports['./rdb'].require.types,
+    manifest.exports['./node-redis'].default,
     manifest.exports['./ioredis'].default,
     manifest.exports['./ioredis'].require.types,
   ];

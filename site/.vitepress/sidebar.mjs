@@ -24,6 +24,7 @@ function apiGroups() {
     groupOf('holdfast', itemsIn(`${API}/holdfast/classes`)),
     groupOf('holdfast/rdb', itemsIn(`${API}/holdfast/rdb/classes`)),
     groupOf('holdfast/ioredis', []),
+    groupOf('holdfast/node-redis', []),
   ];
 }
 

@@ -1,4 +1,4 @@
-/** Writes the API reference of the three entry points with typedoc. `commands.mjs` adds the Redis commands. */
+/** Writes the API reference of the entry points with typedoc. `commands.mjs` adds the Redis commands. */
 import { join } from 'node:path';
 import { Application, Converter, ReflectionKind } from 'typedoc';
 import ts from 'typescript';
@@ -6,7 +6,7 @@ import { API, PAGES, ROOT } from '../paths.mjs';
 import { isOfFamily } from './types.mjs';
 
 /** The name under which a program imports each file of `src`. */
-const ENTRIES = { index: 'holdfast', 'rdb-tools': 'holdfast/rdb', ioredis: 'holdfast/ioredis' };
+const ENTRIES = { index: 'holdfast', 'rdb-tools': 'holdfast/rdb', ioredis: 'holdfast/ioredis', 'node-redis': 'holdfast/node-redis' };
 
 const OPTIONS = {
   entryPoints: Object.keys(ENTRIES).map((name) => join(ROOT, 'src', `${name}.ts`)),

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis-5';
 import { expect, onTestFinished, vi } from 'vitest';
@@ -51,6 +52,7 @@ export function instanceOf({ path, store }: Server, ioredis: number): Instance {
   return {
     path,
     options,
+    socket: store === undefined ? { path, tls: false } : socketOptions(store),
     ioredis(more) {
       const client = create(more);
       onTestFinished(async () => {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { StoreConnectionOptions } from 'holdfast/ioredis';
+import type { StoreSocketOptions } from 'holdfast/node-redis';
 import type { Redis, RedisOptions } from 'ioredis';
 import { createClient } from 'redis';
 import { onTestFinished } from 'vitest';
@@ -16,6 +17,8 @@ export interface Instance {
   readonly path: string;
   /** Options for libraries that create their own ioredis clients. */
   readonly options: StoreConnectionOptions | { path: string };
+  /** The option `socket` of node-redis. */
+  readonly socket: StoreSocketOptions | { path: string; tls: false };
   /** Returns an ioredis client, which ends with the test. */
   ioredis(options?: ClientOptions): Redis;
 }
@@ -45,8 +48,8 @@ export function closing<T extends { close(): unknown }>(resource: T): T {
 }
 
 /** Returns a connected client of node-redis, which ends with the test. */
-export async function nodeRedis({ path }: Instance) {
-  return closing(await createClient({ socket: { path, tls: false } }).connect());
+export async function nodeRedis({ socket }: Instance) {
+  return closing(await createClient({ socket }).connect());
 }
 
 /** Listens on a free port until the test ends. Returns the URL. */

@@ -24,7 +24,8 @@ const LAYERS: readonly (readonly string[])[] = [
   ['light-client', 'upstream'],
   ['redis-engine', 'monitoring'],
   ['store'],
-  ['index', 'ioredis', 'cli'],
+  ['shared-store', 'store-clients'],
+  ['index', 'ioredis', 'node-redis', 'cli'],
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
@@ -46,7 +47,7 @@ const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'([^']+)'/g;
 const URL_OF_FILE = /new URL\('(\.[^']+\.js)',\s*import\.meta\.url\)/g;
 
 /** Where the programs of the package begin: everything has to be reachable from there. */
-const ENTRIES = ['src/index.ts', 'src/ioredis.ts', 'src/rdb-tools.ts', 'src/cli/main.ts'];
+const ENTRIES = ['src/index.ts', 'src/ioredis.ts', 'src/node-redis.ts', 'src/rdb-tools.ts', 'src/cli/main.ts'];
 
 const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.ts$/.test(path);
 

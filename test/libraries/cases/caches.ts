@@ -43,15 +43,15 @@ const connectRedis: Library = {
   },
 };
 
-function keyvOf({ path }: Instance, namespace: string): Keyv {
-  const keyv = new Keyv(new KeyvRedis({ socket: { path, tls: false } }), { namespace });
+function keyvOf({ socket }: Instance, namespace: string): Keyv {
+  const keyv = new Keyv(new KeyvRedis({ socket }), { namespace });
   onTestFinished(() => keyv.disconnect());
   return keyv;
 }
 
 const keyvRedis: Library = {
   name: '@keyv/redis',
-  connection: 'new KeyvRedis({ socket: { path } })',
+  connection: 'new KeyvRedis({ socket: socketOptions(store) })',
   differences: ['With several shards, methods for several keys need a hash tag in `namespace`.'],
   cases: {
     async 'values, expiry and clear'(a, b, name) {

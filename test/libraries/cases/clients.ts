@@ -39,7 +39,7 @@ const ioredis: Library = {
 const redis: Library = {
   name: 'node-redis',
   version: versionOf('redis'),
-  connection: 'client = createClient({ socket: { path } })',
+  connection: 'client = createClient({ socket: socketOptions(store) })',
   cases: {
     async transactions(a, b, key) {
       const [first, second] = [await nodeRedis(a), await nodeRedis(b)];

@@ -1,0 +1,147 @@
+/** `holdfast/node-redis` with each major version of node-redis that it supports. */
+import { once } from 'node:events';
+import { open, type Store } from 'holdfast';
+import { socketOptions } from 'holdfast/node-redis';
+import { createClient, createClientPool } from 'redis';
+import { createClient as createClient4 } from 'redis-4';
+import { createClient as createClient5 } from 'redis-5';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { TestCluster } from '../support/cluster.js';
+import { redisVersion, startRedis } from '../support/redis.js';
+import { closing } from './library.js';
+import { versionOf } from './page.js';
+
+type Client = ReturnType<typeof createClient>;
+type Create = (store: Store, socket?: object) => Client;
+
+// Each line also checks that the options fit the types of its version.
+const VERSIONS: Record<string, (store: Store, more?: object) => unknown> = {
+  'redis-4': (store, more) => createClient4({ socket: { ...socketOptions(store), ...more } }),
+  'redis-5': (store, more) => createClient5({ socket: { ...socketOptions(store), ...more } }),
+  redis: (store, more) => createClient({ socket: { ...socketOptions(store), ...more } }),
+};
+
+/** Connects a client until the test ends, and collects its errors. */
+async function connected(client: Client): Promise<Client & { errors: unknown[] }> {
+  const errors: unknown[] = [];
+  await client.on('error', (error) => errors.push(error)).connect();
+  onTestFinished(async () => void (client.isOpen && (await client.disconnect())));
+  return Object.assign(client, { errors });
+}
+
+async function lightClient(): Promise<Store> {
+  const peer = closing(await open({ resp: { port: 0, password: 'secret' } }));
+  return closing(await open({ connect: `127.0.0.1:${peer.respAddress?.port}`, password: 'secret' }));
+}
+
+async function onRedis(): Promise<Store> {
+  const redis = await startRedis();
+  onTestFinished(async () => redis[Symbol.asyncDispose]());
+  return closing(await open({ redis: `redis://127.0.0.1:${redis.port}` }));
+}
+
+const inMemory = async (): Promise<Store> => closing(await open());
+const STORES = [
+  { name: 'a store in memory', start: inMemory, isMissing: false },
+  { name: 'a light client', start: lightClient, isMissing: false },
+  { name: 'a store on Redis', start: onRedis, isMissing: redisVersion() === undefined },
+];
+
+for (const [name, untyped] of Object.entries(VERSIONS)) {
+  const create = untyped as Create;
+
+  for (const { name: kind, start, isMissing } of STORES) {
+    describe.skipIf(isMissing)(`node-redis ${versionOf(name)} on ${kind}`, () => {
+      test('runs pipelines above the size of all buffers, and quits without an error', async () => {
+        const store = await start();
+        const client = await connected(create(store));
+        const value = 'ü'.repeat(50_000);
+        const keys = Array.from({ length: 40 }, (_, n) => `k${n}`);
+        await Promise.all(keys.map((key) => client.set(key, value)));
+        expect(await store.get('k39')).toBe(value);
+        expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys.map(() => value));
+        expect(await client.quit()).toBe('OK');
+        expect(client.errors).toEqual([]);
+      });
+
+      test('a duplicate subscribes, and subscribes again after a reconnect', async () => {
+        const client = await connected(create(await start()));
+        const subscriber = await connected(client.duplicate());
+        const id = await subscriber.clientId();
+        const messages: string[] = [];
+        await subscriber.subscribe('news', (message) => messages.push(message));
+        await client.publish('news', 'first');
+        await expect.poll(() => messages).toEqual(['first']);
+        const ready = new Promise((resolve) => subscriber.once('ready', resolve));
+        expect(await client.sendCommand(['CLIENT', 'KILL', 'ID', String(id)])).toBe(1);
+        await ready;
+        await client.publish('news', 'second');
+        await expect.poll(() => messages).toEqual(['first', 'second']);
+      });
+
+      test('ends with its store, and cannot connect afterwards', async () => {
+        const store = await start();
+        const client = await connected(create(store));
+        const blocked = client.blPop('nothing', 0).catch(() => 'rejected');
+        const other = await connected(client.duplicate());
+        await expect.poll(() => other.info('clients')).toContain('blocked_clients:1');
+        await store.close();
+        expect(await blocked).toBe('rejected');
+        await expect.poll(() => [client.isOpen, other.isOpen]).toEqual([false, false]);
+        expect(other.errors[0]).toMatchObject({ code: 'CLOSED' });
+        await expect(other.ping()).rejects.toThrow('The client is closed');
+        await expect(connected(create(store))).rejects.toMatchObject({ code: 'CLOSED' });
+      });
+    });
+  }
+
+  test(`node-redis ${versionOf(name)} ignores an address, and its disconnect reaches the store`, async () => {
+    const store = await inMemory();
+    const client = await connected(create(store, { host: '127.0.0.1', port: 1 }));
+    const other = await connected(client.duplicate());
+    expect(await client.info('clients')).toContain('connected_clients:2');
+    await other.disconnect();
+    await expect.poll(() => client.info('clients')).toContain('connected_clients:1');
+    expect(client.errors).toEqual([]);
+  });
+}
+
+test('a pool has several connections', async () => {
+  const pool = closing(await createClientPool({ socket: socketOptions(await inMemory()) }).connect());
+  const [popped] = await Promise.all([pool.blPop('jobs', 0), pool.rPush('jobs', 'first')]);
+  expect(popped).toEqual({ key: 'jobs', element: 'first' });
+});
+
+test('traffic restarts the timer of socketTimeout, and silence ends the connection', async () => {
+  const socket = { ...socketOptions(await inMemory()), socketTimeout: 1_000, reconnectStrategy: false as const };
+  const client = await connected(createClient({ socket }) as Client);
+  const endMs = performance.now() + 1_500;
+  let longestMs = 0;
+  for (let lastMs = performance.now(); lastMs < endMs && client.isOpen; lastMs = performance.now()) {
+    await client.ping().catch(() => {});
+    longestMs = Math.max(longestMs, performance.now() - lastMs);
+  }
+  // A machine that pauses this process for the whole timeout justifies it.
+  expect(client.isOpen || longestMs > 900).toBe(true);
+  if (client.isOpen) await once(client, 'error');
+  expect(String(client.errors[0])).toContain('Socket timeout');
+});
+
+test('a client stays connected during a failover, and one of a witness does not try forever', async () => {
+  await using cluster = await TestCluster.open({ witness: 'c' });
+  const leader = await cluster.leader();
+  const follower = cluster.store(leader.name === 'a' ? 'b' : 'a');
+  const client = await connected(createClient({ socket: socketOptions(follower) }) as Client);
+  expect(await client.incr('n')).toBe(1);
+  expect(await leader.transfer(0, follower.name)).toBe(true);
+  expect([await client.incr('n'), await leader.get('n'), client.errors]).toEqual([2, '2', []]);
+  await client.close();
+  const onWitness = createClient({ socket: socketOptions(cluster.store('c')) }) as Client;
+  await expect(connected(onWitness)).rejects.toMatchObject({ code: 'NOT_PEER' });
+});
+
+test('a promise of a store is refused', async () => {
+  const opening = inMemory();
+  expect(() => socketOptions(opening as never)).toThrow('store must be the result of `await open()`');
+  await opening;
+});
