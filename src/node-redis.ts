@@ -8,7 +8,7 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { HoldfastError } from './errors.js';
-import { codeOf } from './kinds.js';
+import { codeOf, isMisuse } from './kinds.js';
 import type { Store } from './store.js';
 import { checkStore, retryDelayMs } from './store-clients.js';
 
@@ -19,6 +19,8 @@ const FINAL_CODES = ['CLOSED', 'FAULTED', 'NOT_PEER', 'NOT_SUPPORTED'];
 export interface StoreSocketOptions {
   /** Always 0, on which no server can listen. */
   readonly port: number;
+  /** With it, node-redis 5 and 6 refuse a forgotten `rediss://` address. */
+  readonly tls: false;
   /** Never finds an address, so that the socket does not use the network. */
   readonly lookup: () => void;
   /** Connects a new socket to the store. */
@@ -43,18 +45,26 @@ export function socketOptions(store: Store): StoreSocketOptions {
   checkStore(store);
   return {
     port: 0,
+    tls: false,
     lookup: () => {},
     construct(this: Socket, done) {
       connect(this, store);
       done();
     },
-    reconnectStrategy: (retries, cause) =>
-      store.isClosed || FINAL_CODES.includes(codeOf(cause) ?? '') ? false : retryDelayMs(retries + 1),
+    reconnectStrategy(retries, cause) {
+      const isFinal = store.isClosed || isMisuse(cause) || FINAL_CODES.includes(codeOf(cause) ?? '');
+      return isFinal ? false : retryDelayMs(retries + 1);
+    },
   };
 }
 
 /** Replaces the network of `socket` by a connection to `store`. The socket emits `connect` or `error`, as usual. */
 function connect(socket: Socket, store: Store): void {
+  // With a `path`, Node.js is already connecting, and would fail an assertion when it finds the flag below cleared.
+  if (Reflect.get(socket, '_handle')?.constructor.name === 'Pipe') {
+    socket.destroy(new TypeError('socketOptions(store) cannot be combined with a path; remove socket.path'));
+    return;
+  }
   // A library can add an IP address as `host`, which needs no `lookup`. Node.js dials it only while this flag is set.
   Object.assign(socket, { connecting: false });
   socket._read = () => {};

@@ -106,6 +106,15 @@ for (const [name, untyped] of Object.entries(VERSIONS)) {
   });
 }
 
+test('a forgotten url is ignored, and a path or TLS is refused', async () => {
+  const store = await inMemory();
+  const client = await connected(createClient({ url: 'redis://127.0.0.1:1', socket: socketOptions(store) }) as Client);
+  expect([await client.incr('n'), await store.get('n')]).toEqual([1, '1']);
+  expect(() => createClient({ url: 'rediss://127.0.0.1', socket: socketOptions(store) })).toThrow(TypeError);
+  const withPath = createClient({ socket: { ...socketOptions(store), path: '/nowhere.sock' } }) as Client;
+  await expect(connected(withPath)).rejects.toThrow('remove socket.path');
+});
+
 test('a pool has several connections', async () => {
   const pool = closing(await createClientPool({ socket: socketOptions(await inMemory()) }).connect());
   const [popped] = await Promise.all([pool.blPop('jobs', 0), pool.rPush('jobs', 'first')]);
