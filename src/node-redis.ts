@@ -7,13 +7,17 @@
  */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { HoldfastError } from './errors.js';
 import { codeOf, isMisuse } from './kinds.js';
+import { array, bulk, error, OK } from './resp-codec/encode.js';
+import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import type { Store } from './store.js';
-import { checkStore, retryDelayMs } from './store-clients.js';
+import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
+import { setTimeout } from './timers.js';
 
 /** After these errors of `Store.connectClient`, no further attempt can succeed. */
-const FINAL_CODES = ['CLOSED', 'FAULTED', 'NOT_PEER', 'NOT_SUPPORTED'];
+const FINAL_CODES = ['CLOSED', 'FAULTED', 'CORRUPT', 'NOT_PEER', 'NOT_SUPPORTED'];
+const CLOSED = error('CLOSED the store is closed');
+const QUIT = Buffer.from(array([bulk('QUIT')]));
 
 /** The option `socket` that connects a client of node-redis 4.7, 5 or 6 to a store. */
 export interface StoreSocketOptions {
@@ -30,16 +34,16 @@ export interface StoreSocketOptions {
 }
 
 /**
- * Returns the option `socket` for `createClient` and `createClientPool` of node-redis 4.7, 5 or 6. The connection is a
+ * Returns the option `socket` for `createClient` of node-redis 4.7, 5 or 6. The connection is a
  * stream in memory, and its commands run on this thread. For a light client, the connection is a socket to one of its
  * addresses. Do not combine it with `url`, `socket.path` or `socket.tls`.
  *
- * `duplicate()` opens another connection to the store. If the store closes first, a client emits `error` with the code
- * `CLOSED`, and ends. As with a server, node-redis ends the process if that event has no listener.
+ * `duplicate()` opens another connection to the store. After the store has closed, the commands of its clients reject,
+ * and idle clients do not keep the process alive.
  *
  * @throws TypeError if `store` is not a store.
  * @example
- * const socket = socketOptions(store); // for node-redis: await createClient({ socket }).connect()
+ * const socket = socketOptions(store); // for node-redis: createClient({ socket })
  */
 export function socketOptions(store: Store): StoreSocketOptions {
   checkStore(store);
@@ -69,50 +73,104 @@ function connect(socket: Socket, store: Store): void {
   Object.assign(socket, { connecting: false });
   socket._read = () => {};
   store.connectClient().then(
-    (stream) => {
-      if (socket.destroyed) return void stream.destroy();
-      forwardWrites(socket, stream);
-      forwardReads(socket, stream, store);
-      socket.emit('connect');
-    },
+    (stream) => (socket.destroyed ? stream.destroy() : new Bridge(socket, stream, store).start()),
     (error) => socket.destroy(error),
   );
 }
 
-function forwardWrites(socket: Socket, stream: Duplex): void {
-  const write = (pieces: readonly { chunk: unknown; encoding: BufferEncoding }[], done: () => void): void => {
-    restartIdleTimer(socket);
-    stream.cork();
-    // The events of `stream` report a failed write, so its callback only continues the writing.
-    for (const [index, { chunk, encoding }] of pieces.entries())
-      stream.write(chunk, encoding, index === pieces.length - 1 ? () => done() : undefined);
-    stream.uncork();
-  };
-  socket._writev = write;
-  socket._write = (chunk, encoding, done) => write([{ chunk, encoding }], done);
-  socket._final = (done) => void stream.end(() => done());
-  socket.once('close', () => stream.destroy());
+/**
+ * Passes the bytes between the socket of a client and its connection to a store.
+ *
+ * When the store closes, the socket stays open, and each request receives an error reply. If it closed, the client would
+ * emit `error`. Without a listener, that ends the process while `close()` still passes on the vote of this peer. A closed
+ * client also rejects at once, so a library that retries without a pause would block the event loop forever.
+ */
+class Bridge {
+  readonly #socket: Socket;
+  readonly #stream: Duplex;
+  readonly #store: Store;
+  /** A request has the form of an array reply. */
+  readonly #requests = new ReplySplitter();
+  readonly #replies = new ReplySplitter();
+  /**
+   * Requests without a reply. A message for a subscriber counts as a reply, so the number can be too low. It is never
+   * too high, which matters more: node-redis emits `error` for a reply that it does not expect.
+   */
+  #pending = 0;
+  #isRefusing = false;
+
+  constructor(socket: Socket, stream: Duplex, store: Store) {
+    this.#socket = socket;
+    this.#stream = stream;
+    this.#store = store;
+  }
+
+  start(): void {
+    const [socket, stream] = [this.#socket, this.#stream];
+    socket._writev = (pieces, done) => this.#write(Buffer.concat(pieces.map(bytesOf)), done);
+    socket._write = (chunk, encoding, done) => this.#write(bytesOf({ chunk, encoding }), done);
+    socket._final = (done) => void stream.end(() => done());
+    socket._read = () => void stream.resume();
+    socket.once('end', () => socket.destroy()).once('close', () => stream.destroy());
+    stream.on('data', (bytes) => this.#receive(bytes));
+    stream.on('error', (error) => this.#store.isClosed || socket.destroy(error));
+    stream.once('close', () => this.#end()).resume();
+    socket.emit('connect');
+  }
+
+  #write(bytes: Buffer, done: () => void): void {
+    this.#restartIdleTimer();
+    this.#requests.push(bytes);
+    const requests = completeOf(this.#requests);
+    if (this.#isRefusing) {
+      // A shutdown that closes the store before its clients must not fail.
+      const replies = requests.map((request) => (QUIT.equals(request) ? OK : CLOSED));
+      setTimeout(() => {
+        this.#socket.push(replies.join(''));
+        done();
+      }, RETRY_STEP_MS);
+      return;
+    }
+    this.#pending += requests.length;
+    // The events of the stream report a failed write, so its callback only continues the writing.
+    this.#stream.write(bytes, () => done());
+  }
+
+  /** Passes on only complete replies, because the error replies of `#end` cannot follow a part of one. */
+  #receive(bytes: Buffer): void {
+    this.#restartIdleTimer();
+    this.#replies.push(bytes);
+    let replies: Buffer[];
+    try {
+      replies = completeOf(this.#replies);
+    } catch (error) {
+      this.#socket.destroy(error as Error);
+      return;
+    }
+    this.#pending = Math.max(0, this.#pending - replies.length);
+    if (replies.length > 0 && !this.#socket.push(Buffer.concat(replies))) this.#stream.pause();
+  }
+
+  /** The client first reads the replies that have arrived, such as that to `QUIT`. */
+  #end(): void {
+    if (this.#socket.destroyed) return;
+    this.#isRefusing = this.#store.isClosed;
+    this.#socket.push(this.#isRefusing ? CLOSED.repeat(this.#pending) : null);
+  }
+
+  /** Node.js restarts the timer of `socketTimeout` only for traffic on the network. */
+  #restartIdleTimer(): void {
+    const socket = this.#socket;
+    if (socket.timeout && socket.listenerCount('timeout') > 0) socket.setTimeout(socket.timeout);
+  }
 }
 
-function forwardReads(socket: Socket, stream: Duplex, store: Store): void {
-  stream.on('data', (bytes) => {
-    restartIdleTimer(socket);
-    if (!socket.push(bytes)) stream.pause();
-  });
-  socket._read = () => void stream.resume();
-  stream.on('error', (error) => socket.destroy(error));
-  // The client first reads the replies that have arrived, such as that to `QUIT`.
-  stream.once('close', () => socket.push(null));
-  socket.once('end', () => socket.destroy(store.isClosed ? closedFirst() : undefined));
-  stream.resume();
+function bytesOf({ chunk, encoding }: { chunk: string | Buffer; encoding: BufferEncoding }): Buffer {
+  return typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk;
 }
 
-/** Node.js restarts the timer of `socketTimeout` only for traffic on the network. */
-function restartIdleTimer(socket: Socket): void {
-  if (socket.timeout && socket.listenerCount('timeout') > 0) socket.setTimeout(socket.timeout);
-}
-
-/** node-redis alone would report "Socket closed unexpectedly", although there is no socket to look for. */
-function closedFirst(): HoldfastError {
-  return new HoldfastError('CLOSED', 'the store is closed; close the clients of node-redis before the store');
+function completeOf(splitter: ReplySplitter): Buffer[] {
+  const complete: Buffer[] = [];
+  for (let next = splitter.next(); next !== undefined; next = splitter.next()) complete.push(next);
+  return complete;
 }

@@ -1,18 +1,19 @@
 /** Stores that outlive the module that has opened them, for development servers that evaluate modules again. */
 import type { EventEmitter } from 'node:events';
-import { digestOf } from './digest.js';
+import { isDeepStrictEqual } from 'node:util';
 import { object, text } from './option-checks.js';
 import type { OpenOptions, StoreListeners } from './options/open.js';
+import { OPTIONS } from './options/table.js';
 import { open, type Store } from './store.js';
 
-/** These options contain functions or objects with an identity, which each evaluation of a module creates anew. */
-const UNCOMPARED = ['on', 'logger', 'signal', 'clock'];
+/** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */
+const UNCOMPARED: readonly string[] = ['on', 'logger', 'signal'] satisfies (keyof OpenOptions)[];
 
-/** A store of {@link openShared}. Plain data, because another copy of this module can have created it. */
+/** A store of {@link openShared}. Another copy of this module can have created it. */
 interface Shared {
   readonly opening: Promise<Store>;
-  /** The digest of each option that is set. The values themselves can be secrets. */
-  readonly digests: ReadonlyMap<string, string>;
+  /** Returns the names of the options that differ. It is a function, so that printing the global object shows no secret. */
+  changedNames(options: OpenOptions): string[];
   /** The listeners that the last call has added. */
   readonly listeners: Listener[];
   isFaulted: boolean;
@@ -34,8 +35,8 @@ function sharedStores(): Map<string, Shared> {
  * `next dev`, Vite or another development server evaluates again after an edit. A second `open()` there would find its
  * directory and its ports in use, or start without the data.
  *
- * If the store has failed to open, is closed or is faulted, the next call opens a new one. The listeners in `on` replace
- * those of the previous call. `logger` and `signal` are those of the call that opens the store.
+ * If the store has failed to open, is closed or is faulted, the next call opens a new one. The option `on` replaces
+ * the listeners of earlier calls. `logger` and `signal` are those of the call that opens the store.
  *
  * @param id - Any text that distinguishes this store from other shared stores. It is not the name of the peer.
  * @throws TypeError if the store is open with other options, because it cannot change them. Also the errors of `open`.
@@ -44,10 +45,10 @@ function sharedStores(): Map<string, Shared> {
  */
 export async function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
   text(id, "the id of openShared, as in openShared('app', options),");
-  const digests = digestsOf(object(options, 'options'));
+  object(options, 'options');
   const stores = sharedStores();
   for (let shared = stores.get(id); shared !== undefined; shared = stores.get(id)) {
-    const changed = changedNames(shared.digests, digests);
+    const changed = shared.changedNames(options);
     // With other options, this call may be the edit that corrects the reason of the failure.
     const store = await shared.opening.catch((error) => {
       if (changed.length === 0) throw error;
@@ -55,19 +56,21 @@ export async function openShared(id: string, options: OpenOptions = {}): Promise
     });
     if (store !== undefined && !store.isClosed && !shared.isFaulted) {
       if (changed.length > 0) throw otherOptions(id, changed);
-      replaceListeners(store, shared, options.on);
+      if (options.on !== undefined) replaceListeners(store, shared, options.on);
       return store;
     }
     // A store that is still closing has its directory and its ports.
     await store?.close();
     if (stores.get(id) === shared) stores.delete(id);
   }
-  return openFirst(id, options, digests);
+  return openFirst(id, options);
 }
 
-async function openFirst(id: string, options: OpenOptions, digests: Shared['digests']): Promise<Store> {
+async function openFirst(id: string, options: OpenOptions): Promise<Store> {
+  const first = settingsOf(options);
+  const changedNames = (later: OpenOptions) => differences(first, settingsOf(later));
   const listeners = listenersOf(options.on);
-  const shared: Shared = { opening: open(options), digests, listeners, isFaulted: false };
+  const shared: Shared = { opening: open(options), changedNames, listeners, isFaulted: false };
   sharedStores().set(id, shared);
   try {
     return (await shared.opening).on('fault', () => {
@@ -79,23 +82,21 @@ async function openFirst(id: string, options: OpenOptions, digests: Shared['dige
   }
 }
 
-function digestsOf(options: object): Map<string, string> {
-  const compared = Object.entries(options).filter(
-    ([name, value]) => value !== undefined && !UNCOMPARED.includes(name),
-  );
-  return new Map(compared.map(([name, value]) => [name, digestOf(withSortedNames(value))]));
+function settingsOf(options: OpenOptions): Map<string, unknown> {
+  const compared = Object.entries(options).filter(([name]) => !UNCOMPARED.includes(name));
+  return new Map(compared.map(([name, value]) => [name, snapshotOf(value)]));
 }
 
-/** The order of properties, as in `peers`, has no meaning, so it must not change the digest. */
-function withSortedNames(value: unknown): unknown {
-  if (typeof value === 'bigint') return String(value);
+/** Copies an option for comparisons, in which the order of properties and the realm of an object do not count. */
+function snapshotOf(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;
   const entries = Object.entries(value).filter(([, part]) => part !== undefined);
-  return entries.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, part]) => [name, withSortedNames(part)]);
+  return new Map(entries.map(([name, part]) => [name, snapshotOf(part)]));
 }
 
-function changedNames(before: Shared['digests'], now: Shared['digests']): string[] {
-  return [...new Set([...before.keys(), ...now.keys()])].filter((name) => before.get(name) !== now.get(name));
+function differences(first: Map<string, unknown>, later: Map<string, unknown>): string[] {
+  const names = new Set([...first.keys(), ...later.keys()]);
+  return [...names].filter((name) => !isDeepStrictEqual(first.get(name), later.get(name)));
 }
 
 /**
@@ -112,11 +113,9 @@ function listenersOf(on: StoreListeners | undefined): Listener[] {
 }
 
 /** The listeners of the previous call belong to a module that was replaced, so its old code must not run any more. */
-function replaceListeners(store: Store, { listeners }: Shared, on: StoreListeners | undefined): void {
+function replaceListeners(store: Store, { listeners }: Shared, on: StoreListeners): void {
+  const added = listenersOf(OPTIONS.on.kind.check(on, 'on', 'data'));
   const emitter = store as unknown as Pick<EventEmitter, 'on' | 'off'>;
-  for (const listener of listeners.splice(0)) emitter.off(...listener);
-  for (const listener of listenersOf(on)) {
-    emitter.on(...listener);
-    listeners.push(listener);
-  }
+  for (const listener of listeners.splice(0, listeners.length, ...added)) emitter.off(...listener);
+  for (const listener of added) emitter.on(...listener);
 }

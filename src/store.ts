@@ -375,7 +375,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
-    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close();
+    for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(closed());
     const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }

@@ -74,7 +74,7 @@ export interface SecretSource {
   secretFile?: string | undefined;
 }
 
-/** The environment variables that contain a secret. Other programs that the command line starts do not get them. */
+/** The environment variables that contain a secret. The command of `--notify` does not get them. */
 export const SECRET_VARIABLES = {
   ...STORE_SECRET_VARIABLES,
   redis: 'HOLDFAST_REDIS_PASSWORD',

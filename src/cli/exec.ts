@@ -8,8 +8,11 @@ import type { RespAddress } from '../resp/server/endpoint.js';
 import { open } from '../store.js';
 import { asUsage, describeFailure, EXIT } from './failure.js';
 import { GroupSignals } from './group-signals.js';
-import { type EndSignal, exitCodeAfter, Interrupted, onInterrupt } from './interrupt.js';
+import { exitCodeAfter, SIGNALS } from './interrupt.js';
 import { warn } from './output.js';
+
+/** Each of these would otherwise end this process, and leave the command without its store. nodemon sends SIGUSR2. */
+const PASSED_SIGNALS = [...SIGNALS, 'SIGQUIT', 'SIGUSR2'] as const;
 
 /**
  * Runs `command`, which is a program and its arguments, and closes the store when it has ended. `values` are the flags
@@ -21,33 +24,43 @@ export async function execCommand(
 ): Promise<number> {
   const options = optionsOf(values);
   const on = { fault: (error: Error) => void process.stderr.write(`${describeFailure(error, false)}\n`) };
-  const opening = new AbortController();
-  let onSignal = (signal: EndSignal): void => opening.abort(new Interrupted(signal));
-  const listening = onInterrupt((signal) => onSignal(signal));
+  await using store = await asUsage(() => open({ ...options, resp: { port: 0, ...options.resp }, on }));
+  await using group = new GroupSignals();
+  // The store stays open after a signal, because the command may need it for its own shutdown. `onInterrupt` would drop a
+  // SIGTERM that closely follows a SIGINT, and the command may ignore the first.
+  const passOn = async (signal: NodeJS.Signals): Promise<void> => {
+    if (leadsGroup(child) || !(await group.hasReceived(signal))) child.kill(signal);
+  };
+  for (const signal of PASSED_SIGNALS) process.on(signal, passOn);
+  const [program = '', ...args] = command;
+  // The command stays in this process group, so that it can use the terminal, and Ctrl-Z stops both processes.
+  const child = spawn(program, args, { env: environmentOf(store.respAddress as RespAddress), stdio: 'inherit' });
   try {
-    await using store = await asUsage(() => open({ ...options, resp: { port: 0, ...options.resp }, on }));
-    opening.signal.throwIfAborted();
-    await using group = new GroupSignals();
-    const [program = '', ...args] = command;
-    const env = { ...process.env, ...variablesOf(store.respAddress as RespAddress) };
-    // The command stays in this process group, so that it can use the terminal, and Ctrl-Z stops both processes.
-    const child = spawn(program, args, { env, stdio: 'inherit' });
-    // The store stays open after a signal, because the command may need it for its own shutdown.
-    onSignal = async (signal) => {
-      if (!(await group.hasReceived(signal))) child.kill(signal);
-    };
     return await exitCodeOfChild(child, program);
   } finally {
-    listening.stop();
+    for (const signal of PASSED_SIGNALS) process.off(signal, passOn);
   }
 }
 
-function variablesOf(address: RespAddress): Record<string, string> {
+/** Inherited credentials belong to another server. The store has no password, and would refuse them. */
+function environmentOf(address: RespAddress): NodeJS.ProcessEnv {
   return {
+    ...process.env,
     REDIS_URL: `redis://${formatAddress(address)}`,
     REDIS_HOST: address.host,
     REDIS_PORT: String(address.port),
+    REDIS_USERNAME: undefined,
+    REDIS_PASSWORD: undefined,
   };
+}
+
+/** Whether `child` has made a process group of its own, as `timeout` does. Signals for this group then miss it. */
+function leadsGroup({ pid }: ChildProcess): boolean {
+  try {
+    return pid !== undefined && process.kill(-pid, 0);
+  } catch {
+    return false;
+  }
 }
 
 /** Waits for the end of `child`, and returns the exit code that a shell would report. */

@@ -1,7 +1,7 @@
 /** Finds out whether a signal was sent to this process alone, or to its whole process group. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Readable, Writable } from 'node:stream';
-import { DUPLICATE_MS, type EndSignal } from './interrupt.js';
+import { DUPLICATE_MS } from './interrupt.js';
 
 /**
  * A terminal sends Ctrl-C to all processes of the group, so a child has already received it. If it were passed on, a
@@ -24,7 +24,7 @@ export class GroupSignals implements AsyncDisposable {
   }
 
   /** Returns whether `signal`, which this process has just received, was sent to the whole group. */
-  async hasReceived(signal: EndSignal): Promise<boolean> {
+  async hasReceived(signal: NodeJS.Signals): Promise<boolean> {
     // The end of `cat` can be reported before the signal of this process, or after it.
     const hasEndedCat = () =>
       this.#last?.signal === signal && performance.now() - this.#last.atMs < DUPLICATE_MS;

@@ -1,6 +1,7 @@
 import { constants } from 'node:os';
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/** The signals that ask a process to end. */
+export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
 export const DUPLICATE_MS = 500;
 /** A signal that ends a process. */
@@ -24,15 +25,15 @@ export class Interrupted extends Error {
 }
 
 /**
- * Calls the listener for each signal, with the number of signals received. A signal that closely follows
- * another one is ignored as its duplicate. The process does not end by itself.
+ * Calls the listener for each signal, with the number of signals received. Duplicates of the first one are
+ * ignored. The process does not end by itself.
  */
 export function onInterrupt(listener: (signal: EndSignal, times: number) => void): { stop(): void } {
   let times = 0;
-  let lastAtMs = Number.NEGATIVE_INFINITY;
+  let firstAtMs: number | undefined;
   const handle = (signal: NodeJS.Signals) => {
-    if (performance.now() - lastAtMs < DUPLICATE_MS) return;
-    lastAtMs = performance.now();
+    if (firstAtMs !== undefined && performance.now() - firstAtMs < DUPLICATE_MS) return;
+    firstAtMs ??= performance.now();
     times++;
     listener(signal as EndSignal, times);
   };

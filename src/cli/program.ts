@@ -93,19 +93,19 @@ function serve(finish: Finish): Command {
 }
 
 /** The options that make sense for a store in memory that lasts as long as one command. */
-const EXEC_OPTIONS = ['resp.port', 'maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
+const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
 
 function exec(finish: Finish): Command {
   // Variables such as HOLDFAST_RESP_PORT are meant for the command, which may open a store of its own.
   const flags = FLAGS.filter(({ option }) => EXEC_OPTIONS.includes(option)).map((flag) => ({
     ...flag,
     variable: undefined,
-    help: flag.option === 'resp.port' ? 'port of the store (default: a free one)' : flag.help,
   }));
   return withFlags(new Command('exec'), flags)
     .description(
       'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
     )
+    .option('--resp-port <port>', 'port of the store (default: a free one)', wholeNumber(0, PORT_MAX))
     .usage('[options] -- <command...>')
     .argument('<command...>', 'program and its arguments; no shell interprets them')
     .addHelpText('after', examples('holdfast exec -- npm test', 'holdfast exec --resp-port 6379 -- pytest'))

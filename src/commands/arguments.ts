@@ -24,7 +24,7 @@ function describe(value: unknown): string {
   return typeof value === 'object' ? 'an object' : typeof value;
 }
 
-const JSON_ADVICE = '; use JSON.stringify, or store.json().set(key, value)';
+const JSON_ADVICE = '; use JSON.stringify, or for a store, store.json().set(key, value)';
 
 function wrongType(name: string, expected: string, value: unknown, advice = ''): TypeError {
   return new TypeError(`${name} must be ${expected}, not ${describe(value)}${advice}`);

@@ -5,7 +5,8 @@ const CARRIAGE_RETURN = 0x0d;
 const LINE_END_BYTES = 2;
 /** Types without further content after their line: `+ - : , # _`, and `(` for the id of a wait. */
 const LINES: ReadonlySet<number> = new Set(Buffer.from('+-:,#_('));
-const BULK = 0x24;
+/** Types with a length and that number of bytes: strings (`$`), and the verbatim strings of RESP3 (`=`). */
+const BULKS: ReadonlySet<number> = new Set(Buffer.from('$='));
 /** The number of items for each unit of the length: 2 for maps (`%`) and attributes (`|`). */
 const ITEMS: ReadonlyMap<number, number> = new Map([
   [0x2a, 1],
@@ -100,11 +101,11 @@ export class ReplySplitter {
     } else {
       const length = Number(this.#buffer.toString('latin1', this.#next + 1, lineEnd));
       const items = ITEMS.get(kind);
-      if (!Number.isSafeInteger(length) || (kind !== BULK && items === undefined))
+      if (!Number.isSafeInteger(length) || (!BULKS.has(kind) && items === undefined))
         throw protocolError(`invalid reply: type ${kind}`);
       // The length of a null is -1.
       const size = Math.max(length, 0);
-      this.#next = kind === BULK && length >= 0 ? content + length + LINE_END_BYTES : content;
+      this.#next = items === undefined && length >= 0 ? content + length + LINE_END_BYTES : content;
       this.#items += size * (items ?? 0);
     }
     this.#items--;

@@ -3,9 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { DUPLICATE_MS } from '../../dist/cli/interrupt.js';
 import { ROOT } from '../support/markdown.js';
 import { freePort } from '../support/ports.js';
 import { run } from './run-cli.js';
@@ -16,7 +14,7 @@ const node = (program: string): string[] => [process.execPath, '--input-type=mod
 /** Prints each signal. After SIGTERM, it uses the store once more and exits with 7. */
 const LISTENER = `
   import { connect } from 'node:net';
-  process.on('SIGINT', () => console.log('SIGINT'));
+  for (const signal of ['SIGINT', 'SIGHUP', 'SIGUSR2']) process.on(signal, () => console.log(signal));
   process.on('SIGTERM', () => {
     const socket = connect(process.env.REDIS_PORT, process.env.REDIS_HOST);
     socket.on('data', (reply) => process.stdout.write('SIGTERM ' + reply, () => process.exit(7))).write('PING\\r\\n');
@@ -25,8 +23,8 @@ const LISTENER = `
   console.log('ready');`;
 
 /** Starts `holdfast exec` in a process group of its own, as a shell does with each job. */
-async function startJob(env = process.env) {
-  const args = [join(ROOT, 'dist/cli/main.js'), 'exec', '--', ...node(LISTENER)];
+async function startJob(env = process.env, prefix: string[] = []) {
+  const args = [join(ROOT, 'dist/cli/main.js'), 'exec', '--', ...prefix, ...node(LISTENER)];
   const child = spawn(process.execPath, args, { detached: true, env, stdio: ['ignore', 'pipe', 'inherit'] });
   const group = -Number(child.pid);
   const closed = once(child, 'close');
@@ -47,11 +45,11 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
       const { REDIS_URL, REDIS_HOST, REDIS_PORT, HOLDFAST_RESP_PORT } = process.env;
       const redis = new Redis(REDIS_URL);
       console.log(JSON.stringify([await redis.incr('n'), REDIS_URL, REDIS_HOST, REDIS_PORT, HOLDFAST_RESP_PORT]));
-      console.error(process.argv.slice(1).join(' '));
+      console.error(...process.argv.slice(1), process.env.REDIS_PASSWORD);
       process.exit(3);`;
-    const env = { REDIS_URL: 'redis://production', HOLDFAST_RESP_PORT: '1' };
+    const env = { REDIS_URL: 'redis://production', REDIS_PASSWORD: 'secret', HOLDFAST_RESP_PORT: '1' };
     const { exitCode, stdout, stderr } = await run(['exec', '--', ...node(program), '--', '--help', '$HOME'], env);
-    expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: '--help $HOME\n' });
+    expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: '--help $HOME undefined\n' });
     const [n, url, host, port, own] = JSON.parse(stdout);
     expect([n, url, host, own]).toEqual([1, `redis://127.0.0.1:${port}`, '127.0.0.1', '1']);
     expect(port).not.toBe('1');
@@ -80,12 +78,11 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
   test('passes a signal for itself, but not one for its process group, and leaves no process', async () => {
     const { child, group, closed, printed } = await startJob();
     let output = 'ready\n';
-    // A terminal sends Ctrl-C to the group.
-    for (const target of [group, group, Number(child.pid)]) {
-      process.kill(target, 'SIGINT');
-      output += 'SIGINT\n';
-      await printed(output);
-      await pauseAfterSignal();
+    // A terminal sends Ctrl-C to the group. Each signal for holdfast alone is passed on after any duplicate before it.
+    const pid = Number(child.pid);
+    for (const [target, signal] of [[group, 'SIGINT'], [pid, 'SIGHUP'], [group, 'SIGINT'], [pid, 'SIGUSR2']] as const) {
+      process.kill(target, signal);
+      output += `${signal}\n`;
       await printed(output);
     }
     child.kill('SIGTERM');
@@ -94,14 +91,15 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
     expect(() => process.kill(group, 0)).toThrow('ESRCH');
   });
 
+  test.runIf(process.platform === 'linux')('passes a signal for its group to a command in another group', async () => {
+    const { group, closed } = await startJob(process.env, ['setsid']);
+    process.kill(group, 'SIGTERM');
+    expect(await closed).toEqual([7, null]);
+  });
+
   test('passes signals on a system without cat', async () => {
     const { child, closed } = await startJob({ PATH: '/nowhere' });
     child.kill('SIGTERM');
     expect(await closed).toEqual([7, null]);
   });
 });
-
-/** A signal that follows another one closely counts as its duplicate. The margin is for a busy machine. */
-function pauseAfterSignal(): Promise<void> {
-  return sleep(3 * DUPLICATE_MS);
-}

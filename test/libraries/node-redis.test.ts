@@ -1,4 +1,5 @@
 /** `holdfast/node-redis` with each major version of node-redis that it supports. */
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { open, type Store } from 'holdfast';
 import { socketOptions } from 'holdfast/node-redis';
@@ -79,17 +80,17 @@ for (const [name, untyped] of Object.entries(VERSIONS)) {
         await expect.poll(() => messages).toEqual(['first', 'second']);
       });
 
-      test('ends with its store, and cannot connect afterwards', async () => {
+      test('after the store has closed, commands reject, but no client emits an error', async () => {
         const store = await start();
         const client = await connected(create(store));
-        const blocked = client.blPop('nothing', 0).catch(() => 'rejected');
         const other = await connected(client.duplicate());
+        const pending = Promise.allSettled([client.incr('n'), client.blPop('nothing', 0), client.ping()]);
         await expect.poll(() => other.info('clients')).toContain('blocked_clients:1');
         await store.close();
-        expect(await blocked).toBe('rejected');
-        await expect.poll(() => [client.isOpen, other.isOpen]).toEqual([false, false]);
-        expect(other.errors[0]).toMatchObject({ code: 'CLOSED' });
-        await expect(other.ping()).rejects.toThrow('The client is closed');
+        expect((await pending).slice(0, 2)).toMatchObject([{ value: 1 }, { status: 'rejected' }]);
+        await expect(other.get('n')).rejects.toThrow('CLOSED the store is closed');
+        expect(await other.quit()).toBe('OK');
+        expect([client.errors, other.errors]).toEqual([[], []]);
         await expect(connected(create(store))).rejects.toMatchObject({ code: 'CLOSED' });
       });
     });
@@ -106,13 +107,30 @@ for (const [name, untyped] of Object.entries(VERSIONS)) {
   });
 }
 
-test('a forgotten url is ignored, and a path or TLS is refused', async () => {
+test('a forgotten url of this machine is ignored, and a path or TLS is refused', async () => {
   const store = await inMemory();
   const client = await connected(createClient({ url: 'redis://127.0.0.1:1', socket: socketOptions(store) }) as Client);
   expect([await client.incr('n'), await store.get('n')]).toEqual([1, '1']);
   expect(() => createClient({ url: 'rediss://127.0.0.1', socket: socketOptions(store) })).toThrow(TypeError);
   const withPath = createClient({ socket: { ...socketOptions(store), path: '/nowhere.sock' } }) as Client;
   await expect(connected(withPath)).rejects.toThrow('remove socket.path');
+});
+
+test('a process ends by itself with clients that have no listener, and that retry without a pause', () => {
+  const program = `
+    import { createClient } from 'redis';
+    import { open } from '../../dist/index.js';
+    import { socketOptions } from '../../dist/node-redis.js';
+    const store = await open();
+    const client = await createClient({ socket: socketOptions(store) }).connect();
+    await (await client.duplicate().connect()).subscribe('news', () => {});
+    let isRunning = true;
+    void store.close().then(() => setTimeout(() => (isRunning = false), 200));
+    while (isRunning) await client.blPop('jobs', 0).catch(() => {});
+    console.log('ended');`;
+  const options = { cwd: import.meta.dirname, encoding: 'utf8', timeout: 25_000 } as const;
+  const ended = spawnSync(process.execPath, ['--input-type=module', '-e', program], options);
+  expect(ended).toMatchObject({ status: 0, stdout: 'ended\n', stderr: '' });
 });
 
 test('a pool has several connections', async () => {
@@ -136,7 +154,7 @@ test('traffic restarts the timer of socketTimeout, and silence ends the connecti
   expect(String(client.errors[0])).toContain('Socket timeout');
 });
 
-test('a client stays connected during a failover, and one of a witness does not try forever', async () => {
+test('a client stays connected when the leader changes, and one of a witness does not try forever', async () => {
   await using cluster = await TestCluster.open({ witness: 'c' });
   const leader = await cluster.leader();
   const follower = cluster.store(leader.name === 'a' ? 'b' : 'a');

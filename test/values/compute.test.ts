@@ -154,8 +154,21 @@ for (const { name, start, isMissing } of DEPLOYMENTS) {
       const hung = pending();
       const call = b.json().getOrCompute('hung', hung.compute, { timeoutMs: 20 });
       await expect(call).rejects.toMatchObject({ code: 'TIMEOUT', key: 'hung' });
-      expect((await hung.started).reason).toMatchObject({ code: 'TIMEOUT' });
-      expect(await a.exists('hung')).toBe(0);
+      const signal = await hung.started;
+      await expect.poll(() => a.exists('hung'), PATIENT).toBe(0);
+      expect(signal.reason).toMatchObject({ code: 'TIMEOUT' });
+    });
+
+    test('timeoutMs also limits the wait for the computation of another caller', async () => {
+      const slow = pending();
+      const call = a.json().getOrCompute('awaited', slow.compute);
+      await slow.started;
+      for (const store of [a, b]) {
+        const impatient = store.json().getOrCompute('awaited', slow.compute, { timeoutMs: 20 });
+        await expect(impatient).rejects.toMatchObject({ code: 'TIMEOUT' });
+      }
+      slow.resolve('done');
+      expect(await call).toBe('done');
     });
 
     test('a signal ends only the wait of its caller', async () => {
@@ -233,14 +246,18 @@ test('callers take over from a killed and from a paused process, and the first r
   expect([await late, await a.json().get('paused')]).toEqual(['second', 'of the process']);
 });
 
-test('a peer that closes releases its claims', { timeout: 60_000 }, async () => {
+test('a leader that closes releases its claims, and those of other peers stay', { timeout: 60_000 }, async () => {
   await using peers = await TestCluster.open();
-  const [closing, staying] = await peers.followers();
-  const own = pending();
-  const call = closing?.json().getOrCompute('k', own.compute);
-  await own.started;
-  await Promise.all([expect(call).rejects.toMatchObject({ code: 'CLOSED' }), closing?.close()]);
-  expect(await staying?.exists('k')).toBe(0);
+  const closing = await peers.leader();
+  const [staying] = peers.stores.filter((store) => store !== closing) as [Store];
+  const [own, other] = [pending(), pending()];
+  const call = closing.json().getOrCompute('own', own.compute);
+  const continued = staying.json().getOrCompute('other', other.compute);
+  await Promise.all([own.started, other.started]);
+  await Promise.all([expect(call).rejects.toMatchObject({ code: 'CLOSED' }), closing.close()]);
+  expect(await staying.exists('own')).toBe(0);
+  other.resolve('done');
+  expect([await continued, await staying.json().get('other')]).toEqual(['done', 'done']);
 });
 
 test('a claim without its expiry is taken over', async () => {

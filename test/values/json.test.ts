@@ -100,9 +100,13 @@ test('a write with a synchronous schema keeps its order with later commands', as
 
 test.each<[string, () => unknown]>([
   ['JSON has no undefined', () => store.json().set('k', undefined)],
-  ['a Map in the property "a"', () => store.json().set('k', { a: new Map([[1, 2]]) })],
-  ['a Set', () => store.json().set('k', new Set([1]))],
-  ['a promise', () => store.json().set('k', Promise.resolve(1))],
+  ['[object Map] in the property "a"', () => store.json().set('k', { a: new Map([[1, 2]]) })],
+  ['[object Response]', () => store.json().set('k', new Response())],
+  ['bytes', () => store.json().set('k', [Buffer.from('a')])],
+  ['an invalid Date', () => store.json().set('k', new Date(Number.NaN))],
+  ["option 'ex' must be at least 1", () => store.json().getOrCompute('k', () => 1, { ex: 0 })],
+  ['only one of', () => store.json().getOrCompute('k', () => 1, { ex: 1, px: 1 })],
+  ['[object Promise]', () => store.json().set('k', Promise.resolve(1))],
   ['NaN', () => store.json().set('k', [Number.NaN])],
   ['BigInt', () => store.json().set('k', 1n)],
   ["unknown option 'nx'", () => store.json().set('k', 1, { nx: true } as never)],

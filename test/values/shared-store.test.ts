@@ -111,6 +111,8 @@ test('only the listeners of the last call run, and a faulted store is replaced',
   const [before, after] = [vi.fn(), vi.fn()];
   const old = await shared('faulted', { dir, on: { fault: before } });
   await openShared('faulted', { dir, on: { fault: after } });
+  await openShared('faulted', { dir });
+  await expect(openShared('faulted', { dir, on: { typo: before } as never })).rejects.toThrow(TypeError);
   rmSync(join(dir, 'lock'));
   await expect.poll(() => after.mock.calls.length, { timeout: 30_000 }).toBe(1);
   expect(before).not.toHaveBeenCalled();

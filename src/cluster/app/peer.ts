@@ -472,7 +472,7 @@ export class Peer {
     let timer: NodeJS.Timeout | undefined;
     const hung = new Promise<string>((resolve) => {
       const giveUp = () => resolve('its worker threads do not reply');
-      timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, 2 ** 31 - 1));
+      timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
     });
     // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
     const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }).catch(() => undefined);

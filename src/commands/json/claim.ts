@@ -4,7 +4,7 @@
  *
  * A separate lock would not do. Suppose that a computation has read a row of a database, and another process then
  * changes the row and deletes the key. With a lock, the old row would be stored after the deletion, and stay until it
- * expires. Here the deletion removes the claim. With a single key, shards, slots and ACLs also need no special care.
+ * expires. Here the deletion removes the claim. With a single key, shards and slots also need no special care.
  */
 import { randomUUID } from 'node:crypto';
 import type { Bytes } from '../../native/addon.js';

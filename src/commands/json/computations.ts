@@ -1,15 +1,14 @@
 /** Lets the callers of `getOrCompute` in this process share their requests and their computation. */
 import { backOff } from '../../backoff.js';
-import { HoldfastError } from '../../errors.js';
+import type { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
-import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
+import { clearInterval, setInterval } from '../../timers.js';
 import type { AsyncCommands } from '../api/async.js';
 import { keyId } from '../api/watch.js';
-import { unwatchAbort, watchAbort } from '../blocking/abort-watch.js';
 import type { ExpiryOptions } from '../families/strings.js';
 import type { Bulk } from '../variants.js';
 import { Claim, claimIdOf, RENEW_MS } from './claim.js';
-import { keyNameOf } from './schema.js';
+import { Deadline, untilAborted } from './deadline.js';
 
 /** The computations of a client API. A symbol, so that it is not part of the public API. */
 export const COMPUTATIONS = Symbol('computations');
@@ -21,17 +20,6 @@ export interface Job {
   readonly timeoutMs: number;
   /** Returns the JSON text of the value. */
   compute(signal: AbortSignal): Promise<string>;
-}
-
-/** Settles as `promise` does, or rejects with the reason of `signal` as soon as that is aborted. */
-export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return promise;
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason);
-    if (signal.aborted) onAbort();
-    else watchAbort(signal, onAbort);
-    void promise.then(resolve, reject).finally(() => unwatchAbort(signal, onAbort));
-  });
 }
 
 /** One try of this process to get the claim of a key, and then to compute its value. */
@@ -82,24 +70,17 @@ class Attempt {
   }
 
   async #compute(): Promise<string> {
-    const { signal } = this.#ending;
-    signal.throwIfAborted();
+    this.#ending.signal.throwIfAborted();
     const renewal = setInterval(() => void this.claim.renew(), RENEW_MS);
     // Without a limit, one computation that hangs would block the callers of this key on all peers forever.
-    const limit = setTimeout(() => this.#ending.abort(timeoutOf(this.#job)), this.#job.timeoutMs);
+    const limit = new Deadline(this.#job, this.#ending.signal);
     try {
-      return await untilAborted(this.#job.compute(signal), signal);
+      return await untilAborted(this.#job.compute(limit.signal), limit.signal);
     } finally {
       clearInterval(renewal);
-      clearTimeout(limit);
+      limit.clear();
     }
   }
-}
-
-function timeoutOf({ key, timeoutMs }: Job): HoldfastError {
-  const name = keyNameOf(key);
-  const text = `the computation of ${JSON.stringify(name)} took more than ${timeoutMs} ms`;
-  return new HoldfastError('TIMEOUT', `${text}; raise the option timeoutMs of getOrCompute`, { key: name });
 }
 
 /** The attempts of one client API. */
@@ -119,7 +100,8 @@ export class Computations {
    * Callers do not simply share the computation of a key. A caller that starts after a deletion sees another claim
    * or none, so it never receives a value that was computed from older data.
    */
-  async join(job: Job, seen: string | null, signal: AbortSignal | undefined): Promise<string | undefined> {
+  async join(job: Job, seen: string | null, signal: AbortSignal): Promise<string | undefined> {
+    signal.throwIfAborted();
     const attempt = this.#attempts.get(nameOf(job, claimIdOf(seen))) ?? this.#start(job, seen);
     attempt.callers++;
     try {
@@ -130,9 +112,8 @@ export class Computations {
   }
 
   /** Ends all computations, because the store closes. */
-  close(): void {
-    for (const attempt of this.#attempts.values())
-      attempt.close(new HoldfastError('CLOSED', 'the store is closed'));
+  close(reason: HoldfastError): void {
+    for (const attempt of this.#attempts.values()) attempt.close(reason);
   }
 
   #start(job: Job, seen: string | null): Attempt {

@@ -1,5 +1,5 @@
 /** Converts values to JSON text and back, and checks them with a schema of the application. */
-import { isMap, isPromise, isSet } from 'node:util/types';
+import { isDate, isUint8Array } from 'node:util/types';
 import { HoldfastError } from '../../errors.js';
 import type { Bytes } from '../../native/addon.js';
 import { subjectOf } from '../call-error.js';
@@ -45,20 +45,24 @@ export function textOf(value: unknown): string {
   return text;
 }
 
-/** `JSON.stringify` would silently write `{}` or `null` for these values, and a reader would notice the loss much later. */
-function refuseLosses(property: string, value: unknown): unknown {
-  const lost = lostKindOf(value);
+/**
+ * `JSON.stringify` would silently write `{}` for a `Map`, a promise or a `Response`, and `null` for `NaN`. A reader would
+ * notice the loss much later. `value` is the result of `toJSON`, and `this[property]` the original.
+ */
+function refuseLosses(this: Record<string, unknown>, property: string, value: unknown): unknown {
+  const lost = lostKindOf(value, this[property]);
   if (lost === undefined) return value;
   const place = property === '' ? '' : ` in the property ${JSON.stringify(property)}`;
   throw new TypeError(`JSON cannot express ${lost}${place}`);
 }
 
-function lostKindOf(value: unknown): string | undefined {
+function lostKindOf(value: unknown, original: unknown): string | undefined {
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
-  if (typeof value !== 'object') return undefined;
-  if (isMap(value)) return 'a Map';
-  if (isSet(value)) return 'a Set';
-  return isPromise(value) ? 'a promise' : undefined;
+  if (value === null) return isDate(original) ? 'an invalid Date' : undefined;
+  if (typeof value !== 'object' || Array.isArray(value)) return undefined;
+  if (isUint8Array(original)) return 'bytes';
+  const tag = Object.prototype.toString.call(value);
+  return tag === '[object Object]' ? undefined : tag;
 }
 
 /** Parses the text of `key`. Throws `INVALID_VALUE` if it is no JSON. */

@@ -3,12 +3,13 @@ import { limits } from '../../limits.js';
 import type { Bytes } from '../../native/addon.js';
 import { whole } from '../../option-checks.js';
 import type { AsyncCommands } from '../api/async.js';
-import { bytes } from '../arguments.js';
+import { bytes, positive } from '../arguments.js';
 import { type ExpiryOptions, stringWrites } from '../families/strings.js';
 import { checkNames, checkSignal } from '../options.js';
 import type { Bulk } from '../variants.js';
 import { claimIdOf, readText } from './claim.js';
-import { type Computations, type Job, untilAborted } from './computations.js';
+import type { Computations, Job } from './computations.js';
+import { Deadline, untilAborted } from './deadline.js';
 import { checkSchema, outputOf, parse, type SchemaResult, type StandardSchema, textOf } from './schema.js';
 
 const TIMEOUT_MS = 60_000;
@@ -16,7 +17,10 @@ const EXPIRY_NAMES = ['ex', 'px', 'exAt', 'pxAt'];
 
 /** Options of `getOrCompute`. The expiry is that of a computed value. Without one, the value stays until it is deleted. */
 export interface ComputeOptions extends ExpiryOptions {
-  /** Milliseconds that the computation may take. Then its callers reject with `TIMEOUT`. Default: 60,000. */
+  /**
+   * Milliseconds that this caller waits for a computation in any process, before it rejects with `TIMEOUT`. A computation
+   * that this call starts is aborted after the same time. Default: 60,000.
+   */
   timeoutMs?: number | undefined;
   /** Ends the wait of this caller, which rejects with the signal's reason. A running computation continues. */
   signal?: AbortSignal | undefined;
@@ -61,7 +65,7 @@ export class JsonValues<Input, Output = Input> {
    * Sets a key to the JSON text of `value`. Without an expiry in `options`, an existing expiry is removed. The schema
    * checks the value as a reader will receive it, so a `Date` has become a string.
    *
-   * @throws TypeError at once, if `value` is `undefined`, or contains a Map, Set, promise, bigint, `NaN` or a cycle.
+   * @throws TypeError at once, if `value` is `undefined`, or contains what JSON would lose, such as a Map or `NaN`.
    * @throws HoldfastError `INVALID_VALUE` if the schema refuses the value; the errors of `set`.
    * @example
    * await store.json().set('user:42', { name: 'Ann' }, { ex: 3600 });
@@ -86,11 +90,11 @@ export class JsonValues<Input, Output = Input> {
    * const load = async (signal: AbortSignal) => (await fetch('https://example.com/rates', { signal })).json();
    * const rates = await store.json().getOrCompute('rates', load, { ex: 60 });
    */
-  getOrCompute<Computed extends Input>(
+  getOrCompute(
     key: Bytes,
-    compute: (signal: AbortSignal) => Computed | PromiseLike<Computed>,
+    compute: (signal: AbortSignal) => Input | PromiseLike<Input>,
     options: ComputeOptions = {},
-  ): Promise<unknown extends Output ? Computed : Output> {
+  ): Promise<Output> {
     if (typeof compute !== 'function') throw new TypeError('compute must be a function that returns the value');
     checkNames('getOrCompute', options, [...EXPIRY_NAMES, 'timeoutMs', 'signal']);
     const { timeoutMs = TIMEOUT_MS, signal, ...expiry } = options;
@@ -105,21 +109,29 @@ export class JsonValues<Input, Output = Input> {
         return text;
       },
     };
-    return this.#getOrCompute(job, checkSignal(signal)) as Promise<unknown extends Output ? Computed : Output>;
+    return this.#getOrCompute(job, checkSignal(signal));
   }
 
   async #getOrCompute(job: Job, signal: AbortSignal | undefined): Promise<Output> {
-    for (;;) {
-      signal?.throwIfAborted();
-      const seen = await untilAborted(readText(this.#commands, job.key), signal);
-      if (isValue(seen)) {
-        // After a deployment with a new schema, the cache still has values of the old one. They count as missing.
-        const result = await this.#validate(job.key, seen);
-        if (!result.issues) return result.value;
+    // It starts with the first miss, so that a hit needs no timer.
+    let limit: Deadline | undefined;
+    try {
+      for (;;) {
+        const ending = limit?.signal ?? signal;
+        ending?.throwIfAborted();
+        const seen = await untilAborted(readText(this.#commands, job.key), ending);
+        if (isValue(seen)) {
+          // After a deployment with a new schema, the cache still has values of the old one. They count as missing.
+          const result = await this.#validate(job.key, seen);
+          if (!result.issues) return result.value;
+        }
+        limit ??= new Deadline(job, signal);
+        const computed = await this.#computations.join(job, seen, limit.signal);
+        // Each caller parses the text, so that no two callers share an object, and a miss returns the same as a hit.
+        if (computed !== undefined) return await this.#decode(job.key, computed);
       }
-      // Each caller parses the text, so that no two callers share an object, and a miss returns the same as a hit.
-      const computed = await this.#computations.join(job, seen, signal);
-      if (computed !== undefined) return this.#decode(job.key, computed);
+    } finally {
+      limit?.clear();
     }
   }
 
@@ -146,7 +158,10 @@ function isValue(text: string | null): text is string {
   return text !== null && claimIdOf(text) === undefined;
 }
 
-/** Throws at once for a wrong type of the key or the expiry, although the write itself is sent later. */
+/** Throws at once for an invalid key or expiry. The store would refuse them only after the whole computation. */
 function checkWrite(key: Bytes, expiry: ExpiryOptions): void {
   stringWrites.set.encode(key, '', expiry);
+  const given = Object.entries(expiry).filter(([, time]) => time !== undefined);
+  if (given.length > 1) throw new TypeError(`use only one of ${EXPIRY_NAMES.join(', ')}`);
+  for (const [name, time] of given) positive(Number(time), `option '${name}'`);
 }

@@ -1,0 +1,45 @@
+/** The limits of waits and computations in `getOrCompute`. */
+import { HoldfastError } from '../../errors.js';
+import type { Bytes } from '../../native/addon.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import { unwatchAbort, watchAbort } from '../blocking/abort-watch.js';
+import { keyNameOf } from './schema.js';
+
+/** Settles as `promise` does, or rejects with the reason of `signal` as soon as that is aborted. */
+export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(signal.reason);
+    if (signal.aborted) onAbort();
+    else watchAbort(signal, onAbort);
+    void promise.then(resolve, reject).finally(() => unwatchAbort(signal, onAbort));
+  });
+}
+
+/** A signal that is aborted with `TIMEOUT` after `timeoutMs`, or earlier together with another signal. */
+export class Deadline {
+  readonly #controller = new AbortController();
+  readonly signal = this.#controller.signal;
+  readonly #outer: AbortSignal | undefined;
+  readonly #timer: NodeJS.Timeout;
+  readonly #follow = (): void => this.#controller.abort(this.#outer?.reason);
+
+  constructor({ key, timeoutMs }: { key: Bytes; timeoutMs: number }, outer: AbortSignal | undefined) {
+    this.#outer = outer;
+    this.#timer = setTimeout(() => this.#controller.abort(timeoutOf(key, timeoutMs)), timeoutMs);
+    if (outer?.aborted) this.#follow();
+    else if (outer !== undefined) watchAbort(outer, this.#follow);
+  }
+
+  /** Removes the timer, and the listener from the other signal, which may live much longer. */
+  clear(): void {
+    clearTimeout(this.#timer);
+    if (this.#outer !== undefined) unwatchAbort(this.#outer, this.#follow);
+  }
+}
+
+function timeoutOf(key: Bytes, timeoutMs: number): HoldfastError {
+  const name = keyNameOf(key);
+  const text = `the value for ${JSON.stringify(name)} was not computed within ${timeoutMs} ms`;
+  return new HoldfastError('TIMEOUT', `${text}; see the option timeoutMs of getOrCompute`, { key: name });
+}
