@@ -109,7 +109,7 @@ function otherOptions(id: string, names: readonly string[]): TypeError {
 }
 
 function listenersOf(on: StoreListeners | undefined): Listener[] {
-  return Object.entries(on ?? {}).filter(([, listener]) => listener !== undefined) as Listener[];
+  return Object.entries(on ?? {}) as Listener[];
 }
 
 /** The listeners of the previous call belong to a module that was replaced, so its old code must not run any more. */

@@ -6,7 +6,12 @@ import { API, PAGES, ROOT } from '../paths.mjs';
 import { isOfFamily } from './types.mjs';
 
 /** The name under which a program imports each file of `src`. */
-const ENTRIES = { index: 'holdfast', 'rdb-tools': 'holdfast/rdb', ioredis: 'holdfast/ioredis', 'node-redis': 'holdfast/node-redis' };
+const ENTRIES = {
+  index: 'holdfast',
+  'rdb-tools': 'holdfast/rdb',
+  ioredis: 'holdfast/ioredis',
+  'node-redis': 'holdfast/node-redis',
+};
 
 const OPTIONS = {
   entryPoints: Object.keys(ENTRIES).map((name) => join(ROOT, 'src', `${name}.ts`)),

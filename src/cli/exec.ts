@@ -34,7 +34,10 @@ export async function execCommand(
   for (const signal of PASSED_SIGNALS) process.on(signal, passOn);
   const [program = '', ...args] = command;
   // The command stays in this process group, so that it can use the terminal, and Ctrl-Z stops both processes.
-  const child = spawn(program, args, { env: environmentOf(store.respAddress as RespAddress), stdio: 'inherit' });
+  const child = spawn(program, args, {
+    env: environmentOf(store.respAddress as RespAddress),
+    stdio: 'inherit',
+  });
   try {
     return await exitCodeOfChild(child, program);
   } finally {

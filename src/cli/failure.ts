@@ -4,7 +4,14 @@ import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';
 
 /** Exit codes. The last two are those of a shell, for a command that `exec` cannot start. */
-export const EXIT = { fine: 0, failed: 1, usage: 2, unusable: 2, notExecutable: 126, noCommand: 127 } as const;
+export const EXIT = {
+  fine: 0,
+  failed: 1,
+  usage: 2,
+  unusable: 2,
+  notExecutable: 126,
+  noCommand: 127,
+} as const;
 
 /** Invalid use of the command line. */
 export class UsageError extends Error {

@@ -85,7 +85,8 @@ function ownNote(): string {
 function inUse(dir: string, path: string): HoldfastError {
   const note = readFileSync(path, 'utf8');
   if (note === ownNote()) {
-    const remedy = "if a development server loads the module again, use openShared('app', options) instead of open()";
+    const remedy =
+      "if a development server loads the module again, use openShared('app', options) instead of open()";
     return new HoldfastError('IO', `${dir} is in use by this process; close that store first, or, ${remedy}`);
   }
   const holder = note.split('\n')[0] || 'another process';

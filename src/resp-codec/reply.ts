@@ -81,6 +81,7 @@ class ReplyReader {
       case 0x3a: // :
         return integer(line);
       case 0x24: // $
+      case 0x3d: // =, which keeps the prefix with its format
         return this.#bulk(Number(line));
       case 0x5f: // _
         return null;

@@ -48,12 +48,17 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
       console.error(...process.argv.slice(1), process.env.REDIS_PASSWORD);
       process.exit(3);`;
     const env = { REDIS_URL: 'redis://production', REDIS_PASSWORD: 'secret', HOLDFAST_RESP_PORT: '1' };
-    const { exitCode, stdout, stderr } = await run(['exec', '--', ...node(program), '--', '--help', '$HOME'], env);
+    const { exitCode, stdout, stderr } = await run(
+      ['exec', '--', ...node(program), '--', '--help', '$HOME'],
+      env,
+    );
     expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: '--help $HOME undefined\n' });
     const [n, url, host, port, own] = JSON.parse(stdout);
     expect([n, url, host, own]).toEqual([1, `redis://127.0.0.1:${port}`, '127.0.0.1', '1']);
     expect(port).not.toBe('1');
-    await expect(once(connect(Number(port), host), 'connect')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await expect(once(connect(Number(port), host), 'connect')).rejects.toMatchObject({
+      code: 'ECONNREFUSED',
+    });
   });
 
   test('takes flags for the store', async () => {
@@ -80,7 +85,12 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
     let output = 'ready\n';
     // A terminal sends Ctrl-C to the group. Each signal for holdfast alone is passed on after any duplicate before it.
     const pid = Number(child.pid);
-    for (const [target, signal] of [[group, 'SIGINT'], [pid, 'SIGHUP'], [group, 'SIGINT'], [pid, 'SIGUSR2']] as const) {
+    for (const [target, signal] of [
+      [group, 'SIGINT'],
+      [pid, 'SIGHUP'],
+      [group, 'SIGINT'],
+      [pid, 'SIGUSR2'],
+    ] as const) {
       process.kill(target, signal);
       output += `${signal}\n`;
       await printed(output);
@@ -91,11 +101,14 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
     expect(() => process.kill(group, 0)).toThrow('ESRCH');
   });
 
-  test.runIf(process.platform === 'linux')('passes a signal for its group to a command in another group', async () => {
-    const { group, closed } = await startJob(process.env, ['setsid']);
-    process.kill(group, 'SIGTERM');
-    expect(await closed).toEqual([7, null]);
-  });
+  test.runIf(process.platform === 'linux')(
+    'passes a signal for its group to a command in another group',
+    async () => {
+      const { group, closed } = await startJob(process.env, ['setsid']);
+      process.kill(group, 'SIGTERM');
+      expect(await closed).toEqual([7, null]);
+    },
+  );
 
   test('passes signals on a system without cat', async () => {
     const { child, closed } = await startJob({ PATH: '/nowhere' });

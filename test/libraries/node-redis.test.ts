@@ -109,7 +109,9 @@ for (const [name, untyped] of Object.entries(VERSIONS)) {
 
 test('a forgotten url of this machine is ignored, and a path or TLS is refused', async () => {
   const store = await inMemory();
-  const client = await connected(createClient({ url: 'redis://127.0.0.1:1', socket: socketOptions(store) }) as Client);
+  const client = await connected(
+    createClient({ url: 'redis://127.0.0.1:1', socket: socketOptions(store) }) as Client,
+  );
   expect([await client.incr('n'), await store.get('n')]).toEqual([1, '1']);
   expect(() => createClient({ url: 'rediss://127.0.0.1', socket: socketOptions(store) })).toThrow(TypeError);
   const withPath = createClient({ socket: { ...socketOptions(store), path: '/nowhere.sock' } }) as Client;
@@ -140,7 +142,11 @@ test('a pool has several connections', async () => {
 });
 
 test('traffic restarts the timer of socketTimeout, and silence ends the connection', async () => {
-  const socket = { ...socketOptions(await inMemory()), socketTimeout: 1_000, reconnectStrategy: false as const };
+  const socket = {
+    ...socketOptions(await inMemory()),
+    socketTimeout: 1_000,
+    reconnectStrategy: false as const,
+  };
   const client = await connected(createClient({ socket }) as Client);
   const endMs = performance.now() + 1_500;
   let longestMs = 0;

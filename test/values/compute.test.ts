@@ -57,7 +57,7 @@ function pending() {
 }
 
 /** Calls `getOrCompute`, and resolves when the call has found a claim and has asked for its age. */
-async function waiting(store: Store, key: string, compute: () => unknown, signal?: AbortSignal) {
+async function waiting(store: Store, key: string, compute: (signal: AbortSignal) => unknown, signal?: AbortSignal) {
   const pttl = vi.spyOn(store, 'pttl');
   const result = store.json().getOrCompute(key, compute, { signal });
   result.catch(() => {});
@@ -87,7 +87,9 @@ for (const { name, start, isMissing } of DEPLOYMENTS) {
       for (const key of ['x', 'y', 'z']) {
         const compute = vi.fn(async () => ({ key, at: await a.incr('computations') }));
         const results = await Promise.all(
-          Array.from({ length: 200 }, (_, n) => (n % 2 ? a : b).json().getOrCompute(key, compute, { ex: 100 })),
+          Array.from({ length: 200 }, (_, n) =>
+            (n % 2 ? a : b).json().getOrCompute(key, compute, { ex: 100 }),
+          ),
         );
         expect(compute).toHaveBeenCalledOnce();
         expect(results).toEqual(Array(200).fill(await b.json().get(key)));
@@ -246,7 +248,9 @@ test('callers take over from a killed and from a paused process, and the first r
   expect([await late, await a.json().get('paused')]).toEqual(['second', 'of the process']);
 });
 
-test('a leader that closes releases its claims, and those of other peers stay', { timeout: 60_000 }, async () => {
+test('a leader that closes releases its claims, and those of other peers stay', {
+  timeout: 60_000,
+}, async () => {
   await using peers = await TestCluster.open();
   const closing = await peers.leader();
   const [staying] = peers.stores.filter((store) => store !== closing) as [Store];

@@ -52,7 +52,10 @@ test('a module that Vite evaluates again keeps its store, and one with open() le
 
 test('a second copy of holdfast finds the store of the first', { timeout: 60_000 }, async () => {
   const root = directory();
-  cpSync(join(ROOT, 'dist'), join(root, 'dist'), { recursive: true, filter: (path) => !/\.(map|ts)$/.test(path) });
+  cpSync(join(ROOT, 'dist'), join(root, 'dist'), {
+    recursive: true,
+    filter: (path) => !/\.(map|ts)$/.test(path),
+  });
   cpSync(join(ROOT, 'package.json'), join(root, 'package.json'));
   for (const name of ['build', 'node_modules']) symlinkSync(join(ROOT, name), join(root, name));
   const copy: typeof import('holdfast') = await import(join(root, 'dist/index.js'));
@@ -106,7 +109,9 @@ test('a store that is still closing is replaced once, with its data', async () =
   expect(await first.get('k')).toBe('v');
 });
 
-test('only the listeners of the last call run, and a faulted store is replaced', { timeout: 60_000 }, async () => {
+test('only the listeners of the last call run, and a faulted store is replaced', {
+  timeout: 60_000,
+}, async () => {
   const dir = directory();
   const [before, after] = [vi.fn(), vi.fn()];
   const old = await shared('faulted', { dir, on: { fault: before } });

@@ -19,7 +19,7 @@ export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undef
 /** A signal that is aborted with `TIMEOUT` after `timeoutMs`, or earlier together with another signal. */
 export class Deadline {
   readonly #controller = new AbortController();
-  readonly signal = this.#controller.signal;
+  readonly signal: AbortSignal = this.#controller.signal;
   readonly #outer: AbortSignal | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #follow = (): void => this.#controller.abort(this.#outer?.reason);

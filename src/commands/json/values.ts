@@ -95,7 +95,8 @@ export class JsonValues<Input, Output = Input> {
     compute: (signal: AbortSignal) => Input | PromiseLike<Input>,
     options: ComputeOptions = {},
   ): Promise<Output> {
-    if (typeof compute !== 'function') throw new TypeError('compute must be a function that returns the value');
+    if (typeof compute !== 'function')
+      throw new TypeError('compute must be a function that returns the value');
     checkNames('getOrCompute', options, [...EXPIRY_NAMES, 'timeoutMs', 'signal']);
     const { timeoutMs = TIMEOUT_MS, signal, ...expiry } = options;
     checkWrite(key, expiry);
