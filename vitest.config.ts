@@ -34,7 +34,7 @@ const SLOW = [
   'test/failover/survivor.test.ts',
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',
-  'test/monitoring/{cluster,serve}.test.ts',
+  'test/monitoring/{cluster,health,serve}.test.ts',
   'test/{package,setup}.test.ts',
   'test/upstream/{follow,interruptions,random}.test.ts',
   'test/redis-engine/*.test.ts',

@@ -89,7 +89,15 @@ export function socketPath(value: unknown, name: string): string {
   throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
 }
 
-/** Units of sizes, as in `redis.conf`: `k` is 1,000 and `kb` is 1,024. */
+type SizeUnit = 'b' | 'k' | 'kb' | 'm' | 'mb' | 'g' | 'gb';
+
+/**
+ * A number of bytes, or a text with an integer and a unit, such as `'512mb'`. As in `redis.conf`, `k`, `m` and `g` are
+ * powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024.
+ */
+export type Size = number | `${number}${'' | SizeUnit | Uppercase<SizeUnit>}`;
+
+/** The bytes of each unit of a {@link Size}. */
 const SIZE_UNITS: Readonly<Record<string, number>> = {
   '': 1,
   b: 1,
@@ -106,4 +114,18 @@ export function parseSize(size: string): number | undefined {
   const [, digits, unit = ''] = /^(\d{1,20})([a-z]{0,2})$/i.exec(size) ?? [];
   const factor = SIZE_UNITS[unit.toLowerCase()];
   return digits === undefined || factor === undefined ? undefined : Number(digits) * factor;
+}
+
+/** The milliseconds of each unit of a {@link Duration}. */
+const DURATION_UNITS = { '': 1, ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+
+/** A number of milliseconds, or a text with a unit, such as `'30s'` or `'1.5h'`. The units are ms, s, m, h and d. */
+export type Duration = number | `${number}${keyof typeof DURATION_UNITS}`;
+
+/** Returns the whole milliseconds of a duration such as `30s`, or `undefined` if `duration` is none. */
+export function parseDuration(duration: string): number | undefined {
+  // A fraction needs a unit above milliseconds. A bare `1.5` is probably meant as seconds.
+  const [, number, unit = ''] = /^(\d{1,15}|\d{1,15}\.\d{1,6}(?=[smhd]$))(ms|[smhd])?$/.exec(duration) ?? [];
+  if (number === undefined) return undefined;
+  return Math.round(Number(number) * DURATION_UNITS[unit as keyof typeof DURATION_UNITS]);
 }

@@ -4,7 +4,7 @@ import type { EventEmitter } from 'node:events';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { GoodBackup } from './backups/files.js';
-import type { BackupOptions, BackupSchedule } from './backups/schedule.js';
+import type { BackupSchedule, CheckedBackupOptions } from './backups/schedule.js';
 import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import { AsyncCommands } from './commands/api/async.js';
 import { METER, Meter } from './commands/api/meter.js';
@@ -21,8 +21,10 @@ import { HoldfastError } from './errors.js';
 import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
 import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './feeds/feeds.js';
+import { Health } from './health.js';
 import { isMisuse } from './kinds.js';
 import { StoreEmitter } from './monitoring/emitter.js';
+import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
 import type { TlsSource } from './net/tls-files.js';
@@ -74,6 +76,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   readonly members: Members;
   /** Follows a running Redis or Valkey server, and takes over from it. */
   readonly upstream: Upstream;
+  /** Whether this process is alive and ready for requests, with a handler for HTTP probes. */
+  readonly health: Health;
   readonly #engine: Engine;
   readonly #parts: EngineParts;
   readonly #events: StoreEmitter;
@@ -91,7 +95,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   #closing: Promise<void> | undefined;
 
   /** @internal Use {@link open}. */
-  constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number) {
+  constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number, health = new Health()) {
     super(engine.executor(false), false, new Meter(name));
     this.name = name;
     this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
@@ -108,6 +112,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       this.#checkNotFaulted();
       return this.#parts.data('upstream');
     });
+    this.health = health.watch(healthSourceOf(this, engine, () => this.#checkNotFaulted()));
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));
@@ -244,11 +249,6 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       backup: this.#backups?.metrics,
       certificates: this.certificates,
     };
-  }
-
-  /** @internal The state for probes, which must not wait for other threads. */
-  get health(): { fault: HoldfastError | undefined; hasQuorum: boolean } {
-    return { fault: this.#fault, hasQuorum: this.#engine.cluster?.hasQuorum ?? true };
   }
 
   /**
@@ -475,7 +475,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   }
 
   /** @internal Starts scheduled backups. */
-  async scheduleBackups(options: Required<BackupOptions>): Promise<void> {
+  async scheduleBackups(options: CheckedBackupOptions): Promise<void> {
     const { BackupSchedule } = await import('./backups/schedule.js');
     const tell = <E extends 'backup' | 'backupFailed'>(event: E, news: StoreEvents[E][0]): void =>
       // An exception in a listener must not affect the next backup.
@@ -516,7 +516,7 @@ async function openRemote(options: OpenOptions): Promise<Store> {
     options.redis === undefined
       ? new LightEngine(checked, events)
       : new (await import('./redis-engine/engine.js')).RedisEngine(checked);
-  const store = new Store(checked.name, engine, events, checked.timeoutMs);
+  const store = new Store(checked.name, engine, events, checked.timeoutMs, checked.health);
   try {
     await store.watchCertificates(checked.tls);
     checked.signal?.throwIfAborted();
@@ -558,27 +558,19 @@ const closed = () => new HoldfastError('CLOSED', 'the store is closed');
  * });
  */
 export async function open(options: OpenOptions = {}): Promise<Store> {
-  if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
-  return openObserved(options, () => {});
+  return Health.whileOpening(options, () => {
+    if (options?.connect !== undefined || options?.redis !== undefined) return openRemote(options);
+    const checked = checkOpenOptions(options);
+    return openChecked(checked, { timeoutMs: checked.openTimeoutMs });
+  });
 }
 
-/** @internal Like {@link open} for a store with data. `onCreated` receives it before it waits for other peers. */
-export async function openObserved(options: OpenOptions, onCreated: (store: Store) => void): Promise<Store> {
-  const checked = checkOpenOptions(options);
-  return openChecked(checked, onCreated, { timeoutMs: checked.openTimeoutMs });
-}
-
-async function openChecked(
-  checked: CheckedOptions,
-  onCreated: (store: Store) => void,
-  attempt: Attempt,
-): Promise<Store> {
+async function openChecked(checked: CheckedOptions, attempt: Attempt): Promise<Store> {
   const acl = checked.resp && (await (await import('./resp/acl/setup.js')).setupOf(checked.resp.access));
   checked.signal?.throwIfAborted();
   const events = new StoreEmitter(checked.self.name, checked);
   const engine = checked.replicated ? await peerEngine(checked, events, attempt) : memoryEngine(checked);
-  const store = new Store(checked.self.name, engine, events, checked.timeoutMs);
-  onCreated(store);
+  const store = new Store(checked.self.name, engine, events, checked.timeoutMs, checked.health);
   const beganMs = native.boottimeMs();
   try {
     await store.watchCertificates(checked.tls, checked.resp?.tls);
@@ -590,7 +582,7 @@ async function openChecked(
     const next = nextAttempt(checked, attempt, error);
     if (next === undefined) throw error;
     const timeoutMs = Math.max(1, attempt.timeoutMs - (native.boottimeMs() - beganMs));
-    return openChecked(checked, onCreated, { ...next, timeoutMs });
+    return openChecked(checked, { ...next, timeoutMs });
   }
   return store;
 }

@@ -6,7 +6,7 @@ import { makeProject, ROOT, typeErrorsOf } from './support/markdown.js';
 
 /** The names that an example can use without declaring them. */
 const PRELUDE = `
-import { formatPrometheus, Keyspace, type Lock, open, type Store } from 'holdfast';
+import { formatPrometheus, Health, Keyspace, type Lock, open, optionsFromEnv, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { readRdb, writeRdb } from 'holdfast/rdb';
 declare const store: Store;

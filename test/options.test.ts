@@ -3,13 +3,16 @@
  * pages, which stand between `<!-- generated: NAME -->` and `<!-- end -->`.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { Command } from 'commander';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { flagValuesOf, withFlags } from '../src/cli/flags.js';
 import { program } from '../src/cli/program.js';
+import { Health } from '../src/health.js';
 import { checkConnectOptions } from '../src/light-client/options.js';
 import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
-import { FLAGS, optionsOf, rowsByPath } from '../src/options/flags.js';
+import { optionsFromEnv, optionsWithSecrets } from '../src/options/environment.js';
+import { FLAGS, optionsOf, rowsByPath, variableOf } from '../src/options/flags.js';
 import { checkOpenOptions, workerSettingsOf } from '../src/options/open.js';
 import { namesFor, type Row, type Rows, type RowsOf } from '../src/options/rows.js';
 import { OPTIONS } from '../src/options/table.js';
@@ -40,7 +43,7 @@ function storesOf({ stores = [] }: Row<unknown>, name: string): string | undefin
 
 function optionTable(rows: readonly [string, Row<unknown>][]): string {
   const lines = rows.map(([name, row]) => {
-    const type = row.kind.rows !== undefined && name in OPTIONS ? `[object](#${name})` : row.kind.description;
+    const type = row.kind.rows !== undefined && name in OPTIONS ? `[object](#${name.toLowerCase()})` : row.kind.description;
     const meaning = [row.help, row.details, storesOf(row, name)].filter((part) => part !== undefined);
     return [code(name), type, defaultOf(row), meaning.join('. ')];
   });
@@ -53,6 +56,7 @@ const GENERATED: Readonly<Record<string, () => string>> = {
   open: () => optionTable(Object.entries(OPTIONS)),
   tls: () => optionTable(rowsByPath(partsOf('tls'), 'tls.')),
   resp: () => optionTable(rowsByPath(partsOf('resp'), 'resp.')),
+  statefulSet: () => optionTable(rowsByPath(partsOf('statefulSet'), 'statefulSet.')),
   backup: () => optionTable(rowsByPath(partsOf('backup'), 'backup.')),
   timers: () =>
     table(
@@ -131,6 +135,7 @@ describe('the table', () => {
         resp: { port: 0, password: 'hunter2' },
         closeTimeoutMs: 5,
         logger: console,
+        health: new Health(),
         on: { fault: () => {} },
         signal: new AbortController().signal,
       }),
@@ -196,6 +201,37 @@ describe('the flags of serve', () => {
     );
   });
 
+  /** A text that the syntax with this placeholder accepts. The others accept a number. */
+  const SAMPLES: Readonly<Record<string, string>> = {
+    'name=host:port,...': 'a=h:1,b=h:2',
+    'name=n,...': 'hash-max-listpack-entries=2',
+    'host:port': 'h:1',
+    'yes|no': 'yes',
+    file: `${ROOT}LICENSE`,
+    size: '2mb',
+    ms: '2s',
+  };
+
+  test.each(FLAGS)('read the variable of $name as optionsFromEnv does', (flag) => {
+    const { placeholder = 'yes|no', choices = [] } = flag.syntax ?? {};
+    const variable = flag.variable ?? variableOf(flag.name);
+    // The other parts of `resp` count only with a port.
+    const base = { HOLDFAST_RESP_PORT: '1' };
+    const env = { ...base, [variable]: choices[1] ?? SAMPLES[placeholder] ?? '7' };
+    for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const serve = withFlags(new Command(), FLAGS).parse([], { from: 'user' });
+    expect(optionsFromEnv()).toEqual(optionsWithSecrets(flagValuesOf(serve), process.env));
+    expect(isDeepStrictEqual(optionsFromEnv(env), optionsFromEnv(base))).toBe(flag.variable === undefined);
+  });
+
+  test('take a duration with a unit', () => {
+    expect(optionsFor('--backup-every 1.5h --open-timeout-ms 15m')).toEqual({
+      backup: { everyMs: 5_400_000 },
+      openTimeoutMs: 900_000,
+    });
+  });
+
   test('set only their own options', () => {
     expect(optionsFor('--shards 3')).toEqual({ shards: 3 });
   });
@@ -212,7 +248,7 @@ describe('the flags of serve', () => {
   });
 
   test('have a help text with the default in the unit of the flag, and with flags instead of options', () => {
-    const helpOf = (name: string) => FLAGS.find((flag) => flag.name === name)?.help;
+    const helpOf = (name: string) => FLAGS.find((flag) => flag.name === name)?.help();
     expect(helpOf('--backup-every')).toContain('(default: 3600');
     expect(helpOf('--snapshot-log-bytes')).toContain('(default: 64mb)');
     expect(helpOf('--fsync')).toContain('needs --dir; one of always, everysec (default: always)');

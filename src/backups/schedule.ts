@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import { HoldfastError } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
+import type { Duration } from '../option-checks.js';
 import { mkdirPrivate } from '../private-files.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import {
@@ -22,10 +23,15 @@ import {
 export interface BackupOptions {
   /** Directory for the files. It is created if missing. Several peers can use the same one. */
   dir: string;
-  /** Interval in milliseconds, 1,000 to 2^31 - 1. Default: an hour. */
-  everyMs?: number;
+  /** Interval, 1,000 to 2^31 - 1 milliseconds. Default: an hour. */
+  everyMs?: Duration;
   /** Number of backups of this peer to keep, 1 to 10,000. Older ones are deleted. Default: 24. */
   keep?: number;
+}
+
+/** The options of scheduled backups with their defaults, and with the interval in milliseconds. */
+export interface CheckedBackupOptions extends Required<BackupOptions> {
+  everyMs: number;
 }
 
 /** The store to back up. */
@@ -49,7 +55,7 @@ export interface BackedUp {
 
 /** The scheduled backups of a store. */
 export class BackupSchedule {
-  readonly #options: Required<BackupOptions>;
+  readonly #options: CheckedBackupOptions;
   readonly #store: BackedUp;
   readonly #ending = new AbortController();
   /** Damaged backups. They are not deleted, and do not count towards `keep`. */
@@ -58,7 +64,7 @@ export class BackupSchedule {
   #timer: NodeJS.Timeout | undefined;
   #work: Promise<void> = Promise.resolve();
 
-  constructor(options: Required<BackupOptions>, store: BackedUp) {
+  constructor(options: CheckedBackupOptions, store: BackedUp) {
     this.#options = options;
     this.#store = store;
   }

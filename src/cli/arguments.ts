@@ -1,11 +1,10 @@
 /** Parsers for option values. Commander reports their exceptions as usage errors. */
-import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError } from 'commander';
 import { isMisuse } from '../kinds.js';
+import { isServiceLink } from '../options/environment.js';
 import * as syntax from '../options/syntax.js';
 import { SECRET_VARIABLES as STORE_SECRET_VARIABLES } from '../options/table.js';
 import { isRedisAddress } from '../redis-client/redis-address.js';
-import { FileError } from './failure.js';
 
 /** Returns a parser for commander, which prints the flag or the variable before the message of the syntax. */
 export function parserOf<T>({ parse }: syntax.Syntax<T>): (text: string) => T {
@@ -66,47 +65,15 @@ export function serverAddresses(text: string): string[] {
   return addresses(text);
 }
 
-/**
- * Where to read the secret from. It is never an argument itself, because all users of a machine can see
- * those.
- */
-export interface SecretSource {
-  secretFile?: string | undefined;
-}
-
 /** The environment variables that contain a secret. Other programs that the command line starts do not get them. */
 export const SECRET_VARIABLES = {
   ...STORE_SECRET_VARIABLES,
   redis: 'HOLDFAST_REDIS_PASSWORD',
 } as const;
 
-/**
- * Removes the variables that Kubernetes and the links of Docker have set for a service. A Service named
- * `holdfast-http` sets `HOLDFAST_HTTP_PORT=tcp://10.0.0.7:80` in each pod that starts after it. So the usage error
- * would appear only at the next restart.
- */
+/** Removes the variables that are links to services, before commander refuses their values. */
 export function ignoreServiceLinks(): void {
-  for (const [name, value] of Object.entries(process.env)) {
-    if (/^HOLDFAST_\w*PORT$/.test(name) && value?.includes('://')) delete process.env[name];
+  for (const [name, value = ''] of Object.entries(process.env)) {
+    if (isServiceLink(name, value)) delete process.env[name];
   }
-}
-
-/**
- * Reads the secret from the file or, without one, from the environment. Returns `undefined` if there is none.
- */
-export async function readSecret(
-  { secretFile }: SecretSource,
-  variable: string = SECRET_VARIABLES.peers,
-  noun = 'secret',
-): Promise<string | undefined> {
-  if (secretFile === undefined) {
-    const secret = process.env[variable];
-    return secret === '' ? undefined : secret;
-  }
-  const text = await readFile(secretFile, 'utf8').catch((cause: Error) => {
-    throw new FileError('IO', `the ${noun} file cannot be read: ${cause.message}`, { cause });
-  });
-  const secret = text.trimEnd();
-  if (secret === '') throw new FileError('IO', `the ${noun} file ${secretFile} is empty`);
-  return secret;
 }

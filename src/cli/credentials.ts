@@ -1,17 +1,18 @@
 /** The flags for the secret and for TLS. */
 
 import type { Command } from 'commander';
-import type { HoldfastError } from '../errors.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { TlsSource } from '../net/tls-files.js';
+import { readSecret } from '../options/environment.js';
 import { FLAGS } from '../options/flags.js';
+import { SECRET_VARIABLES } from '../options/table.js';
 import { checkPeerTls, type PeerTlsOptions } from '../options/tls.js';
-import { readSecret, type SecretSource } from './arguments.js';
-import { asUsage, FileError, UsageError } from './failure.js';
+import { asFileUse, asUsage, UsageError } from './failure.js';
 import { withFlags } from './flags.js';
 
 /** The flags of each command that uses the port of the peers. */
-export interface CredentialFlags extends SecretSource {
+export interface CredentialFlags {
+  secretFile?: string | undefined;
   tlsCert?: string;
   tlsKey?: string;
   tlsCa?: string;
@@ -44,12 +45,12 @@ export function incompletePeerTls(): UsageError {
 
 /** Reads the files of a TLS option. Its errors have the exit code for wrong usage. */
 export async function readTls(check: () => TlsSource | undefined): Promise<PeerCredentials['tls']> {
-  return (await asUsage(check))?.load().catch(({ code, message }: HoldfastError) => {
-    throw new FileError(code, message);
-  });
+  const source = await asUsage(check);
+  return asFileUse(() => source?.load());
 }
 
 /** Reads the secret and the certificates for a connection to a peer. */
 export async function readCredentials(flags: CredentialFlags): Promise<PeerCredentials> {
-  return { secret: await readSecret(flags), tls: await readTls(() => checkPeerTls(peerTlsOf(flags), false)) };
+  const secret = await asFileUse(() => readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'));
+  return { secret, tls: await readTls(() => checkPeerTls(peerTlsOf(flags), false)) };
 }

@@ -27,6 +27,15 @@ export async function asUsage<T>(check: () => T | Promise<T>): Promise<T> {
   }
 }
 
+/** Reads files that the user has named, and converts a `HoldfastError` to a {@link FileError}. */
+export async function asFileUse<T>(read: () => T | Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    throw error instanceof HoldfastError ? new FileError(error.code, error.message, { cause: error }) : error;
+  }
+}
+
 /** The code that precedes the error message. */
 function codeOf(error: unknown): string {
   if (error instanceof HoldfastError) return error.code;

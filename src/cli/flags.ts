@@ -1,8 +1,8 @@
 /** Adds the flags of the table of options to commands, and reads their values. */
 import { type Command, Option } from 'commander';
 import { messageOf } from '../kinds.js';
+import { parseVariable } from '../options/environment.js';
 import { FLAGS, type Flag, variableOf } from '../options/flags.js';
-import { yesOrNo } from '../options/syntax.js';
 import { parserOf } from './arguments.js';
 import { UsageError } from './failure.js';
 
@@ -13,7 +13,7 @@ export function withVariable(flags: string, description: string): Option {
 }
 
 function commanderOptionOf({ name, syntax, help, variable }: Flag): Option {
-  const option = new Option(syntax === undefined ? name : `${name} <${syntax.placeholder}>`, help);
+  const option = new Option(syntax === undefined ? name : `${name} <${syntax.placeholder}>`, help());
   if (syntax !== undefined) option.argParser(parserOf(syntax));
   return variable === undefined ? option : option.env(variable);
 }
@@ -39,12 +39,11 @@ export function flagValuesOf(command: Command): Map<Flag, unknown> {
 }
 
 /** Commander sets a switch as soon as its variable exists, so `HOLDFAST_FAIL_FAST=false` would enable the option. */
-function isSwitchedOff({ syntax, variable }: Flag): boolean {
-  if (syntax !== undefined || variable === undefined) return false;
-  const text = process.env[variable] ?? '';
+function isSwitchedOff(flag: Flag): boolean {
+  if (flag.syntax !== undefined) return false;
   try {
-    return !yesOrNo.parse(text);
+    return parseVariable(flag, process.env) === false;
   } catch (error) {
-    throw new UsageError(`the value '${text}' of ${variable} is invalid. ${messageOf(error)}`);
+    throw new UsageError(messageOf(error));
   }
 }

@@ -2,8 +2,7 @@
 
 import { HoldfastError } from '../errors.js';
 import type { OpenOptions } from '../options/open.js';
-import { DEFAULT_NAME } from '../options/table.js';
-import { openObserved, type Store } from '../store.js';
+import { open, type Store } from '../store.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
 import { UsageError } from './failure.js';
 import { HttpServer } from './http-server.js';
@@ -11,7 +10,6 @@ import { Notifier } from './notifier.js';
 
 /** The flags of `holdfast serve` for monitoring. */
 export interface MonitoringOptions {
-  name?: string;
   httpPort?: number;
   httpHost?: string;
   notify?: string;
@@ -26,8 +24,8 @@ export class Monitoring {
   readonly #http = new HttpServer();
   readonly #notifier: Notifier | undefined;
 
-  constructor(options: MonitoringOptions) {
-    const { name = DEFAULT_NAME, httpHost, httpPort, notify, json = false } = options;
+  constructor(name: string, options: MonitoringOptions) {
+    const { httpHost, httpPort, notify, json = false } = options;
     if (httpHost !== undefined && httpPort === undefined)
       throw new UsageError('--http-host needs --http-port');
     const print = printingLog(json);
@@ -49,11 +47,7 @@ export class Monitoring {
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      const store = await openObserved({ ...options, logger: loggerOf(this.log) }, (created) => {
-        this.#http.store = created;
-      });
-      this.#http.isOpen = true;
-      return store;
+      return await open({ ...options, logger: loggerOf(this.log), health: this.#http.health });
     } catch (error) {
       if (error instanceof HoldfastError)
         this.#notifier?.notify('fault', { code: error.code, message: error.message }, 'error');

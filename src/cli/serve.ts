@@ -1,12 +1,12 @@
 import type { HoldfastError } from '../errors.js';
 import { formatAddress } from '../net/address.js';
-import { FLAGS, type Flag, optionsOf } from '../options/flags.js';
+import { optionsWithSecrets } from '../options/environment.js';
+import type { Flag } from '../options/flags.js';
 import type { OpenOptions } from '../options/open.js';
-import type { RespOptions } from '../options/resp.js';
+import { expandStatefulSet } from '../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../options/table.js';
-import { readSecret } from './arguments.js';
 import { incompletePeerTls } from './credentials.js';
-import { asUsage, UsageError } from './failure.js';
+import { asFileUse, asUsage, UsageError } from './failure.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
 import { warn } from './output.js';
@@ -22,9 +22,13 @@ export async function serveCommand(
   values: ReadonlyMap<Flag, unknown>,
   monitoringOptions: MonitoringOptions,
 ): Promise<number> {
-  const options = await openOptionsOf(values);
+  const given = await asFileUse(() => optionsWithSecrets(values, process.env));
+  if (given.statefulSet !== undefined && !(given.statefulSet.name && given.statefulSet.service))
+    throw new UsageError('a StatefulSet needs --stateful-set-name and --stateful-set-service');
+  // The log and the notifications contain the name, which can come from the host name.
+  const options = await asUsage(() => expandStatefulSet(given));
   checkFlags(options);
-  const monitoring = new Monitoring(monitoringOptions);
+  const monitoring = new Monitoring(options.name ?? DEFAULT_NAME, monitoringOptions);
   const ending = new AbortController();
   const listening = onInterrupt((signal, times) => {
     if (times > 1) process.exit(new Interrupted(signal).exitCode);
@@ -61,32 +65,10 @@ async function serve(options: OpenOptions, ending: AbortController, monitoring: 
   if (!(reason instanceof Shutdown)) throw reason;
 }
 
-/** Returns the options that the flags mean, with the secrets from their files or variables. */
-async function openOptionsOf(given: ReadonlyMap<Flag, unknown>): Promise<OpenOptions> {
-  const values = new Map(given);
-  for (const flag of FLAGS) {
-    if (flag.secretVariable === undefined) continue;
-    const secretFile = given.get(flag) as string | undefined;
-    values.set(flag, await readSecret({ secretFile }, flag.secretVariable, flag.option.split('.').at(-1)));
-  }
-  const { dir, resp, ...options } = optionsOf(values);
-  // An empty HOLDFAST_DIR overrides the directory that an image or a unit file has set.
-  return { ...options, dir: dir || undefined, ...usedPartsOf(resp) };
-}
-
-/**
- * An image can set variables such as `HOLDFAST_RESP_HOST` for all of its containers, also for a witness without Redis
- * clients. `open()` would refuse a part of `resp` without its port or path, so such parts are ignored here.
- */
-function usedPartsOf(resp: RespOptions = {}): Pick<OpenOptions, 'resp'> {
-  if (resp.port !== undefined) return { resp };
-  return resp.path === undefined ? {} : { resp: { ...resp, host: undefined } };
-}
-
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
-function checkFlags({ name, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
+function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
   const isPeer = peers !== undefined || listen !== undefined;
-  if (peers !== undefined && name === undefined) throw new UsageError('--peers needs --name');
+  if (peers !== undefined && name === undefined && role !== 'replica') throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();

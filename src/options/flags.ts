@@ -16,8 +16,8 @@ export interface Flag {
   readonly syntax: Syntax<unknown> | undefined;
   /** Set if the flag names a file with a secret. Without the flag, this variable contains the secret itself. */
   readonly secretVariable: string | undefined;
-  /** Plain text with the choices and the default. */
-  readonly help: string;
+  /** Returns plain text with the choices and the default. It is built on demand, because `optionsFromEnv` does not need it. */
+  help(): string;
 }
 
 /** Returns the environment variable of a flag: `HOLDFAST_HTTP_PORT` for `--http-port`. */
@@ -62,15 +62,17 @@ function flagOf({ option, row, details }: (typeof FLAGGED)[number]): Flag {
     throw new TypeError(
       `the kind of ${option} has no text form; add a syntax to ${name}, or set flag: false`,
     );
-  const choices = syntax?.choices === undefined ? '' : `; one of ${syntax.choices.join(', ')}`;
-  const fallback = defaultOf(row, details, syntax);
   return {
     name,
     option,
     variable: hasVariable ? variableOf(name) : undefined,
     syntax,
     secretVariable,
-    help: plainText(`${help}${choices}${fallback === undefined ? '' : ` (default: ${fallback})`}`),
+    help() {
+      const choices = syntax?.choices === undefined ? '' : `; one of ${syntax.choices.join(', ')}`;
+      const fallback = defaultOf(row, details, syntax);
+      return plainText(`${help}${choices}${fallback === undefined ? '' : ` (default: ${fallback})`}`);
+    },
   };
 }
 

@@ -1,12 +1,13 @@
 /** The options that a `Keyspace` and a store have in common. */
 import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
+import type { Size } from '../option-checks.js';
 import { type Checked, isSet } from './rows.js';
 import type { OPTIONS } from './table.js';
 
 /** Limits the memory of keys and values. */
 export interface MemoryOptions {
   /**
-   * Limit in bytes, compared with `memoryBytes` of `memory()`. Above it, {@link maxMemoryPolicy} applies.
+   * Limit in bytes or as a text such as `'512mb'`, compared with `memoryBytes` of `memory()`. Above it, {@link maxMemoryPolicy} applies.
    * Default: no limit.
    *
    * An empty keyspace needs about 100,000 bytes, and keeps up to 180,000 for deleted keys. With a lower
@@ -19,7 +20,7 @@ export interface MemoryOptions {
    *
    * Redis: `maxmemory`.
    */
-  maxMemory?: number | undefined;
+  maxMemory?: Size | undefined;
   /**
    * What happens at the limit. Default: `'noeviction'`.
    *

@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { BackupOptions } from '../backups/schedule.js';
 import type { Logger, StoreEvents } from '../events.js';
+import type { Health } from '../health.js';
 import type { FsyncMode } from '../log/disk-protocol.js';
 import type { NativeMemoryLimit } from '../native/addon.js';
 import type { CollectionLimits } from '../native/collection-limits.js';
@@ -10,11 +11,12 @@ import { isLoopback, parseAddress } from '../net/address.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
-import { object, unknownNames } from '../option-checks.js';
+import { type Duration, object, type Size, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
 import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
+import { expandStatefulSet, type StatefulSetOptions } from './stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
 import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.js';
 
@@ -26,7 +28,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
-   * `username`, `password`, `tls`, `on` and `logger` can be combined with it. Default: none.
+   * `username`, `password`, `tls`, `on`, `health` and `logger` can be combined with it. Default: none.
    */
   connect?: string | readonly string[] | undefined;
   /** With `connect`: a user of the peer's option `resp`. Needs `password`. Default: `'default'`. */
@@ -50,6 +52,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * {@link Store.members}. Default: this process alone.
    */
   peers?: Readonly<Record<string, string>>;
+  /**
+   * Takes the peers from a StatefulSet of Kubernetes, instead of `peers`. The default of `name` is then the host name.
+   * Members listen on all IPv4 addresses, and further pods of the StatefulSet are replicas. Default: none.
+   */
+  statefulSet?: StatefulSetOptions | undefined;
   /**
    * `'member'`: this process can have a vote. `'replica'`: it never has one. A replica has a full copy of the data
    * with synchronous reads, sends writes to the leaders, and can start and stop at any time. It needs `peers`,
@@ -81,7 +88,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * Time in milliseconds after which a spare takes the vote of a member that is away. A spare is a running process
    * with `role: 'member'` that is not a member. The same on every peer. Default: never.
    */
-  replaceAfterMs?: number | undefined;
+  replaceAfterMs?: Duration | undefined;
   /** Address to listen on, if it differs from the one in `peers`. */
   listen?: string | undefined;
   /**
@@ -95,7 +102,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   fsync?: FsyncMode;
   /** Time in milliseconds after which a call rejects with `NO_QUORUM` or `TIMEOUT`. Default: 10,000. */
-  timeoutMs?: number;
+  timeoutMs?: Duration;
   /**
    * Rejects calls with `NO_QUORUM` as soon as this peer knows that it reaches neither a leader nor a majority,
    * instead of after `timeoutMs`. Calls still wait during a failover. Default: false.
@@ -111,12 +118,12 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * Time in milliseconds after which `open` rejects with `NO_QUORUM` if the other peers cannot be reached.
    * Default: 60,000.
    */
-  openTimeoutMs?: number;
+  openTimeoutMs?: Duration;
   /**
    * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
    * `unsafeClose`. Default: 10,000.
    */
-  closeTimeoutMs?: number | undefined;
+  closeTimeoutMs?: Duration | undefined;
   /**
    * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
    * Default: those of Redis.
@@ -128,12 +135,12 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    */
   timers?: Partial<Timers>;
   /** Size of the log at which a shard writes a snapshot and removes old entries. Default: 64 MiB. */
-  snapshotLogBytes?: number;
+  snapshotLogBytes?: Size;
   /**
    * Time in milliseconds for which you can return to the previous release of holdfast, after all peers run a new
    * one. Then the cluster version rises: see {@link Store.upgrade}. Set the same value on every peer. Default: 24 hours.
    */
-  rollbackWindowMs?: number | undefined;
+  rollbackWindowMs?: Duration | undefined;
   /** Port and users for Redis clients. Default: none. */
   resp?: RespOptions;
   /**
@@ -142,6 +149,11 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions {
    * {@link latestBackup} and `load`. Default: none.
    */
   backup?: BackupOptions;
+  /**
+   * Receives the state of the store from the start of `open`, and becomes {@link Store.health}. So an application can
+   * reply to probes while `open` waits. Default: a new one.
+   */
+  health?: Health | undefined;
   /** Aborts `open`. */
   signal?: AbortSignal;
   /** Listeners for events, including those during `open`. */
@@ -157,7 +169,7 @@ export type StoreListeners = { [E in keyof StoreEvents]?: (...args: StoreEvents[
 type Values = Checked<typeof OPTIONS, 'data'>;
 
 /** The options of a store in this process with all defaults, and with what follows from several of them together. */
-export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'tls' | 'resp'> {
+export interface CheckedOptions extends Omit<Values, 'name' | 'peers' | 'statefulSet' | 'tls' | 'resp'> {
   readonly self: LinkPeer;
   /** Whether the name of `self` is a default, because the option `name` is not set. */
   readonly isUnnamed: boolean;
@@ -183,7 +195,7 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
  * to the application's thread, and secrets. Only the worker with the sockets gets `secret` and the certificates.
  */
 export function workerSettingsOf(options: CheckedOptions) {
-  const { signal, on, logger, tls, secret, resp, ...settings } = options;
+  const { signal, on, logger, health, tls, secret, resp, ...settings } = options;
   return settings;
 }
 
@@ -191,8 +203,9 @@ export function workerSettingsOf(options: CheckedOptions) {
  * Checks the options of a store in this process, and adds the defaults. Throws a `TypeError` or `RangeError` with the
  * name of the option.
  */
-export function checkOpenOptions(options: OpenOptions): CheckedOptions {
-  checkNames(options);
+export function checkOpenOptions(given: OpenOptions): CheckedOptions {
+  checkNames(given);
+  const options = expandStatefulSet(given);
   const values = checkValues(OPTIONS, options, 'data');
   const peers = Object.entries(values.peers ?? {})
     .map(([name, address]) => ({ name, address }))

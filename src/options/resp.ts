@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { isAnyAddress, isLoopback, parseAddress } from '../net/address.js';
 import type { LinkPeer } from '../net/link.js';
 import { TlsSource } from '../net/tls-files.js';
+import type { Size } from '../option-checks.js';
 import { type Checked, isSet } from './rows.js';
 import type { RESP_OPTIONS } from './table.js';
 import type { RespTlsOptions } from './tls.js';
@@ -61,7 +62,7 @@ export interface RespOptions {
    * store closes the connection and emits `clientDropped`. It also limits a transaction. All clients together can send
    * twice as much, or 256 MiB if that is more. At least 1 MiB. Default: 1 GiB.
    */
-  maxInputBytes?: number | undefined;
+  maxInputBytes?: Size | undefined;
 }
 
 /** The parts of `resp` with their defaults, each checked by itself. */

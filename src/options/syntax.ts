@@ -7,7 +7,7 @@ import {
   redisNameOf,
 } from '../native/collection-limits.js';
 import { parseAddress } from '../net/address.js';
-import { isWhole, parseSize } from '../option-checks.js';
+import { isWhole, parseDuration, parseSize } from '../option-checks.js';
 
 /** The text form of a value of the type `T`. */
 export interface Syntax<T> {
@@ -40,14 +40,18 @@ export function digits(placeholder: string, min: number, max: number): Syntax<nu
   return { placeholder, parse };
 }
 
-/** Whole seconds, for an option that takes milliseconds. */
-export function wholeSeconds(minMs: number, maxMs: number): Syntax<number> {
-  const seconds = digits('seconds', Math.ceil(minMs / MS_PER_SECOND), Math.floor(maxMs / MS_PER_SECOND));
-  return {
-    placeholder: seconds.placeholder,
-    parse: (text) => seconds.parse(text) * MS_PER_SECOND,
-    format: (ms) => String(ms / MS_PER_SECOND),
+/** A duration with a unit, such as `30s`, or a bare number of `bareUnit`. The value is in milliseconds. */
+export function duration(minMs: number, maxMs: number, bareUnit: 'ms' | 'seconds' = 'ms'): Syntax<number> {
+  const factor = bareUnit === 'ms' ? 1 : MS_PER_SECOND;
+  const parse = (text: string): number => {
+    const ms = /^\d+$/.test(text) ? Number(text) * factor : (parseDuration(text) ?? Number.NaN);
+    if (isWhole(ms, minMs, maxMs)) return ms;
+    const range = `from ${Math.ceil(minMs / factor)} to ${Math.floor(maxMs / factor)}`;
+    throw new RangeError(
+      `It must be an integer ${range}. A duration in this range can have a unit, as 30s (ms, s, m, h, d).`,
+    );
   };
+  return { placeholder: bareUnit, parse, format: (ms) => String(ms / factor) };
 }
 
 /** A number of bytes with an optional unit as in `redis.conf`, such as `512mb`. */

@@ -13,7 +13,8 @@ import type { Timers } from '../raft/types.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';
-import { wholeSeconds } from './syntax.js';
+import type { StatefulSetOptions } from './stateful-set.js';
+import { duration } from './syntax.js';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
 import * as kind from './value-kinds.js';
 
@@ -204,6 +205,34 @@ export const RESP_OPTIONS = {
   },
 } satisfies RowsOf<RespOptions>;
 
+const STATEFUL_SET_OPTIONS = {
+  name: {
+    kind: kind.dnsName,
+    required: true,
+    flag: '--stateful-set-name',
+    help: 'name of a StatefulSet of Kubernetes, the pods of which are the peers; instead of `peers`',
+  },
+  service: {
+    kind: kind.dnsName,
+    required: true,
+    flag: '--stateful-set-service',
+    help: 'DNS name of the headless Service of the StatefulSet, such as `shop-peers.default.svc`',
+  },
+  members: {
+    kind: kind.integer(1, 99),
+    default: 3,
+    flag: '--stateful-set-members',
+    help: 'number of pods that create the cluster and vote; pods with higher ordinals are replicas',
+  },
+  port: {
+    kind: kind.port(1),
+    default: 7600,
+    defaultText: '7600',
+    flag: '--stateful-set-port',
+    help: 'port on which each member of the StatefulSet listens for the other peers',
+  },
+} satisfies RowsOf<StatefulSetOptions>;
+
 const BACKUP_OPTIONS = {
   dir: {
     kind: kind.path('dir'),
@@ -216,7 +245,7 @@ const BACKUP_OPTIONS = {
     default: HOUR_MS,
     flag: {
       name: '--backup-every',
-      syntax: wholeSeconds(BACKUP_EVERY_MS_MIN, kind.TIMER_MS_MAX),
+      syntax: duration(BACKUP_EVERY_MS_MIN, kind.TIMER_MS_MAX, 'seconds'),
       help: 'seconds from one backup to the next',
     },
     help: 'milliseconds from one backup to the next',
@@ -266,6 +295,14 @@ export const OPTIONS = {
     flag: '--peers',
     help: 'names and addresses of the peers that create the cluster, including this one',
     details: 'Later starts use them only to find the cluster',
+  },
+  statefulSet: {
+    kind: kind.group(STATEFUL_SET_OPTIONS),
+    defaultText: 'none',
+    stores: DATA,
+    flag: false,
+    help: 'derives `name`, `peers`, `role` and `listen` from a StatefulSet and the host name',
+    details: 'See [Deploy an application](../operations/applications.md#members-from-a-statefulset)',
   },
   role: {
     kind: kind.choice('role', ['member', 'replica', 'witness']),
@@ -510,6 +547,15 @@ export const OPTIONS = {
     flag: false,
     help: 'logs every event; `console` and pino fit',
     details: 'See [Logs](../operations/monitoring.md#logs)',
+  },
+  health: {
+    kind: kind.health,
+    defaultText: 'a new one',
+    isDerived: true,
+    stores: ALL_STORES,
+    flag: false,
+    help: 'becomes `store.health`, so that probes work while `open()` waits',
+    details: 'See [Deploy an application](../operations/applications.md#probes)',
   },
   signal: {
     kind: kind.abortSignal,

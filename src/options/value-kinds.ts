@@ -2,6 +2,7 @@
 import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { EVENTS, type Logger } from '../events.js';
+import { Health } from '../health.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
 import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
 import * as checks from '../option-checks.js';
@@ -44,23 +45,32 @@ export function port(min: 0 | 1): Kind<number> {
   return integer(min, PORT_MAX, 'port');
 }
 
-/** A duration. By default, it is short enough for a timer. */
+/** Returns the check of an integer that can also be a text with a unit. `forms` describes the values in an error. */
+function withUnit(min: number, max: number, parse: (text: string) => number | undefined, forms: string) {
+  return (value: unknown, name: string): number => {
+    const number = typeof value === 'string' ? parse(value) : value;
+    if (typeof number !== 'number') throw new TypeError(`${name} must be a number of ${forms}`);
+    return checks.whole(number, name, min, max);
+  };
+}
+
+/** A duration in milliseconds, or with a unit, as in `30s`. By default, it is short enough for a timer. */
 export function milliseconds(min: number, max = TIMER_MS_MAX): Kind<number> {
   const inHours = (ms: number): string =>
     ms > 0 && ms % MS_PER_HOUR === 0 ? ` = ${ms / MS_PER_HOUR} h` : '';
   return {
-    ...integer(min, max),
-    description: min > 1 ? `milliseconds, at least ${withCommas(min)}` : 'milliseconds',
-    syntax: { ...syntax.digits('ms', min, max), format: (ms) => `${ms}${inHours(ms)}` },
+    check: withUnit(min, max, checks.parseDuration, "milliseconds, or a text such as '30s' (ms, s, m, h, d)"),
+    description: min > 1 ? `duration, at least ${withCommas(min)} ms` : 'duration',
+    syntax: { ...syntax.duration(min, max), format: (ms) => `${ms}${inHours(ms)}` },
     format: (ms) => `${withCommas(ms)}${inHours(ms)}`,
   };
 }
 
-/** A number of bytes. A flag also takes a unit, as in `512mb`. */
+/** A size in bytes, or with a unit, as in `512mb`. */
 export function bytes(min: number, max = Number.MAX_SAFE_INTEGER): Kind<number> {
   return {
-    ...integer(min, max),
-    description: min > 1 ? `bytes, at least ${withByteUnit(min)}` : 'bytes',
+    check: withUnit(min, max, checks.parseSize, "bytes, or a text such as '512mb' (b, k, kb, m, mb, g, gb)"),
+    description: min > 1 ? `size, at least ${withByteUnit(min)}` : 'size',
     syntax: syntax.size(min, max),
     format: withByteUnit,
   };
@@ -242,6 +252,15 @@ export const eventLetters: Kind<string> = {
 
 /** An `AbortSignal` of any realm. */
 export const abortSignal: Kind<AbortSignal> = { description: '`AbortSignal`', check: checks.abortSignal };
+
+/** The object to which a store reports its state. */
+export const health: Kind<Health> = {
+  description: '`Health`',
+  check(value, name) {
+    if (value instanceof Health) return value;
+    throw new TypeError(`${name} must be the result of new Health()`);
+  },
+};
 
 /** An object like `console`. */
 export const logger: Kind<Logger> = {

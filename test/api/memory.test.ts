@@ -24,7 +24,7 @@ describe('options about memory', () => {
   test.each([
     [{ maxMemory: 0 }, RangeError],
     [{ maxMemory: 1.5 }, RangeError],
-    [{ maxMemory: '1mb' }, TypeError],
+    [{ maxMemory: '1 megabyte' }, TypeError],
     [{ maxMemoryPolicy: 'lru' }, TypeError],
     [{ maxMemorySamples: 0 }, RangeError],
     [{ maxMemorySamples: 65 }, RangeError],

@@ -30,7 +30,7 @@ describe('options', () => {
     ['an unknown fsync', { dir: 'd', fsync: 'never' }, /fsync must be/],
     ['fsync without a directory', { name: 'a', peers, fsync: 'always' }, /fsync needs dir/],
     ['an empty secret', { name: 'a', peers, secret: '' }, /secret must be a non-empty string/],
-    ['a text for a number', { name: 'a', peers, timeoutMs: '5' }, /timeoutMs must be a number/],
+    ['a text for a number', { name: 'a', peers, timeoutMs: 'soon' }, /timeoutMs must be a number/],
     ['an unknown timer', { name: 'a', peers, timers: { heartbeat: 5 } }, /unknown timer 'heartbeat'/],
     [
       'a promise shorter than three heartbeats',

@@ -13,7 +13,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['native', 'shortage', 'private-files', 'temporary-files'],
   ['resp-codec'],
   ['events', 'commands', 'rdb', 'log'],
-  ['feeds'],
+  ['feeds', 'health'],
   ['backups', 'net'],
   ['options'],
   ['keyspace', 'redis-client'],

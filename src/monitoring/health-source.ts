@@ -1,0 +1,29 @@
+/** What `Health` reads from each kind of store. */
+import type { Engine } from '../engine/engine.js';
+import type { HealthSource } from '../health.js';
+import type { StoreMetrics } from './metrics.js';
+import { formatPrometheus } from './prometheus.js';
+
+/** @internal Returns the state of a store for its `Health`. `checkNotFaulted` throws the error of a faulted store. */
+export function healthSourceOf(
+  store: { readonly isClosed: boolean; metrics(): Promise<StoreMetrics> },
+  engine: Engine,
+  checkNotFaulted: () => void,
+): HealthSource {
+  return {
+    fault() {
+      try {
+        checkNotFaulted();
+        return undefined;
+      } catch (error) {
+        return error;
+      }
+    },
+    isClosed: () => store.isClosed,
+    // A light client reconnects by itself. A store on Redis may reconnect only for its next call. If its connections
+    // counted, the load balancer would send no request that causes this call, and it would never be ready again.
+    hasQuorum: () =>
+      engine.kind === 'light-client' ? engine.remote?.connections !== 0 : (engine.cluster?.hasQuorum ?? true),
+    metricsText: async () => formatPrometheus(await store.metrics()),
+  };
+}

@@ -1,0 +1,160 @@
+/** The options of an application in production: from the environment, with units, and from a StatefulSet. */
+import { execFileSync } from 'node:child_process';
+import { cpSync, symlinkSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import { join } from 'node:path';
+import { Keyspace, type OpenOptions, open, optionsFromEnv } from 'holdfast';
+import { describe, expect, test } from 'vitest';
+import { checkOpenOptions } from '../../dist/options/open.js';
+import { run } from '../cli/run-cli.js';
+import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+const LONG = { timeout: 60_000 };
+
+describe('optionsFromEnv', () => {
+  test('has no property for a variable that is missing, unused or a link to a Service', () => {
+    const env = {
+      HOLDFAST_DIR: '',
+      HOLDFAST_SECRET: '',
+      HOLDFAST_RESP_HOST: '0.0.0.0',
+      HOLDFAST_RESP_PORT: 'tcp://10.0.0.7:6379',
+      HOLDFAST_HTTP_PORT: '9600',
+      HOLDFAST_INSECURE: 'yes',
+    };
+    expect(optionsFromEnv(env)).toStrictEqual({});
+  });
+
+  test('prefers the file of a secret to its variable, and never continues without the file', () => {
+    using dir = temporaryDirectory();
+    const env = { HOLDFAST_SECRET_FILE: join(dir.path, 'secret'), HOLDFAST_SECRET: 'variable' };
+    expect(() => optionsFromEnv(env)).toThrow(expect.objectContaining({ code: 'IO' }));
+    writeFileSync(env.HOLDFAST_SECRET_FILE, 'file\n');
+    expect(optionsFromEnv(env)).toEqual({ secret: 'file' });
+    expect(optionsFromEnv({ HOLDFAST_RESP_PASSWORD: 'x', HOLDFAST_RESP_PORT: '1' })).toEqual({
+      resp: { port: 1, password: 'x' },
+    });
+  });
+
+  test.each([
+    ['HOLDFAST_MAX_MEMORY', 'much', RangeError],
+    ['HOLDFAST_PEERS', 'a', TypeError],
+    ['HOLDFAST_FAIL_FAST', 'never', TypeError],
+  ])('names %s if its value is invalid', (variable, value, kind) => {
+    expect(() => optionsFromEnv({ [variable]: value })).toThrow(kind);
+    expect(() => optionsFromEnv({ [variable]: value })).toThrow(`'${value}' of ${variable} is invalid`);
+  });
+
+  test('works without the packages of the command line', LONG, () => {
+    using dir = temporaryDirectory();
+    for (const name of ['dist', 'package.json']) cpSync(ROOT + name, join(dir.path, name), { recursive: true });
+    symlinkSync(`${ROOT}build`, join(dir.path, 'build'));
+    const program = "import('./dist/index.js').then((holdfast) => console.log(holdfast.optionsFromEnv()))";
+    const env = { HOLDFAST_SHARDS: '2' };
+    expect(String(execFileSync(process.execPath, ['-e', program], { cwd: dir.path, env }))).toBe('{ shards: 2 }\n');
+  });
+});
+
+describe('sizes and durations', () => {
+  test('can be texts, as on the command line', () => {
+    const checked = checkOpenOptions({
+      maxMemory: '512mb',
+      snapshotLogBytes: '1G',
+      timeoutMs: '250ms',
+      openTimeoutMs: '1.5m',
+      closeTimeoutMs: '20',
+      rollbackWindowMs: '7d',
+      replaceAfterMs: '2h',
+      backup: { dir: 'backups', everyMs: '30s' },
+      resp: { port: 0, maxInputBytes: '2mb' },
+    });
+    expect(checked).toMatchObject({
+      memoryLimit: { bytes: 512 * 2 ** 20 },
+      snapshotLogBytes: 1e9,
+      timeoutMs: 250,
+      openTimeoutMs: 90_000,
+      closeTimeoutMs: 20,
+      rollbackWindowMs: 604_800_000,
+      replaceAfterMs: 7_200_000,
+      backup: { everyMs: 30_000 },
+      resp: { maxInputBytes: 2 * 2 ** 20 },
+    });
+    using keyspace = new Keyspace({ maxMemory: '1mb' });
+    expect(keyspace.memory().maxMemory).toBe(2 ** 20);
+  });
+
+  test('with a wrong unit are refused by the compiler and by open()', async () => {
+    // @ts-expect-error a size is no duration
+    await expect(open({ timeoutMs: '5mb' })).rejects.toThrow("or a text such as '30s'");
+    // @ts-expect-error a duration is no size
+    await expect(open({ maxMemory: '5s' })).rejects.toThrow("or a text such as '512mb'");
+  });
+
+  test.each(['1.5', '1.5ms', '-1s', '0s', '25d'] as const)('refuse the timeout %s', async (timeoutMs) => {
+    await expect(open({ timeoutMs })).rejects.toThrow('timeoutMs must be');
+  });
+});
+
+describe('statefulSet', () => {
+  const statefulSet = { name: 'shop', service: 'peers.test.svc' };
+  const check = (options: OpenOptions) => checkOpenOptions({ statefulSet, secret: 'secret', ...options });
+  const PEERS = [0, 1, 2].map((n) => ({ name: `shop-${n}`, address: `shop-${n}.peers.test.svc:7600` }));
+
+  test('makes members of the first pods, and replicas of the others', () => {
+    expect(check({ name: 'shop-2' })).toMatchObject({
+      role: 'member',
+      self: PEERS[2],
+      peers: PEERS,
+      listen: '0.0.0.0:7600',
+    });
+    expect(check({ name: 'shop-2', listen: '[::]:7600' }).listen).toBe('[::]:7600');
+    expect(check({ name: 'shop-10' })).toMatchObject({
+      role: 'replica',
+      self: { name: 'shop-10' },
+      peers: PEERS,
+      listen: undefined,
+    });
+    expect(check({ role: 'replica' })).toMatchObject({ isUnnamed: true, peers: PEERS });
+  });
+
+  test.each<[OpenOptions, string]>([
+    [{}, `the host name "${hostname().split('.')[0]}" is not among the members`],
+    [{ name: 'shop-5d8f7c9b4-24567' }, "set role: 'replica'"],
+    [{ name: 'shop' }, 'name "shop" is not among the members'],
+    [{ name: 'shop-3', role: 'member' }, 'shop-0, shop-1, shop-2.'],
+    [{ name: 'shop-0', peers: { a: 'h:1' } }, 'set either peers or statefulSet'],
+    [{ name: 'shop-0', secret: undefined }, 'could act as a peer'],
+    [{ statefulSet: { name: 'shop' } as never }, 'statefulSet.service must be a DNS name'],
+  ])('refuses %j', (options, message) => {
+    expect(() => check(options)).toThrow(message);
+  });
+
+  test('is also a part of holdfast serve, which logs the derived address', LONG, async () => {
+    const { stdout, exitCode } = await run(['serve', '--name', 'shop-1', '--open-timeout-ms', '1'], {
+      HOLDFAST_STATEFUL_SET_NAME: 'shop',
+      HOLDFAST_STATEFUL_SET_SERVICE: 'invalid',
+      HOLDFAST_LISTEN: await freeAddress(),
+    });
+    expect(exitCode).toBe(1);
+    expect(stdout).toContain('opening name=shop-1 address=shop-1.invalid:7600');
+  });
+
+  // The pods have one port and several DNS names, so this test uses the options that `statefulSet` stands for.
+  test('lets a replica become a member with its directory, and a replica again', LONG, async () => {
+    await using cluster = await TestCluster.open({ durable: true });
+    const { members } = cluster.store('a');
+    const voters = async () => (await members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
+    await (await cluster.start('d', { role: 'replica' })).set('key', 'value');
+    await cluster.stop('d');
+
+    // A higher `members` alone changes no vote.
+    await cluster.start('d', { peers: { ...cluster.options('d').peers, d: await freeAddress() } });
+    expect(await voters()).toEqual(['a', 'b', 'c']);
+    await members.promote('d');
+    await expect.poll(voters, LONG).toEqual(['a', 'b', 'c', 'd']);
+
+    await members.remove('d');
+    await cluster.stop('d');
+    expect(await (await cluster.start('d', { role: 'replica' })).get('key')).toBe('value');
+  });
+});
