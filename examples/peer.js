@@ -1,13 +1,12 @@
 /** The start and the end of a process, which all examples share. */
 import { once } from 'node:events';
-import { open } from 'holdfast';
+import { open, optionsFromEnv } from 'holdfast';
 
-const { PORT = '3000', NAME, PEERS, DATA_DIR } = process.env;
+const { PORT = '3000' } = process.env;
 
-/** Opens the store. With `NAME` and `PEERS`, this process is a peer of a cluster. */
+/** Opens the store. With `HOLDFAST_NAME` and `HOLDFAST_PEERS`, this process is a peer of a cluster. */
 export function openStore(options = {}) {
-  const peers = PEERS && Object.fromEntries(PEERS.split(',').map((peer) => peer.split('=')));
-  return open({ name: NAME, peers, dir: DATA_DIR, secret: process.env.HOLDFAST_SECRET, ...options });
+  return open({ ...optionsFromEnv(), ...options });
 }
 
 /** Returns the handler of `GET /status`. */

@@ -68,17 +68,13 @@ spec:
           image: holdfast:0.1.0
           args: [serve, --json]
           env:
-            - name: HOLDFAST_NAME
-              valueFrom:
-                fieldRef: { fieldPath: metadata.name }
             - name: NAMESPACE
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
-            - name: HOLDFAST_PEERS
-              value: >-
-                holdfast-0=holdfast-0.holdfast-peers.$(NAMESPACE).svc:7600,
-                holdfast-1=holdfast-1.holdfast-peers.$(NAMESPACE).svc:7600,
-                holdfast-2=holdfast-2.holdfast-peers.$(NAMESPACE).svc:7600
+            - { name: HOLDFAST_STATEFUL_SET_NAME, value: holdfast }
+            - { name: HOLDFAST_STATEFUL_SET_SERVICE, value: holdfast-peers.$(NAMESPACE).svc }
+            # It stays 3 when you scale the StatefulSet. Further pods are replicas.
+            - { name: HOLDFAST_STATEFUL_SET_MEMBERS, value: '3' }
             - { name: HOLDFAST_SECRET_FILE, value: /etc/holdfast/secret }
             - { name: HOLDFAST_RESP_PASSWORD_FILE, value: /etc/holdfast/password }
             - { name: HOLDFAST_BACKUP_DIR, value: /data/backups }

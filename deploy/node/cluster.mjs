@@ -2,17 +2,14 @@
 import cluster from 'node:cluster';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { open } from 'holdfast';
+import { open, optionsFromEnv } from 'holdfast';
 
 const WORKERS = 2;
 const RESTART_MS = 1_000;
-const { HOLDFAST_NAME, HOLDFAST_PEERS, HOLDFAST_SECRET } = process.env;
 
 const store = await open({
-  name: HOLDFAST_NAME,
-  peers: HOLDFAST_PEERS && Object.fromEntries(HOLDFAST_PEERS.split(',').map((peer) => peer.split('='))),
-  secret: HOLDFAST_SECRET,
   dir: 'data',
+  ...optionsFromEnv(),
   resp: { path: './holdfast.sock' },
   logger: console,
 });

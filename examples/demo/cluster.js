@@ -24,7 +24,7 @@ export async function eventually(attempt) {
   }
 }
 
-/** Returns a value for `PEERS`. The ports are below those of outgoing connections, so they stay free for a restart. */
+/** Returns a value for `HOLDFAST_PEERS`. The ports are below those of outgoing connections, so they stay free for a restart. */
 async function freePeers() {
   const listen = async () => {
     const server = createServer().listen(randomInt(30_000, 32_768), '127.0.0.1');
@@ -100,7 +100,7 @@ export class Cluster {
   }
 
   async #spawn(name) {
-    const peer = { NAME: name, PEERS: await this.#peers, DATA_DIR: join(this.#dir, name) };
+    const peer = { HOLDFAST_NAME: name, HOLDFAST_PEERS: await this.#peers, HOLDFAST_DIR: join(this.#dir, name) };
     const env = { ...process.env, ...peer, PORT: '0', TMPDIR: this.#dir };
     const child = spawn(process.execPath, [this.#program], { env, stdio: ['ignore', 'pipe', 'inherit'] });
     this.#children.set(name, child);

@@ -10,6 +10,7 @@ const FILES = [
   ...['systemd/holdfast.service', 'systemd/holdfast.env', 'docker/Dockerfile', 'docker/compose.yaml'],
   ...['kubernetes/holdfast.yaml', 'kubernetes/recover.yaml', 'node/ecosystem.config.cjs'],
 ].map((path) => `deploy/${path}`);
+const APPLICATION = ['examples/service/kubernetes.yaml', 'docs/operations/applications.md'];
 const GUIDES = ['docs/operations/deployment.md', 'docs/operations/recovery.md'];
 const ALERTS = 'docs/operations/alerts.md';
 
@@ -18,7 +19,7 @@ const commands = program(() => {}).commands;
 const optionsOf = (name: string): Command['options'] =>
   commands.find((command) => command.name() === name)?.options ?? [];
 
-test.each([...FILES, ...GUIDES, ALERTS])('%s has only variables and flags that exist', (path) => {
+test.each([...FILES, ...APPLICATION, ...GUIDES, ALERTS])('%s has only variables and flags that exist', (path) => {
   const known = [...Object.values(SECRET_VARIABLES), ...optionsOf('serve').map(({ envVar }) => envVar)];
   const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
   const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];

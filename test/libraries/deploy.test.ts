@@ -3,20 +3,22 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { validate } from 'dockerfile-utils';
+import { optionsFromEnv } from 'holdfast';
 import { StatefulSet } from 'kubernetes-models/apps/v1';
 import { Job } from 'kubernetes-models/batch/v1';
 import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { peerList } from '../../src/options/syntax.js';
+import { checkOpenOptions } from '../../dist/options/open.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
 const MODELS = { StatefulSet, Job, PodDisruptionBudget, Service };
+const STATEFUL_SETS = ['deploy/kubernetes/holdfast.yaml', 'examples/service/kubernetes.yaml'];
 const COMPOSE = ['docker compose', 'docker-compose'].find((tool) => sh(`${tool} version`).status === 0);
 
-const read = (path: string): string => readFileSync(join(ROOT, 'deploy', path), 'utf8');
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
 function sh(line: string, input?: string) {
   return spawnSync('sh', ['-c', line], { input, encoding: 'utf8' });
@@ -31,25 +33,25 @@ test.skipIf(sh('systemd-analyze --version').status !== 0)('the unit passes syste
     const { status, stderr } = sh(`systemd-analyze verify '${path}'`);
     return { status, problems: stderr.split('\n').filter((line) => line.includes('holdfast')) };
   };
-  const unit = read('systemd/holdfast.service');
+  const unit = read('deploy/systemd/holdfast.service');
   expect(verify(unit)).toEqual({ status: 0, problems: [] });
   expect(verify(unit.replace('Restart=', 'Restarts=')).problems).not.toEqual([]);
 });
 
-test('the Dockerfile is valid', () => {
-  expect(validate(read('docker/Dockerfile'))).toEqual([]);
-  expect(validate(read('docker/Dockerfile').replace('EXPOSE', 'EXPORT'))).not.toEqual([]);
+test.each(['deploy/docker/Dockerfile', 'examples/service/Dockerfile'])('%s is valid', (path) => {
+  expect(validate(read(path))).toEqual([]);
+  expect(validate(read(path).replace('EXPOSE', 'EXPORT'))).not.toEqual([]);
 });
 
 test.skipIf(COMPOSE === undefined)('the compose file passes Docker Compose', () => {
   // Version 1 of Compose does not know the name of the project.
   const check = (text: string) => sh(`${COMPOSE} -p holdfast -f - config -q`, text.replace(/^name: .*/m, ''));
-  expect(check(read('docker/compose.yaml'))).toMatchObject({ status: 0 });
-  expect(check(read('docker/compose.yaml').replace('read_only', 'readonly')).status).not.toBe(0);
+  expect(check(read('deploy/docker/compose.yaml'))).toMatchObject({ status: 0 });
+  expect(check(read('deploy/docker/compose.yaml').replace('read_only', 'readonly')).status).not.toBe(0);
 });
 
 test('the containers of the compose file announce the ports that they publish', () => {
-  const { services } = parse(read('docker/compose.yaml'), { merge: true });
+  const { services } = parse(read('deploy/docker/compose.yaml'), { merge: true });
   for (const name of ['a', 'b', 'c']) {
     const { HOLDFAST_RESP_ANNOUNCE_HOST: host, HOLDFAST_RESP_ANNOUNCE_PORT: port } =
       services[name].environment;
@@ -69,14 +71,14 @@ function checkManifests(text: string) {
   });
 }
 
-test.each(['holdfast.yaml', 'recover.yaml'])('%s matches the schemas of Kubernetes', (name) => {
-  const text = read(`kubernetes/${name}`);
+test.each([...STATEFUL_SETS, 'deploy/kubernetes/recover.yaml'])('%s matches the schemas of Kubernetes', (path) => {
+  const text = read(path);
   expect(checkManifests(text)).not.toEqual([]);
   expect(() => checkManifests(text.replace('fsGroup: 1000', 'fsGroup: node'))).toThrow('fsGroup');
 });
 
-test('the pods of the StatefulSet start together, and can find each other before they are ready', () => {
-  const manifests = checkManifests(read('kubernetes/holdfast.yaml'));
+test.each(STATEFUL_SETS)('the pods of %s start together, and find each other before they are ready', (path) => {
+  const manifests = checkManifests(read(path));
   const { metadata, spec } = manifests.find(({ kind }) => kind === 'StatefulSet');
   const service = manifests.find((manifest) => manifest.metadata.name === spec.serviceName);
   expect(spec.podManagementPolicy).toBe('Parallel');
@@ -85,10 +87,13 @@ test('the pods of the StatefulSet start together, and can find each other before
     publishNotReadyAddresses: true,
     selector: spec.template.metadata.labels,
   });
-  const env: { name: string; value: string }[] = spec.template.spec.containers[0].env;
-  const peers = env.find(({ name }) => name === 'HOLDFAST_PEERS')?.value ?? '';
+  const variables: { name: string; value: string }[] = spec.template.spec.containers[0].env;
+  const env = variables
+    .filter(({ name }) => name.startsWith('HOLDFAST_STATEFUL_SET_'))
+    .map(({ name, value }) => [name, value.replace('$(NAMESPACE)', 'shop')]);
   const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-  expect(peerList.parse(peers.replaceAll('$(NAMESPACE)', 'shop'))).toEqual(
-    Object.fromEntries(pods.map((pod) => [pod, `${pod}.${spec.serviceName}.shop.svc:7600`])),
+  const options = { ...optionsFromEnv(Object.fromEntries(env)), name: pods[0], secret: 'of the test' };
+  expect(checkOpenOptions(options).peers).toEqual(
+    pods.map((name) => ({ name, address: `${name}.${spec.serviceName}.shop.svc:7600` })),
   );
 });

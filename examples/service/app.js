@@ -1,0 +1,69 @@
+/** The HTTP routes. They need only a store, so tests and production run the same code. */
+import { randomUUID } from 'node:crypto';
+import { RedisStore } from 'connect-redis';
+import express from 'express';
+import session from 'express-session';
+import { createRedis } from 'holdfast/ioredis';
+import { startOrders, totalOf } from './orders.js';
+
+const DAY_MS = 24 * 3_600_000;
+
+/** Returns the request listener of the application, and a function that ends its work before the store is closed. */
+export async function createApp(store) {
+  // Every process runs this at every start. Only the first write has an effect, so all sign cookies with the same secret.
+  await store.compareAndSet('cookie-secret', null, randomUUID());
+  const redis = createRedis(store);
+  const orders = await startOrders(store);
+
+  const app = express().use(express.json());
+  app.use(
+    session({
+      store: new RedisStore({ client: redis }),
+      secret: await store.get('cookie-secret'),
+      cookie: { maxAge: DAY_MS, sameSite: 'lax' },
+      resave: false,
+      saveUninitialized: false,
+    }),
+  );
+  app.post('/session', ({ session }, response, next) => {
+    session.customer ??= randomUUID();
+    // express-session would send the cookie before it has saved the session, and the next request can reach another pod.
+    session.save((error) => (error ? next(error) : response.json({ customer: session.customer })));
+  });
+  app.use('/orders', requireSession, orderRoutes(orders));
+  app.use(reportError);
+
+  async function close() {
+    await orders.close();
+    await redis.quit();
+  }
+  return { app, close };
+}
+
+function requireSession({ session }, response, next) {
+  if (session.customer) next();
+  else response.status(401).json({ error: 'POST /session first' });
+}
+
+function orderRoutes(orders) {
+  const routes = express.Router();
+  // The client chooses the id, so it can repeat a request after a lost response without ordering twice.
+  routes.put('/:id', async ({ session, params: { id }, body }, response) => {
+    const cents = totalOf(body?.items);
+    if (!/^[\w-]{1,64}$/.test(id)) return response.status(400).json({ error: 'invalid id' });
+    if (cents === undefined) return response.status(400).json({ error: 'invalid items' });
+    response.status(202).json(await orders.place(session.customer, id, { items: body.items, cents }));
+  });
+  routes.get('/:id', async ({ session, params: { id } }, response) => {
+    const order = await orders.find(session.customer, id);
+    response.status(order ? 200 : 404).json(order ?? { error: 'unknown order' });
+  });
+  return routes;
+}
+
+/** Errors of Express, such as for invalid JSON, have a status. All others are failures of this service. */
+function reportError(error, _request, response, _next) {
+  if (error.expose) return response.status(error.status).json({ error: error.message });
+  console.error(error);
+  response.status(503).json({ error: 'try again later' });
+}

@@ -1,0 +1,122 @@
+# Three pods, each with the application and a copy of the data. See docs/operations/applications.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: orders-peers
+spec:
+  clusterIP: None
+  # A pod is ready only after it has reached the others, so their names must resolve before that.
+  publishNotReadyAddresses: true
+  selector: { app: orders }
+  ports:
+    - { name: peers, port: 7600 }
+---
+# For the users of the application. It contains only the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: orders
+spec:
+  selector: { app: orders }
+  ports:
+    - { name: http, port: 80, targetPort: http }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: orders
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: orders }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: orders
+spec:
+  serviceName: orders-peers
+  # At least HOLDFAST_STATEFUL_SET_MEMBERS. Further pods have the data but no vote, and can come and go.
+  replicas: 3
+  # The default waits until the first pod is ready, and that pod waits for the others.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: orders }
+  template:
+    metadata:
+      labels: { app: orders }
+    spec:
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      # DRAIN_SECONDS, the running requests and jobs, and up to 10 seconds for `close()`.
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          # Remove this to try the service on a single node.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app: orders }
+      containers:
+        - name: orders
+          image: orders:1
+          env:
+            - { name: PORT, value: '3000' }
+            # Longer than the load balancers need to notice that a pod ends.
+            - { name: DRAIN_SECONDS, value: '5' }
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: { fieldPath: metadata.namespace }
+            - { name: HOLDFAST_STATEFUL_SET_NAME, value: orders }
+            - { name: HOLDFAST_STATEFUL_SET_SERVICE, value: orders-peers.$(NAMESPACE).svc }
+            - { name: HOLDFAST_STATEFUL_SET_PORT, value: '7600' }
+            # It stays 3 when you scale the StatefulSet.
+            - { name: HOLDFAST_STATEFUL_SET_MEMBERS, value: '3' }
+            - { name: HOLDFAST_SECRET_FILE, value: /etc/orders/secret }
+            - { name: HOLDFAST_DIR, value: /data/store }
+            - { name: HOLDFAST_BACKUP_DIR, value: /data/backups }
+            - { name: HOLDFAST_MAX_MEMORY, value: 512mb }
+            - { name: HOLDFAST_OPEN_TIMEOUT_MS, value: 15m }
+          ports:
+            - { name: http, containerPort: 3000 }
+            - { name: peers, containerPort: 7600 }
+          # It also succeeds while the pod waits for the others or loads its data.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 3
+          # No CPU limit: a throttled leader loses its lease.
+          resources:
+            requests: { cpu: '1', memory: 2Gi }
+            limits: { memory: 2Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /data }
+            - { name: secrets, mountPath: /etc/orders, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: secrets
+          secret: { secretName: orders }
+        - name: tmp
+          emptyDir: {}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 16Gi }
