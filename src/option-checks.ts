@@ -117,15 +117,20 @@ export function parseSize(size: string): number | undefined {
 }
 
 /** The milliseconds of each unit of a {@link Duration}. */
-const DURATION_UNITS = { '': 1, ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+const DURATION_UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
+const DURATION_PART = /(\d{1,15}(?:\.\d{1,15})?)(ms|[smhdw]) ?/g;
 
-/** A number of milliseconds, or a text with a unit, such as `'30s'` or `'1.5h'`. The units are ms, s, m, h and d. */
-export type Duration = number | `${number}${keyof typeof DURATION_UNITS}`;
+type DurationUnit = keyof typeof DURATION_UNITS;
+type DurationPart = `${number}${DurationUnit}`;
 
-/** Returns the whole milliseconds of a duration such as `30s`, or `undefined` if `duration` is none. */
+/** A number of milliseconds, or a text such as `'30s'`, `'1.5h'` or `'1h30m'`. The units are ms, s, m, h, d and w. */
+export type Duration = number | `${number}` | DurationPart | `${DurationPart}${DurationPart}`;
+
+/** Returns the milliseconds of a duration such as `30s`, rounded to an integer, or `undefined` if `duration` is none. */
 export function parseDuration(duration: string): number | undefined {
-  // A fraction needs a unit above milliseconds. A bare `1.5` is probably meant as seconds.
-  const [, number, unit = ''] = /^(\d{1,15}|\d{1,15}\.\d{1,6}(?=[smhd]$))(ms|[smhd])?$/.exec(duration) ?? [];
-  if (number === undefined) return undefined;
-  return Math.round(Number(number) * DURATION_UNITS[unit as keyof typeof DURATION_UNITS]);
+  // A bare number with a fraction is refused, because `1.5` is probably meant as seconds.
+  if (/^\d{1,15}$/.test(duration)) return Number(duration);
+  if (duration === '' || duration.replace(DURATION_PART, '') !== '') return undefined;
+  const parts = [...duration.matchAll(DURATION_PART)];
+  return Math.round(parts.reduce((ms, [, count, unit]) => ms + Number(count) * DURATION_UNITS[unit as DurationUnit], 0));
 }

@@ -48,7 +48,7 @@ export function duration(minMs: number, maxMs: number, bareUnit: 'ms' | 'seconds
     if (isWhole(ms, minMs, maxMs)) return ms;
     const range = `from ${Math.ceil(minMs / factor)} to ${Math.floor(maxMs / factor)}`;
     throw new RangeError(
-      `It must be an integer ${range}. A duration in this range can have a unit, as 30s (ms, s, m, h, d).`,
+      `It must be an integer ${range}. A duration in this range can have a unit, as 30s (ms, s, m, h, d, w).`,
     );
   };
   return { placeholder: bareUnit, parse, format: (ms) => String(ms / factor) };

@@ -64,7 +64,7 @@ describe('sizes and durations', () => {
       openTimeoutMs: '1.5m',
       closeTimeoutMs: '20',
       rollbackWindowMs: '7d',
-      replaceAfterMs: '2h',
+      replaceAfterMs: '1h30m',
       backup: { dir: 'backups', everyMs: '30s' },
       resp: { port: 0, maxInputBytes: '2mb' },
     });
@@ -75,7 +75,7 @@ describe('sizes and durations', () => {
       openTimeoutMs: 90_000,
       closeTimeoutMs: 20,
       rollbackWindowMs: 604_800_000,
-      replaceAfterMs: 7_200_000,
+      replaceAfterMs: 5_400_000,
       backup: { everyMs: 30_000 },
       resp: { maxInputBytes: 2 * 2 ** 20 },
     });
@@ -90,7 +90,7 @@ describe('sizes and durations', () => {
     await expect(open({ maxMemory: '5s' })).rejects.toThrow("or a text such as '512mb'");
   });
 
-  test.each(['1.5', '1.5ms', '-1s', '0s', '25d'] as const)('refuse the timeout %s', async (timeoutMs) => {
+  test.each(['1.5', '-1s', '0s', '25d'] as const)('refuse the timeout %s', async (timeoutMs) => {
     await expect(open({ timeoutMs })).rejects.toThrow('timeoutMs must be');
   });
 });
