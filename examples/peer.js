@@ -6,7 +6,7 @@ const { PORT = '3000' } = process.env;
 
 /** Opens the store. With `HOLDFAST_NAME` and `HOLDFAST_PEERS`, this process is a peer of a cluster. */
 export function openStore(options = {}) {
-  return open({ ...optionsFromEnv(), ...options });
+  return open(optionsFromEnv(options));
 }
 
 /** Returns the handler of `GET /status`. */

@@ -5,7 +5,7 @@ import { object, trueOrFalse, unknownNames } from './option-checks.js';
 /**
  * What a store can do now. Only `'ready'` is ready, and only `'faulted'` is not alive.
  *
- * - `'opening'`: `open()` has not resolved yet.
+ * - `'opening'`: `open()` has not resolved yet, or the option `isStarted` returns false.
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a deployment may stop the next one.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
@@ -16,6 +16,12 @@ export type HealthState = 'opening' | 'ready' | 'no quorum' | 'draining' | 'clos
 
 /** Options of {@link Health}. */
 export interface HealthOptions {
+  /**
+   * Returns whether the application can serve requests. Set it if the start continues after `open()`. Otherwise a release
+   * that fails there would be ready, and a deployment would replace all processes with it. An exception counts as
+   * false. Default: always true.
+   */
+  isStarted?: (() => boolean) | undefined;
   /**
    * Whether the handler also serves `/metrics` for Prometheus. They contain no keys or values, but the names of the
    * peers. Default: false, because the port of an application is often public.
@@ -59,10 +65,11 @@ const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
  * const { createServer } = await import('node:http');
  * const health = new Health();
  * createServer(health.handler).listen(9600); // GET /healthz and /readyz
- * const store = await open({ ...optionsFromEnv(), health });
+ * const store = await open(optionsFromEnv({ health }));
  */
 export class Health {
   readonly #paths: readonly string[];
+  readonly #isStarted: () => boolean;
   #source: HealthSource | undefined;
   /** The progress of the newest call of `open()`. */
   #open: 'not called' | 'pending' | 'resolved' | 'aborted' | 'rejected' = 'not called';
@@ -71,7 +78,10 @@ export class Health {
 
   /** @throws TypeError for an unknown or invalid option. */
   constructor(options: HealthOptions = {}) {
-    unknownNames(object(options, 'options'), ['metrics']);
+    unknownNames(object(options, 'options'), ['isStarted', 'metrics']);
+    const isStarted = options.isStarted ?? (() => true);
+    if (typeof isStarted !== 'function') throw new TypeError('isStarted must be a function');
+    this.#isStarted = isStarted;
     const hasMetrics = trueOrFalse(options.metrics ?? false, 'metrics');
     this.#paths = hasMetrics ? ['/healthz', '/readyz', '/metrics'] : ['/healthz', '/readyz'];
   }
@@ -85,7 +95,7 @@ export class Health {
     const source = this.#open === 'resolved' ? this.#source : undefined;
     if (source?.isClosed()) return 'closing';
     if (this.#isDraining) return 'draining';
-    if (source === undefined) return 'opening';
+    if (source === undefined || !this.#hasStarted()) return 'opening';
     return source.hasQuorum() ? 'ready' : 'no quorum';
   }
 
@@ -145,6 +155,16 @@ export class Health {
     });
   };
 
+  /** A probe can arrive before the variable that `isStarted` reads is initialized. That must not end the process. */
+  #hasStarted(): boolean {
+    try {
+      // An `async` function returns a promise, which would always count as true.
+      return this.#isStarted() === true;
+    } catch {
+      return false;
+    }
+  }
+
   /** Never rejects. */
   async #reply(method: string | undefined, path: string): Promise<[status: number, body: string]> {
     if (!this.#paths.includes(path)) return [404, `use ${this.#paths.join(', ')}\n`];
@@ -192,6 +212,8 @@ export class Health {
   #begin(): void {
     if (this.#open === 'pending' || (this.#open === 'resolved' && !this.#source?.isClosed()))
       throw new TypeError('health belongs to another store; close that one first, or pass a new Health()');
+    // The draining has belonged to the previous store.
+    if (this.#open === 'resolved') this.#isDraining = false;
     this.#open = 'pending';
     this.#openError = undefined;
     this.#source = undefined;

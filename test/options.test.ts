@@ -11,7 +11,7 @@ import { program } from '../src/cli/program.js';
 import { Health } from '../src/health.js';
 import { checkConnectOptions } from '../src/light-client/options.js';
 import { LIMIT_RANGES, redisNameOf } from '../src/native/collection-limits.js';
-import { optionsFromEnv, optionsWithSecrets } from '../src/options/environment.js';
+import { optionsFromEnv, optionsWithSecrets, withoutUnusedParts } from '../src/options/environment.js';
 import { FLAGS, optionsOf, rowsByPath, variableOf } from '../src/options/flags.js';
 import { checkOpenOptions, workerSettingsOf } from '../src/options/open.js';
 import { namesFor, type Row, type Rows, type RowsOf } from '../src/options/rows.js';
@@ -221,8 +221,8 @@ describe('the flags of serve', () => {
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
     const serve = withFlags(new Command(), FLAGS).parse([], { from: 'user' });
-    expect(optionsFromEnv()).toEqual(optionsWithSecrets(flagValuesOf(serve), process.env));
-    expect(isDeepStrictEqual(optionsFromEnv(env), optionsFromEnv(base))).toBe(flag.variable === undefined);
+    expect(optionsFromEnv()).toEqual(withoutUnusedParts(optionsWithSecrets(flagValuesOf(serve), process.env)));
+    expect(isDeepStrictEqual(optionsFromEnv({}, env), optionsFromEnv({}, base))).toBe(flag.variable === undefined);
   });
 
   test('take a duration with a unit', () => {

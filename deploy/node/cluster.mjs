@@ -7,12 +7,7 @@ import { open, optionsFromEnv } from 'holdfast';
 const WORKERS = 2;
 const RESTART_MS = 1_000;
 
-const store = await open({
-  dir: 'data',
-  ...optionsFromEnv(),
-  resp: { path: './holdfast.sock' },
-  logger: console,
-});
+const store = await open(optionsFromEnv({ dir: 'data', resp: { path: './holdfast.sock' }, logger: console }));
 
 let isStopping = false;
 const fork = () => isStopping || cluster.fork();

@@ -40,6 +40,8 @@ spec:
   replicas: 3
   # The default waits until the first pod is ready, and that pod waits for the others.
   podManagementPolicy: Parallel
+  # A release that crashes at its first requests stops the rollout, before a second member is replaced.
+  minReadySeconds: 10
   selector:
     matchLabels: { app: orders }
   template:
@@ -48,8 +50,8 @@ spec:
     spec:
       enableServiceLinks: false
       automountServiceAccountToken: false
-      # DRAIN_SECONDS, the running requests and jobs, and up to 10 seconds for `close()`.
-      terminationGracePeriodSeconds: 60
+      # DRAIN_SECONDS, and the limits in main.js for running requests, for the other members and for `close()`.
+      terminationGracePeriodSeconds: 75
       securityContext:
         runAsNonRoot: true
         fsGroup: 1000
@@ -57,7 +59,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       affinity:
         podAntiAffinity:
-          # Remove this to try the service on a single node.
+          # Each pod needs its own node. Remove this to try the service on a single node.
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:

@@ -6,37 +6,42 @@ import { Health, open, optionsFromEnv } from 'holdfast';
 import { createApp } from './app.js';
 
 const { PORT = '3000', DRAIN_SECONDS = '0' } = process.env;
+/** Together with DRAIN_SECONDS and `store.close()`, these limits fit into the grace period of the manifest. */
+const REQUESTS_MS = 10_000;
+const OTHER_MEMBERS_MS = 30_000;
 
 const stopping = new AbortController();
 const stopped = once(stopping.signal, 'abort');
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.abort());
 
-async function start(health) {
-  try {
-    // Without any variable, the store is in the memory of this process.
-    const store = await open({ ...optionsFromEnv(), health, logger: console, signal: stopping.signal });
-    return { store, ...(await createApp(store)) };
-  } catch (error) {
-    // A process that is stopped while it waits for the other peers has had no requests.
-    if (error === stopping.signal.reason) process.exit(0);
-    throw error;
-  }
-}
-
-// The port opens at once, because the liveness probe must succeed while `open()` waits. The store is ready a moment
-// before the application is, so other requests wait for `starting`.
-const health = new Health();
-const starting = start(health);
+// The port opens at once, because the liveness probe must succeed while `open()` waits for the other pods.
+let service;
+const health = new Health({ isStarted: () => service !== undefined });
 const server = createServer((request, response) => {
-  health.handler(request, response, async () => (await starting).app(request, response));
+  health.handler(request, response, () => (service ? service.app(request, response) : response.writeHead(503).end()));
 });
 server.listen(Number(PORT));
-const { store, close } = await starting;
 
-await stopped;
-// Kubernetes sends SIGTERM and removes the pod from its Service at the same time, so requests still arrive for a while.
-health.drain();
-await sleep(Number(DRAIN_SECONDS) * 1_000);
-await once(server.close(), 'close');
-await close();
-await store.close();
+// Without any variable, the store is in the memory of this process. It has one shard, because the keys have no hash tags.
+const options = optionsFromEnv({ health, logger: console, signal: stopping.signal });
+const store = await open({ ...options, shards: 1 }).catch((error) => {
+  // A process that is stopped while it waits for the other pods has had no requests.
+  if (error === stopping.signal.reason) process.exit(0);
+  throw error;
+});
+
+try {
+  service = await createApp(store);
+  await stopped;
+  // Kubernetes sends SIGTERM and removes the pod from its Service at the same time, so requests still arrive for a while.
+  health.drain();
+  await sleep(Number(DRAIN_SECONDS) * 1_000);
+  setTimeout(() => server.closeAllConnections(), REQUESTS_MS).unref();
+  await once(server.close(), 'close');
+  await service.close();
+  // A rollout also stops this pod while another member is down. The third one then needs this vote until that one returns.
+  const deadline = Date.now() + OTHER_MEMBERS_MS;
+  while (Date.now() < deadline && !(await store.safeToStop())) await sleep(100);
+} finally {
+  await store.close();
+}

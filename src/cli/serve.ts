@@ -1,6 +1,6 @@
 import type { HoldfastError } from '../errors.js';
 import { formatAddress } from '../net/address.js';
-import { optionsWithSecrets } from '../options/environment.js';
+import { optionsWithSecrets, withoutUnusedParts } from '../options/environment.js';
 import type { Flag } from '../options/flags.js';
 import type { OpenOptions } from '../options/open.js';
 import { expandStatefulSet } from '../options/stateful-set.js';
@@ -23,10 +23,8 @@ export async function serveCommand(
   monitoringOptions: MonitoringOptions,
 ): Promise<number> {
   const given = await asFileUse(() => optionsWithSecrets(values, process.env));
-  if (given.statefulSet !== undefined && !(given.statefulSet.name && given.statefulSet.service))
-    throw new UsageError('a StatefulSet needs --stateful-set-name and --stateful-set-service');
   // The log and the notifications contain the name, which can come from the host name.
-  const options = await asUsage(() => expandStatefulSet(given));
+  const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
   checkFlags(options);
   const monitoring = new Monitoring(options.name ?? DEFAULT_NAME, monitoringOptions);
   const ending = new AbortController();

@@ -5,7 +5,6 @@ import { messageOf } from '../kinds.js';
 import { object } from '../option-checks.js';
 import { FLAGS, type Flag, optionsOf } from './flags.js';
 import type { OpenOptions } from './open.js';
-import type { RespOptions } from './resp.js';
 import { yesOrNo } from './syntax.js';
 
 /** Environment variables by name, like `process.env`. */
@@ -16,18 +15,30 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * `holdfast serve`: for example `HOLDFAST_PEERS`, `HOLDFAST_DIR` and `HOLDFAST_MAX_MEMORY`. The files in
  * `HOLDFAST_SECRET_FILE` and `HOLDFAST_RESP_PASSWORD_FILE` are read at once.
  *
- * The result has no property for a variable that is not set. So without any variable, the store is in memory, and
- * options that precede the result in an object are defaults.
+ * Without any variable, the result equals `defaults`. So the same program can be a store in memory on a laptop, and a
+ * peer in production.
  *
+ * @param defaults - The options that apply unless a variable sets them. Objects such as `resp` are merged part by part,
+ * so the port can be here and its password in the environment.
  * @param env - The variables. Default: `process.env`.
- * @throws TypeError or RangeError for an invalid value, with the name of its variable.
+ * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users or
+ * TLS are set for Redis clients, but neither a port nor a path.
  * @throws HoldfastError `IO` if the file with a secret cannot be read, or is empty.
  * @example
- * const store = await open({ maxMemory: '512mb', ...optionsFromEnv(), logger: console });
+ * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
  */
-export function optionsFromEnv(env: Environment = process.env): OpenOptions {
+export function optionsFromEnv(defaults: OpenOptions = {}, env: Environment = process.env): OpenOptions {
+  object(defaults, 'defaults');
   object(env, 'env');
-  return optionsWithSecrets(new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])), env);
+  const options = optionsWithSecrets(new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])), env, defaults);
+  const { port, path, password, users, aclFile, tls } = options.resp ?? {};
+  // The application may add its own `resp` to the result. That port would then lack the protection that its operator has set.
+  if ((port ?? path) === undefined && (password ?? users ?? aclFile ?? tls) !== undefined) {
+    throw new TypeError(
+      'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
+    );
+  }
+  return withoutUnusedParts(options);
 }
 
 /** Returns the value of the variable of a flag, or `undefined` if it is not set. Throws if its text is invalid. */
@@ -53,26 +64,32 @@ export function isServiceLink(variable: string, text: string): boolean {
 }
 
 /** Returns the options that the parsed values of flags mean, with the secrets from their files or from `env`. */
-export function optionsWithSecrets(given: ReadonlyMap<Flag, unknown>, env: Environment): OpenOptions {
+export function optionsWithSecrets(
+  given: ReadonlyMap<Flag, unknown>,
+  env: Environment,
+  defaults?: OpenOptions,
+): OpenOptions {
   const values = new Map(given);
   for (const flag of FLAGS) {
     if (flag.secretVariable === undefined) continue;
     const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
     values.set(flag, readSecret(given.get(flag) as string | undefined, env[flag.secretVariable], noun));
   }
-  const { dir, resp, ...options } = optionsOf(values);
-  // An empty HOLDFAST_DIR overrides the directory that an image or a unit file has set.
-  return { ...options, ...(dir && { dir }), ...usedPartsOf(resp) };
+  return optionsOf(values, defaults);
 }
 
 /**
- * An image can set variables such as `HOLDFAST_RESP_HOST` for all of its containers, also for a witness without Redis
- * clients. `open()` would refuse a part of `resp` without its port or path, so such parts are ignored here.
+ * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
+ * `HOLDFAST_DIR` overrides their directory. `HOLDFAST_RESP_HOST` also reaches a witness without Redis clients, and
+ * `open()` would refuse a part of `resp` without its port or path.
  */
-function usedPartsOf(resp: RespOptions = {}): Pick<OpenOptions, 'resp'> {
-  if (resp.port !== undefined) return { resp };
-  const { host: _, ...others } = resp;
-  return resp.path === undefined ? {} : { resp: others };
+export function withoutUnusedParts(given: OpenOptions): OpenOptions {
+  const { dir, resp, ...others } = given;
+  const options = dir === '' || dir === undefined ? others : { ...others, dir };
+  if (resp?.port !== undefined) return { ...options, resp };
+  if (resp?.path === undefined) return options;
+  const { host: _, ...local } = resp;
+  return { ...options, resp: local };
 }
 
 /**

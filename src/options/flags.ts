@@ -80,11 +80,11 @@ function flagOf({ option, row, details }: (typeof FLAGGED)[number]): Flag {
 export const FLAGS: readonly Flag[] = FLAGGED.map(flagOf);
 
 /**
- * Builds the options of `open()` from the parsed values of flags. An object such as `resp` is only created if one of
- * its flags has a value. The result is not checked yet.
+ * Builds the options of `open()` from the parsed values of flags, which replace those in a copy of `defaults`. An object
+ * such as `resp` is only created if one of its flags has a value. The result is not checked yet.
  */
-export function optionsOf(values: Iterable<readonly [Flag, unknown]>): OpenOptions {
-  const options: Record<string, unknown> = {};
+export function optionsOf(values: Iterable<readonly [Flag, unknown]>, defaults: OpenOptions = {}): OpenOptions {
+  const options: Record<string, unknown> = { ...defaults };
   for (const [flag, value] of values) {
     if (value !== undefined) setAt(options, flag.option.split('.'), value);
   }
@@ -92,6 +92,6 @@ export function optionsOf(values: Iterable<readonly [Flag, unknown]>): OpenOptio
 }
 
 function setAt(options: Record<string, unknown>, [name = '', ...rest]: string[], value: unknown): void {
-  options[name] ??= rest.length === 0 ? value : {};
+  options[name] = rest.length === 0 ? value : { ...(options[name] as object | undefined) };
   if (rest.length > 0) setAt(options[name] as Record<string, unknown>, rest, value);
 }

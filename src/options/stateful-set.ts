@@ -1,5 +1,6 @@
 /** The option `statefulSet` of `open`: its interface, and the options that follow from it. `table.ts` has its rows. */
 import { hostname } from 'node:os';
+import { isAnyAddress, parseAddress } from '../net/address.js';
 import type { OpenOptions } from './open.js';
 import { OPTIONS } from './table.js';
 
@@ -30,24 +31,47 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
   if (given.statefulSet === undefined) return given;
   const { statefulSet, ...options } = given;
   if (options.peers !== undefined) throw new TypeError('set either peers or statefulSet');
+  if (!statefulSet?.name || !statefulSet.service)
+    throw new TypeError('statefulSet needs name (--stateful-set-name) and service (--stateful-set-service)');
   const set = OPTIONS.statefulSet.kind.check(statefulSet, 'statefulSet', 'data');
   const members = Array.from({ length: set.members }, (_, ordinal) => `${set.name}-${ordinal}`);
   const peers = Object.fromEntries(members.map((pod) => [pod, `${pod}.${set.service}:${set.port}`]));
 
-  // With `setHostnameAsFQDN`, the domain follows the name of the pod.
-  const name = options.name ?? hostname().replace(/\..*/, '');
-  // The DNS name of a new pod can be missing, or still have the address of the previous pod. So a member cannot listen
-  // on its address in `peers`.
-  if (members.includes(name)) return { ...options, name, peers, listen: options.listen ?? `0.0.0.0:${set.port}` };
+  // With `setHostnameAsFQDN`, the domain follows the name of the pod. A replica uses this name too, because with a random
+  // one it could not open its directory again after a restart of its container.
+  const name = OPTIONS.name.kind.check(options.name ?? hostname().replace(/\..*/, ''), 'name', 'data');
+  if (members.includes(name)) return { ...options, name, peers, listen: listenOf(options, set.port) };
 
   // Kubernetes removes the pods with the highest ordinals first. They have no vote, so that scaling down to `members`
   // never costs the majority.
-  const isPod = String(name).replace(/-\d+$/, '') === set.name && name !== set.name;
-  if (isPod && (options.role ?? 'replica') === 'replica') return { ...options, name, peers, role: 'replica' };
-  if (options.role === 'replica') return { ...options, peers };
+  const isPod = /^(.*)-\d+$/.exec(name)?.[1] === set.name;
+  if (isPod && (options.role ?? 'replica') === 'replica')
+    return { ...announcing(options, `${name}.${set.service}`), name, peers, role: 'replica' };
+  if (options.role === 'replica') return { ...options, name, peers };
   const source = options.name === name ? 'name' : 'the host name';
   throw new TypeError(
     `${source} ${JSON.stringify(name)} is not among the members of the StatefulSet: ${members.join(', ')}. ` +
       "Correct statefulSet, or set role: 'replica' for a process without a vote, such as a pod of a Deployment",
   );
+}
+
+/**
+ * Returns where a member listens. The DNS name of a new pod can be missing, or still have the address of the previous pod.
+ * So a member cannot listen on its address in `peers`.
+ */
+function listenOf({ listen }: OpenOptions, port: number): string {
+  if (listen === undefined) return `0.0.0.0:${port}`;
+  // Pods have no mapping of ports, so with another port all members would wait for each other until `openTimeoutMs`.
+  if (parseAddress(listen).port === port) return listen;
+  throw new TypeError(`listen is ${listen}, but the other pods connect to statefulSet.port ${port}; use the same port`);
+}
+
+/**
+ * Makes `host` the default of `resp.announceHost` for a port on all addresses. A replica has no address in `peers`, so it
+ * would announce its bare host name, which other pods cannot resolve.
+ */
+function announcing(options: OpenOptions, host: string): OpenOptions {
+  const { resp } = options;
+  if (resp?.port === undefined || !isAnyAddress(resp.host ?? '')) return options;
+  return { ...options, resp: { ...resp, announceHost: resp.announceHost ?? host } };
 }

@@ -9,6 +9,7 @@ import { checkOpenOptions } from '../../dist/options/open.js';
 import { run } from '../cli/run-cli.js';
 import { freeAddress, TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
+import { freePort } from '../support/ports.js';
 
 const LONG = { timeout: 60_000 };
 
@@ -22,16 +23,30 @@ describe('optionsFromEnv', () => {
       HOLDFAST_HTTP_PORT: '9600',
       HOLDFAST_INSECURE: 'yes',
     };
-    expect(optionsFromEnv(env)).toStrictEqual({});
+    expect(optionsFromEnv({}, env)).toStrictEqual({});
   });
+
+  test('replaces single parts of the defaults, and leaves their objects unchanged', () => {
+    const defaults = { dir: 'data', shards: 2, resp: { port: 6379, password: 'weak' } };
+    const env = { HOLDFAST_DIR: '', HOLDFAST_RESP_PASSWORD: 'strong' };
+    expect(optionsFromEnv(defaults, env)).toStrictEqual({ shards: 2, resp: { port: 6379, password: 'strong' } });
+    expect(defaults.resp.password).toBe('weak');
+  });
+
+  test.each(['HOLDFAST_RESP_PASSWORD', 'HOLDFAST_ACL_FILE', 'HOLDFAST_RESP_TLS_CERT'])(
+    'does not drop %s, because the application may open the port',
+    (variable) => {
+      expect(() => optionsFromEnv({}, { [variable]: 'value' })).toThrow('but no address');
+    },
+  );
 
   test('prefers the file of a secret to its variable, and never continues without the file', () => {
     using dir = temporaryDirectory();
     const env = { HOLDFAST_SECRET_FILE: join(dir.path, 'secret'), HOLDFAST_SECRET: 'variable' };
-    expect(() => optionsFromEnv(env)).toThrow(expect.objectContaining({ code: 'IO' }));
+    expect(() => optionsFromEnv({}, env)).toThrow(expect.objectContaining({ code: 'IO' }));
     writeFileSync(env.HOLDFAST_SECRET_FILE, 'file\n');
-    expect(optionsFromEnv(env)).toEqual({ secret: 'file' });
-    expect(optionsFromEnv({ HOLDFAST_RESP_PASSWORD: 'x', HOLDFAST_RESP_PORT: '1' })).toEqual({
+    expect(optionsFromEnv({}, env)).toEqual({ secret: 'file' });
+    expect(optionsFromEnv({}, { HOLDFAST_RESP_PASSWORD: 'x', HOLDFAST_RESP_PORT: '1' })).toEqual({
       resp: { port: 1, password: 'x' },
     });
   });
@@ -41,8 +56,8 @@ describe('optionsFromEnv', () => {
     ['HOLDFAST_PEERS', 'a', TypeError],
     ['HOLDFAST_FAIL_FAST', 'never', TypeError],
   ])('names %s if its value is invalid', (variable, value, kind) => {
-    expect(() => optionsFromEnv({ [variable]: value })).toThrow(kind);
-    expect(() => optionsFromEnv({ [variable]: value })).toThrow(`'${value}' of ${variable} is invalid`);
+    expect(() => optionsFromEnv({}, { [variable]: value })).toThrow(kind);
+    expect(() => optionsFromEnv({}, { [variable]: value })).toThrow(`'${value}' of ${variable} is invalid`);
   });
 
   test('works without the packages of the command line', LONG, () => {
@@ -114,7 +129,15 @@ describe('statefulSet', () => {
       peers: PEERS,
       listen: undefined,
     });
-    expect(check({ role: 'replica' })).toMatchObject({ isUnnamed: true, peers: PEERS });
+  });
+
+  test('names a replica after its host, so that it finds its directory after a restart', () => {
+    expect(check({ role: 'replica' })).toMatchObject({ self: { name: hostname().split('.')[0] }, peers: PEERS });
+  });
+
+  test.each(['shop-0', 'shop-3'])('announces %s to Redis clients with its DNS name', (name) => {
+    const resp = { host: '0.0.0.0', port: 6379, password: 'secret' };
+    expect(check({ name, resp }).resp?.discovery.host).toBe(`${name}.peers.test.svc`);
   });
 
   test.each<[OpenOptions, string]>([
@@ -124,19 +147,22 @@ describe('statefulSet', () => {
     [{ name: 'shop-3', role: 'member' }, 'shop-0, shop-1, shop-2.'],
     [{ name: 'shop-0', peers: { a: 'h:1' } }, 'set either peers or statefulSet'],
     [{ name: 'shop-0', secret: undefined }, 'could act as a peer'],
-    [{ statefulSet: { name: 'shop' } as never }, 'statefulSet.service must be a DNS name'],
+    [{ statefulSet: { name: 'shop' } as never }, 'service (--stateful-set-service)'],
+    [{ name: 'shop-0', listen: '0.0.0.0:7700' }, 'connect to statefulSet.port 7600'],
   ])('refuses %j', (options, message) => {
     expect(() => check(options)).toThrow(message);
   });
 
   test('is also a part of holdfast serve, which logs the derived address', LONG, async () => {
+    const port = await freePort();
     const { stdout, exitCode } = await run(['serve', '--name', 'shop-1', '--open-timeout-ms', '1'], {
       HOLDFAST_STATEFUL_SET_NAME: 'shop',
       HOLDFAST_STATEFUL_SET_SERVICE: 'invalid',
-      HOLDFAST_LISTEN: await freeAddress(),
+      HOLDFAST_STATEFUL_SET_PORT: String(port),
+      HOLDFAST_LISTEN: `127.0.0.1:${port}`,
     });
     expect(exitCode).toBe(1);
-    expect(stdout).toContain('opening name=shop-1 address=shop-1.invalid:7600');
+    expect(stdout).toContain(`opening name=shop-1 address=shop-1.invalid:${port}`);
   });
 
   // The pods have one port and several DNS names, so this test uses the options that `statefulSet` stands for.
@@ -153,8 +179,12 @@ describe('statefulSet', () => {
     await members.promote('d');
     await expect.poll(voters, LONG).toEqual(['a', 'b', 'c', 'd']);
 
-    await members.remove('d');
+    // A lower `members` alone changes no vote either, and the refusal names the missing step.
     await cluster.stop('d');
-    expect(await (await cluster.start('d', { role: 'replica' })).get('key')).toBe('value');
+    const refusals: string[] = [];
+    const opening = cluster.start('d', { role: 'replica', on: { refused: ({ message }) => refusals.push(message) } });
+    await expect.poll(() => refusals.join(), LONG).toContain('holdfast members remove d');
+    await members.remove('d');
+    expect(await (await opening).get('key')).toBe('value');
   });
 });

@@ -92,7 +92,7 @@ test.each(STATEFUL_SETS)('the pods of %s start together, and find each other bef
     .filter(({ name }) => name.startsWith('HOLDFAST_STATEFUL_SET_'))
     .map(({ name, value }) => [name, value.replace('$(NAMESPACE)', 'shop')]);
   const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-  const options = { ...optionsFromEnv(Object.fromEntries(env)), name: pods[0], secret: 'of the test' };
+  const options = optionsFromEnv({ name: pods[0], secret: 'of the test' }, Object.fromEntries(env));
   expect(checkOpenOptions(options).peers).toEqual(
     pods.map((name) => ({ name, address: `${name}.${spec.serviceName}.shop.svc:7600` })),
   );

@@ -26,9 +26,9 @@ test('the example service passes its own tests', { timeout: 120_000 }, async ({ 
 });
 
 /** Applies the manifest with the command of the Dockerfile. Only the ports differ, because they may be in use here. */
-async function apply(): Promise<LocalStatefulSet> {
+async function apply(edit = (manifest: string) => manifest): Promise<LocalStatefulSet> {
   const ports: Record<string, number> = { 3000: await freePort(), 7600: await freePort() };
-  const text = read('kubernetes.yaml').replaceAll(/\b(3000|7600)\b/g, (port) => String(ports[port]));
+  const text = edit(read('kubernetes.yaml')).replaceAll(/\b(3000|7600)\b/g, (port) => String(ports[port]));
   const command = JSON.parse(/^CMD (.*)/m.exec(read('Dockerfile'))?.[1] ?? '');
   const manifests = parseAllDocuments(text).map((document) => document.toJS());
   const set = new LocalStatefulSet(manifests, { command, dir: SERVICE }, { orders: { secret: 'of the test' } });
@@ -78,7 +78,8 @@ class Customer {
 
   async send(method: string, path: string, body?: object): Promise<Record<string, unknown>> {
     const endpoints = this.#set.endpoints('orders');
-    const target = this.#connected ?? endpoints[this.#turn++ % endpoints.length];
+    const isConnected = Object.keys(this.#agent?.freeSockets ?? {}).length > 0;
+    const target = (isConnected && this.#connected) || endpoints[this.#turn++ % endpoints.length];
     if (target === undefined) throw new Error('no pod is ready');
     const { pod, port } = target;
     const isLate = Number.isFinite(pod.deletedAtMs);
@@ -129,14 +130,13 @@ test.runIf(process.platform === 'linux')(
     await underLoad(customers, async () => {
       await set.scale(replicas + 1);
       await set.until(haveServed);
-      // The further pod has no vote. Otherwise two of four voters would be missing here, and requests would fail.
       await Promise.all([set.scale(replicas), set.rollOut(replicas)]);
       await set.until(haveServed);
     });
 
     expect(set.failures).toEqual([]);
     expect(set.history).toHaveLength(2 * replicas + 1);
-    expect(first.probed.readiness).toContain('503 draining');
+    expect(set.history.flatMap(({ probed }) => probed.readiness)).toContain('503 draining');
     expect(customers.some(({ servedLate }) => servedLate.size > 0)).toBe(true);
     // Each order has survived, and its job has had an effect exactly once.
     const invoices = (await Promise.all(customers.map((customer) => customer.invoices()))).flat();
@@ -151,3 +151,24 @@ test.runIf(process.platform === 'linux')('a pod that waits for the others ends a
   await pod.delete();
   expect(set.failures).toEqual([]);
 });
+
+test.runIf(process.platform === 'linux')(
+  'a deleted pod keeps its vote until a crashed member has returned',
+  { timeout: 120_000 },
+  async () => {
+    const set = await apply((manifest) => manifest.replace(/(?<=DRAIN_SECONDS, value: )'\d+'/, "'0'"));
+    await set.scale(3);
+    const [crashed, , deleted] = set.history;
+    await crashed?.kill();
+    const customer = new Customer(set, false);
+    await customer.send('POST', '/session');
+
+    const deleting = deleted?.delete();
+    await set.until(() => set.endpoints('orders').length === 1);
+    await customer.order();
+    set.create(0);
+    await deleting;
+    expect(await customer.invoices()).toEqual([1]);
+    expect(set.failures).toEqual([]);
+  },
+);

@@ -61,6 +61,25 @@ test('a store without the option has a health, and works while it drains', async
   expect(await store.incr('n')).toBe(1);
 });
 
+test('a process is not ready until its application has started', async () => {
+  const health = new Health({ isStarted: () => app !== undefined });
+  await using store = await open({ health });
+  // Here `isStarted` throws, because `app` is not initialized.
+  expect(health).toMatchObject({ state: 'opening', isLive: true });
+  let app: object | undefined;
+  expect(health.state).toBe('opening');
+  app = { store };
+  expect(health.state).toBe('ready');
+});
+
+test('a store that replaces a drained one is ready', async () => {
+  const first = await open();
+  first.health.drain();
+  await first.close();
+  await using second = await open({ health: first.health });
+  expect(second.health.state).toBe('ready');
+});
+
 test('a faulted store is not alive, and the reply omits its path', LONG, async () => {
   using dir = temporaryDirectory();
   await using store = await open({ dir: dir.path });

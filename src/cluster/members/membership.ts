@@ -144,7 +144,7 @@ export class Membership {
       return foreign(hello, `has limits.${name}: ${left}, not ${right}`);
     }
     if (hello.role === 'replica' && this.#deps.members().some(({ name }) => name === hello.name))
-      return foreign(hello, 'is a replica with the name of a member; each process needs its own name');
+      return foreign(hello, `is a replica with the name of a member; ${replicaAdvice(hello.name)}`);
     const isFounding = hello.clusterId === zeroId && this.#founding === undefined;
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
     if (bothFound && this.#hasEmptyNamesake(hello))
@@ -351,6 +351,10 @@ export class Membership {
 
 const canFound = ({ role, lostData }: Pick<Hello, 'role' | 'lostData'>): boolean =>
   role !== 'replica' && !lostData;
+
+/** A pod becomes a replica without any change of its own options if `statefulSet.members` is lowered. */
+const replicaAdvice = (name: string): string =>
+  `each process needs its own name. If it was this member, raise statefulSet.members again, or run \`holdfast members remove ${name}\``;
 
 function foreign(hello: Hello, reason: string): Refusal {
   return { code: 'FOREIGN', message: `peer ${hello.name} ${reason}` };

@@ -81,8 +81,9 @@ export class Pod {
     clearTimeout(timer);
   }
 
-  /** Ends the process after the test. */
+  /** Ends the process at once, like the failure of its node. */
   async kill(): Promise<void> {
+    this.isReady = false;
     this.#running.abort();
     this.#child.kill('SIGKILL');
     await this.#ended;
@@ -107,6 +108,7 @@ export class Pod {
     const { signal } = this.#running;
     for (let failures = 0; !signal.aborted; ) {
       const result = await this.ask(probe);
+      if (signal.aborted) return;
       if (result !== undefined && result !== results.at(-1)) results.push(result);
       failures = /^[23]/.test(result ?? '') ? 0 : failures + 1;
       if (failures === 0 || failures === failureThreshold) report(failures === 0);

@@ -77,7 +77,10 @@ export class LocalStatefulSet implements AsyncDisposable {
     await this.until(() => ordinals.every((ordinal) => this.pods.get(ordinal)?.isReady));
   }
 
-  /** Like `kubectl rollout restart`: replaces each pod from the highest ordinal, and waits only until it is ready. */
+  /**
+   * Like `kubectl rollout restart`: replaces each pod from the highest ordinal. It ignores `minReadySeconds`, because
+   * the readiness alone must mean that the next pod may stop.
+   */
   async rollOut(replicas: number): Promise<void> {
     for (let ordinal = replicas - 1; ordinal >= 0; ordinal--) {
       await this.#delete(ordinal);
