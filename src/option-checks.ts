@@ -132,5 +132,7 @@ export function parseDuration(duration: string): number | undefined {
   if (/^\d{1,15}$/.test(duration)) return Number(duration);
   if (duration === '' || duration.replace(DURATION_PART, '') !== '') return undefined;
   const parts = [...duration.matchAll(DURATION_PART)];
-  return Math.round(parts.reduce((ms, [, count, unit]) => ms + Number(count) * DURATION_UNITS[unit as DurationUnit], 0));
+  return Math.round(
+    parts.reduce((ms, [, count, unit]) => ms + Number(count) * DURATION_UNITS[unit as DurationUnit], 0),
+  );
 }

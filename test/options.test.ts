@@ -43,7 +43,10 @@ function storesOf({ stores = [] }: Row<unknown>, name: string): string | undefin
 
 function optionTable(rows: readonly [string, Row<unknown>][]): string {
   const lines = rows.map(([name, row]) => {
-    const type = row.kind.rows !== undefined && name in OPTIONS ? `[object](#${name.toLowerCase()})` : row.kind.description;
+    const type =
+      row.kind.rows !== undefined && name in OPTIONS
+        ? `[object](#${name.toLowerCase()})`
+        : row.kind.description;
     const meaning = [row.help, row.details, storesOf(row, name)].filter((part) => part !== undefined);
     return [code(name), type, defaultOf(row), meaning.join('. ')];
   });
@@ -221,8 +224,12 @@ describe('the flags of serve', () => {
     for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
     onTestFinished(() => void vi.unstubAllEnvs());
     const serve = withFlags(new Command(), FLAGS).parse([], { from: 'user' });
-    expect(optionsFromEnv()).toEqual(withoutUnusedParts(optionsWithSecrets(flagValuesOf(serve), process.env)));
-    expect(isDeepStrictEqual(optionsFromEnv({}, env), optionsFromEnv({}, base))).toBe(flag.variable === undefined);
+    expect(optionsFromEnv()).toEqual(
+      withoutUnusedParts(optionsWithSecrets(flagValuesOf(serve), process.env)),
+    );
+    expect(isDeepStrictEqual(optionsFromEnv({}, env), optionsFromEnv({}, base))).toBe(
+      flag.variable === undefined,
+    );
   });
 
   test('take a duration with a unit', () => {

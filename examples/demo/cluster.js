@@ -100,7 +100,11 @@ export class Cluster {
   }
 
   async #spawn(name) {
-    const peer = { HOLDFAST_NAME: name, HOLDFAST_PEERS: await this.#peers, HOLDFAST_DIR: join(this.#dir, name) };
+    const peer = {
+      HOLDFAST_NAME: name,
+      HOLDFAST_PEERS: await this.#peers,
+      HOLDFAST_DIR: join(this.#dir, name),
+    };
     const env = { ...process.env, ...peer, PORT: '0', TMPDIR: this.#dir };
     const child = spawn(process.execPath, [this.#program], { env, stdio: ['ignore', 'pipe', 'inherit'] });
     this.#children.set(name, child);

@@ -18,7 +18,9 @@ for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => stopping.ab
 let service;
 const health = new Health({ isStarted: () => service !== undefined });
 const server = createServer((request, response) => {
-  health.handler(request, response, () => (service ? service.app(request, response) : response.writeHead(503).end()));
+  health.handler(request, response, () =>
+    service ? service.app(request, response) : response.writeHead(503).end(),
+  );
 });
 server.listen(Number(PORT));
 

@@ -14,7 +14,8 @@ const keyOf = (customer, id) => `order:${customer}:${id}`;
 /** Returns the price of items such as `{ tea: 2 }` in cents, or `undefined` if they are invalid. */
 export function totalOf(items) {
   const lines = Object.entries(items ?? {});
-  const isValid = ([name, count]) => CENTS.has(name) && Number.isInteger(count) && count > 0 && count <= COUNT_MAX;
+  const isValid = ([name, count]) =>
+    CENTS.has(name) && Number.isInteger(count) && count > 0 && count <= COUNT_MAX;
   if (lines.length === 0 || !lines.every(isValid)) return undefined;
   return lines.reduce((sum, [name, count]) => sum + CENTS.get(name) * count, 0);
 }

@@ -51,6 +51,8 @@ export async function readTls(check: () => TlsSource | undefined): Promise<PeerC
 
 /** Reads the secret and the certificates for a connection to a peer. */
 export async function readCredentials(flags: CredentialFlags): Promise<PeerCredentials> {
-  const secret = await asFileUse(() => readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'));
+  const secret = await asFileUse(() =>
+    readSecret(flags.secretFile, process.env[SECRET_VARIABLES.peers], 'secret'),
+  );
   return { secret, tls: await readTls(() => checkPeerTls(peerTlsOf(flags), false)) };
 }

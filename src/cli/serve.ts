@@ -66,7 +66,8 @@ async function serve(options: OpenOptions, ending: AbortController, monitoring: 
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
 function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
   const isPeer = peers !== undefined || listen !== undefined;
-  if (peers !== undefined && name === undefined && role !== 'replica') throw new UsageError('--peers needs --name');
+  if (peers !== undefined && name === undefined && role !== 'replica')
+    throw new UsageError('--peers needs --name');
   if (!isPeer && resp === undefined)
     throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
   if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();

@@ -30,7 +30,11 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export function optionsFromEnv(defaults: OpenOptions = {}, env: Environment = process.env): OpenOptions {
   object(defaults, 'defaults');
   object(env, 'env');
-  const options = optionsWithSecrets(new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])), env, defaults);
+  const options = optionsWithSecrets(
+    new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])),
+    env,
+    defaults,
+  );
   const { port, path, password, users, aclFile, tls } = options.resp ?? {};
   // The application may add its own `resp` to the result. That port would then lack the protection that its operator has set.
   if ((port ?? path) === undefined && (password ?? users ?? aclFile ?? tls) !== undefined) {

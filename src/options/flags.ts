@@ -83,7 +83,10 @@ export const FLAGS: readonly Flag[] = FLAGGED.map(flagOf);
  * Builds the options of `open()` from the parsed values of flags, which replace those in a copy of `defaults`. An object
  * such as `resp` is only created if one of its flags has a value. The result is not checked yet.
  */
-export function optionsOf(values: Iterable<readonly [Flag, unknown]>, defaults: OpenOptions = {}): OpenOptions {
+export function optionsOf(
+  values: Iterable<readonly [Flag, unknown]>,
+  defaults: OpenOptions = {},
+): OpenOptions {
   const options: Record<string, unknown> = { ...defaults };
   for (const [flag, value] of values) {
     if (value !== undefined) setAt(options, flag.option.split('.'), value);

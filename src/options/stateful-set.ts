@@ -63,7 +63,9 @@ function listenOf({ listen }: OpenOptions, port: number): string {
   if (listen === undefined) return `0.0.0.0:${port}`;
   // Pods have no mapping of ports, so with another port all members would wait for each other until `openTimeoutMs`.
   if (parseAddress(listen).port === port) return listen;
-  throw new TypeError(`listen is ${listen}, but the other pods connect to statefulSet.port ${port}; use the same port`);
+  throw new TypeError(
+    `listen is ${listen}, but the other pods connect to statefulSet.port ${port}; use the same port`,
+  );
 }
 
 /**

@@ -59,7 +59,12 @@ export function milliseconds(min: number, max = TIMER_MS_MAX): Kind<number> {
   const inHours = (ms: number): string =>
     ms > 0 && ms % MS_PER_HOUR === 0 ? ` = ${ms / MS_PER_HOUR} h` : '';
   return {
-    check: withUnit(min, max, checks.parseDuration, "milliseconds, or a text such as '30s' (ms, s, m, h, d, w)"),
+    check: withUnit(
+      min,
+      max,
+      checks.parseDuration,
+      "milliseconds, or a text such as '30s' (ms, s, m, h, d, w)",
+    ),
     description: min > 1 ? `duration, at least ${withCommas(min)} ms` : 'duration',
     syntax: { ...syntax.duration(min, max), format: (ms) => `${ms}${inHours(ms)}` },
     format: (ms) => `${withCommas(ms)}${inHours(ms)}`,

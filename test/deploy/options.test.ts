@@ -29,7 +29,10 @@ describe('optionsFromEnv', () => {
   test('replaces single parts of the defaults, and leaves their objects unchanged', () => {
     const defaults = { dir: 'data', shards: 2, resp: { port: 6379, password: 'weak' } };
     const env = { HOLDFAST_DIR: '', HOLDFAST_RESP_PASSWORD: 'strong' };
-    expect(optionsFromEnv(defaults, env)).toStrictEqual({ shards: 2, resp: { port: 6379, password: 'strong' } });
+    expect(optionsFromEnv(defaults, env)).toStrictEqual({
+      shards: 2,
+      resp: { port: 6379, password: 'strong' },
+    });
     expect(defaults.resp.password).toBe('weak');
   });
 
@@ -62,11 +65,14 @@ describe('optionsFromEnv', () => {
 
   test('works without the packages of the command line', LONG, () => {
     using dir = temporaryDirectory();
-    for (const name of ['dist', 'package.json']) cpSync(ROOT + name, join(dir.path, name), { recursive: true });
+    for (const name of ['dist', 'package.json'])
+      cpSync(ROOT + name, join(dir.path, name), { recursive: true });
     symlinkSync(`${ROOT}build`, join(dir.path, 'build'));
     const program = "import('./dist/index.js').then((holdfast) => console.log(holdfast.optionsFromEnv()))";
     const env = { HOLDFAST_SHARDS: '2' };
-    expect(String(execFileSync(process.execPath, ['-e', program], { cwd: dir.path, env }))).toBe('{ shards: 2 }\n');
+    expect(String(execFileSync(process.execPath, ['-e', program], { cwd: dir.path, env }))).toBe(
+      '{ shards: 2 }\n',
+    );
   });
 });
 
@@ -132,7 +138,10 @@ describe('statefulSet', () => {
   });
 
   test('names a replica after its host, so that it finds its directory after a restart', () => {
-    expect(check({ role: 'replica' })).toMatchObject({ self: { name: hostname().split('.')[0] }, peers: PEERS });
+    expect(check({ role: 'replica' })).toMatchObject({
+      self: { name: hostname().split('.')[0] },
+      peers: PEERS,
+    });
   });
 
   test.each(['shop-0', 'shop-3'])('announces %s to Redis clients with its DNS name', (name) => {
@@ -169,7 +178,8 @@ describe('statefulSet', () => {
   test('lets a replica become a member with its directory, and a replica again', LONG, async () => {
     await using cluster = await TestCluster.open({ durable: true });
     const { members } = cluster.store('a');
-    const voters = async () => (await members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
+    const voters = async () =>
+      (await members.list()).filter(({ hasVote }) => hasVote).map(({ name }) => name);
     await (await cluster.start('d', { role: 'replica' })).set('key', 'value');
     await cluster.stop('d');
 
@@ -182,7 +192,10 @@ describe('statefulSet', () => {
     // A lower `members` alone changes no vote either, and the refusal names the missing step.
     await cluster.stop('d');
     const refusals: string[] = [];
-    const opening = cluster.start('d', { role: 'replica', on: { refused: ({ message }) => refusals.push(message) } });
+    const opening = cluster.start('d', {
+      role: 'replica',
+      on: { refused: ({ message }) => refusals.push(message) },
+    });
     await expect.poll(() => refusals.join(), LONG).toContain('holdfast members remove d');
     await members.remove('d');
     expect(await (await opening).get('key')).toBe('value');

@@ -19,16 +19,19 @@ const commands = program(() => {}).commands;
 const optionsOf = (name: string): Command['options'] =>
   commands.find((command) => command.name() === name)?.options ?? [];
 
-test.each([...FILES, ...APPLICATION, ...GUIDES, ALERTS])('%s has only variables and flags that exist', (path) => {
-  const known = [...Object.values(SECRET_VARIABLES), ...optionsOf('serve').map(({ envVar }) => envVar)];
-  const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
-  const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
-  const unknownFlags = calls.flatMap(([, name = '', rest = '']) =>
-    (rest.match(/--[\w-]+/g) ?? []).filter((flag) => optionsOf(name).every(({ long }) => long !== flag)),
-  );
-  expect(variables.length + calls.length).toBeGreaterThan(0);
-  expect([...variables.filter((name) => !known.includes(name)), ...unknownFlags]).toEqual([]);
-});
+test.each([...FILES, ...APPLICATION, ...GUIDES, ALERTS])(
+  '%s has only variables and flags that exist',
+  (path) => {
+    const known = [...Object.values(SECRET_VARIABLES), ...optionsOf('serve').map(({ envVar }) => envVar)];
+    const variables = read(path).match(/\bHOLDFAST_\w+/g) ?? [];
+    const calls = [...read(path).matchAll(/(?:holdfast,? |\[["']?|')(serve|status|recover)\b([^&`\n]*)/g)];
+    const unknownFlags = calls.flatMap(([, name = '', rest = '']) =>
+      (rest.match(/--[\w-]+/g) ?? []).filter((flag) => optionsOf(name).every(({ long }) => long !== flag)),
+    );
+    expect(variables.length + calls.length).toBeGreaterThan(0);
+    expect([...variables.filter((name) => !known.includes(name)), ...unknownFlags]).toEqual([]);
+  },
+);
 
 test('each alert has a section, and a link to it', () => {
   const rules = read('docs/operations/alerts.yml');

@@ -71,29 +71,35 @@ function checkManifests(text: string) {
   });
 }
 
-test.each([...STATEFUL_SETS, 'deploy/kubernetes/recover.yaml'])('%s matches the schemas of Kubernetes', (path) => {
-  const text = read(path);
-  expect(checkManifests(text)).not.toEqual([]);
-  expect(() => checkManifests(text.replace('fsGroup: 1000', 'fsGroup: node'))).toThrow('fsGroup');
-});
+test.each([...STATEFUL_SETS, 'deploy/kubernetes/recover.yaml'])(
+  '%s matches the schemas of Kubernetes',
+  (path) => {
+    const text = read(path);
+    expect(checkManifests(text)).not.toEqual([]);
+    expect(() => checkManifests(text.replace('fsGroup: 1000', 'fsGroup: node'))).toThrow('fsGroup');
+  },
+);
 
-test.each(STATEFUL_SETS)('the pods of %s start together, and find each other before they are ready', (path) => {
-  const manifests = checkManifests(read(path));
-  const { metadata, spec } = manifests.find(({ kind }) => kind === 'StatefulSet');
-  const service = manifests.find((manifest) => manifest.metadata.name === spec.serviceName);
-  expect(spec.podManagementPolicy).toBe('Parallel');
-  expect(service.spec).toMatchObject({
-    clusterIP: 'None',
-    publishNotReadyAddresses: true,
-    selector: spec.template.metadata.labels,
-  });
-  const variables: { name: string; value: string }[] = spec.template.spec.containers[0].env;
-  const env = variables
-    .filter(({ name }) => name.startsWith('HOLDFAST_STATEFUL_SET_'))
-    .map(({ name, value }) => [name, value.replace('$(NAMESPACE)', 'shop')]);
-  const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
-  const options = optionsFromEnv({ name: pods[0], secret: 'of the test' }, Object.fromEntries(env));
-  expect(checkOpenOptions(options).peers).toEqual(
-    pods.map((name) => ({ name, address: `${name}.${spec.serviceName}.shop.svc:7600` })),
-  );
-});
+test.each(STATEFUL_SETS)(
+  'the pods of %s start together, and find each other before they are ready',
+  (path) => {
+    const manifests = checkManifests(read(path));
+    const { metadata, spec } = manifests.find(({ kind }) => kind === 'StatefulSet');
+    const service = manifests.find((manifest) => manifest.metadata.name === spec.serviceName);
+    expect(spec.podManagementPolicy).toBe('Parallel');
+    expect(service.spec).toMatchObject({
+      clusterIP: 'None',
+      publishNotReadyAddresses: true,
+      selector: spec.template.metadata.labels,
+    });
+    const variables: { name: string; value: string }[] = spec.template.spec.containers[0].env;
+    const env = variables
+      .filter(({ name }) => name.startsWith('HOLDFAST_STATEFUL_SET_'))
+      .map(({ name, value }) => [name, value.replace('$(NAMESPACE)', 'shop')]);
+    const pods = Array.from({ length: spec.replicas }, (_, i) => `${metadata.name}-${i}`);
+    const options = optionsFromEnv({ name: pods[0], secret: 'of the test' }, Object.fromEntries(env));
+    expect(checkOpenOptions(options).peers).toEqual(
+      pods.map((name) => ({ name, address: `${name}.${spec.serviceName}.shop.svc:7600` })),
+    );
+  },
+);

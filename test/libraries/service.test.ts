@@ -31,7 +31,11 @@ async function apply(edit = (manifest: string) => manifest): Promise<LocalStatef
   const text = edit(read('kubernetes.yaml')).replaceAll(/\b(3000|7600)\b/g, (port) => String(ports[port]));
   const command = JSON.parse(/^CMD (.*)/m.exec(read('Dockerfile'))?.[1] ?? '');
   const manifests = parseAllDocuments(text).map((document) => document.toJS());
-  const set = new LocalStatefulSet(manifests, { command, dir: SERVICE }, { orders: { secret: 'of the test' } });
+  const set = new LocalStatefulSet(
+    manifests,
+    { command, dir: SERVICE },
+    { orders: { secret: 'of the test' } },
+  );
   onTestFinished(() => set[Symbol.asyncDispose]());
   onTestFailed(() => {
     for (const { name, ip, output } of set.history) console.log(`${name} at ${ip}:\n${output}`);
@@ -126,7 +130,8 @@ test.runIf(process.platform === 'linux')(
 
     const customers = [false, false, true, true].map((keepAlive) => new Customer(set, keepAlive));
     for (const customer of customers) await customer.send('POST', '/session');
-    const haveServed = () => [...set.pods.values()].every((pod) => customers.some(({ served }) => served.has(pod)));
+    const haveServed = () =>
+      [...set.pods.values()].every((pod) => customers.some(({ served }) => served.has(pod)));
     await underLoad(customers, async () => {
       await set.scale(replicas + 1);
       await set.until(haveServed);

@@ -17,7 +17,9 @@ async function serve(health: Health) {
   onTestFinished(() => server.close().closeAllConnections());
   await once(server, 'listening');
   return async (path: string, method = 'GET') => {
-    const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`, { method });
+    const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`, {
+      method,
+    });
     return `${response.status} ${(await response.text()).trim()}`;
   };
 }

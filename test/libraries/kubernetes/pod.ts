@@ -95,7 +95,10 @@ export class Pod {
     const port = this.portOf(httpGet?.port ?? 0);
     try {
       const request = get({ host: this.ip, port, path: httpGet?.path, agent: false, signal });
-      const [response] = await once(request.on('error', () => {}), 'response');
+      const [response] = await once(
+        request.on('error', () => {}),
+        'response',
+      );
       return `${response.statusCode} ${(await text(response)).trim()}`;
     } catch {
       return undefined;
@@ -103,7 +106,11 @@ export class Pod {
   }
 
   /** Repeats a probe while the process runs. The defaults are those of Kubernetes. */
-  async #probe(probe: IProbe | undefined, results: string[], report: (isFine: boolean) => void): Promise<void> {
+  async #probe(
+    probe: IProbe | undefined,
+    results: string[],
+    report: (isFine: boolean) => void,
+  ): Promise<void> {
     const { periodSeconds = 10, failureThreshold = 3 } = probe ?? {};
     const { signal } = this.#running;
     for (let failures = 0; !signal.aborted; ) {

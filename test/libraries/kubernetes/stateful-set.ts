@@ -48,7 +48,8 @@ export class LocalStatefulSet implements AsyncDisposable {
 
   /** Starts the pod of an ordinal. It has the volume claims of the previous pod with this ordinal. */
   create(ordinal: number): Pod {
-    const { containers: [container] = [], terminationGracePeriodSeconds = 30 } = this.spec.template.spec ?? {};
+    const { containers: [container] = [], terminationGracePeriodSeconds = 30 } =
+      this.spec.template.spec ?? {};
     if (container === undefined || this.#isDisposed) throw new Error('the pod cannot be started');
     const name = `${this.#name}-${ordinal}`;
     const ip = `${this.#subnet}.${this.history.length + 1}`;
