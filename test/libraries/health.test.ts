@@ -18,7 +18,7 @@ const FRAMEWORKS = {
   Fastify(health: Health) {
     const app = fastify().addHook('onRequest', health.handler);
     onTestFinished(() => app.close());
-    return app.get('/hello', async () => 'hello').listen({ host: '127.0.0.1' });
+    return app.get('/hello', async () => 'hello').listen({ host: '127.0.0.1', port: 0 });
   },
 };
 
