@@ -89,7 +89,15 @@ export function socketPath(value: unknown, name: string): string {
   throw new RangeError(`${name} must have at most ${limits.socketPathBytesMax} bytes: ${path}`);
 }
 
-/** Units of sizes, as in `redis.conf`: `k` is 1,000 and `kb` is 1,024. */
+type SizeUnit = 'b' | 'k' | 'kb' | 'm' | 'mb' | 'g' | 'gb';
+
+/**
+ * A number of bytes, or a text with an integer and a unit, such as `'512mb'`. As in `redis.conf`, `k`, `m` and `g` are
+ * powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024.
+ */
+export type Size = number | `${number}${'' | SizeUnit | Uppercase<SizeUnit>}`;
+
+/** The bytes of each unit of a {@link Size}. */
 const SIZE_UNITS: Readonly<Record<string, number>> = {
   '': 1,
   b: 1,
@@ -106,4 +114,25 @@ export function parseSize(size: string): number | undefined {
   const [, digits, unit = ''] = /^(\d{1,20})([a-z]{0,2})$/i.exec(size) ?? [];
   const factor = SIZE_UNITS[unit.toLowerCase()];
   return digits === undefined || factor === undefined ? undefined : Number(digits) * factor;
+}
+
+/** The milliseconds of each unit of a {@link Duration}. */
+const DURATION_UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 } as const;
+const DURATION_PART = /(\d{1,15}(?:\.\d{1,15})?)(ms|[smhdw]) ?/g;
+
+type DurationUnit = keyof typeof DURATION_UNITS;
+type DurationPart = `${number}${DurationUnit}`;
+
+/** A number of milliseconds, or a text such as `'30s'`, `'1.5h'` or `'1h30m'`. The units are ms, s, m, h, d and w. */
+export type Duration = number | `${number}` | DurationPart | `${DurationPart}${DurationPart}`;
+
+/** Returns the milliseconds of a duration such as `30s`, rounded to an integer, or `undefined` if `duration` is none. */
+export function parseDuration(duration: string): number | undefined {
+  // A bare number with a fraction is refused, because `1.5` is probably meant as seconds.
+  if (/^\d{1,15}$/.test(duration)) return Number(duration);
+  if (duration === '' || duration.replace(DURATION_PART, '') !== '') return undefined;
+  const parts = [...duration.matchAll(DURATION_PART)];
+  return Math.round(
+    parts.reduce((ms, [, count, unit]) => ms + Number(count) * DURATION_UNITS[unit as DurationUnit], 0),
+  );
 }

@@ -1,0 +1,117 @@
+/** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
+import { readFileSync } from 'node:fs';
+import { HoldfastError, withoutCredentials } from '../errors.js';
+import { messageOf } from '../kinds.js';
+import { object } from '../option-checks.js';
+import { FLAGS, type Flag, optionsOf } from './flags.js';
+import type { OpenOptions } from './open.js';
+import { yesOrNo } from './syntax.js';
+
+/** Environment variables by name, like `process.env`. */
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * Returns the options of `open()` that the `HOLDFAST_` variables set, with the same names and values as for
+ * `holdfast serve`: for example `HOLDFAST_PEERS`, `HOLDFAST_DIR` and `HOLDFAST_MAX_MEMORY`. The files in
+ * `HOLDFAST_SECRET_FILE` and `HOLDFAST_RESP_PASSWORD_FILE` are read at once.
+ *
+ * Without any variable, the result equals `defaults`. So the same program can be a store in memory on a laptop, and a
+ * peer in production.
+ *
+ * @param defaults - The options that apply unless a variable sets them. Objects such as `resp` are merged part by part,
+ * so the port can be here and its password in the environment.
+ * @param env - The variables. Default: `process.env`.
+ * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users or
+ * TLS are set for Redis clients, but neither a port nor a path.
+ * @throws HoldfastError `IO` if the file with a secret cannot be read, or is empty.
+ * @example
+ * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
+ */
+export function optionsFromEnv(defaults: OpenOptions = {}, env: Environment = process.env): OpenOptions {
+  object(defaults, 'defaults');
+  object(env, 'env');
+  const options = optionsWithSecrets(
+    new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])),
+    env,
+    defaults,
+  );
+  const { port, path, password, users, aclFile, tls } = options.resp ?? {};
+  // The application may add its own `resp` to the result. That port would then lack the protection that its operator has set.
+  if ((port ?? path) === undefined && (password ?? users ?? aclFile ?? tls) !== undefined) {
+    throw new TypeError(
+      'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
+    );
+  }
+  return withoutUnusedParts(options);
+}
+
+/** Returns the value of the variable of a flag, or `undefined` if it is not set. Throws if its text is invalid. */
+export function parseVariable({ variable, syntax = yesOrNo }: Flag, env: Environment): unknown {
+  if (variable === undefined) return undefined;
+  const text = env[variable];
+  if (text === undefined || isServiceLink(variable, text)) return undefined;
+  try {
+    return syntax.parse(text);
+  } catch (error) {
+    const message = withoutCredentials(`the value '${text}' of ${variable} is invalid. ${messageOf(error)}`);
+    throw (error as Error).name === 'RangeError' ? new RangeError(message) : new TypeError(message);
+  }
+}
+
+/**
+ * Whether Kubernetes or the links of Docker have set this variable for a service. A Service named `holdfast-resp`
+ * sets `HOLDFAST_RESP_PORT=tcp://10.0.0.7:80` in each pod that starts after it. An error for this value would appear
+ * only at the next restart, so the variable is ignored.
+ */
+export function isServiceLink(variable: string, text: string): boolean {
+  return /^HOLDFAST_\w*PORT$/.test(variable) && text.includes('://');
+}
+
+/** Returns the options that the parsed values of flags mean, with the secrets from their files or from `env`. */
+export function optionsWithSecrets(
+  given: ReadonlyMap<Flag, unknown>,
+  env: Environment,
+  defaults?: OpenOptions,
+): OpenOptions {
+  const values = new Map(given);
+  for (const flag of FLAGS) {
+    if (flag.secretVariable === undefined) continue;
+    const noun = flag.option.slice(flag.option.lastIndexOf('.') + 1);
+    values.set(flag, readSecret(given.get(flag) as string | undefined, env[flag.secretVariable], noun));
+  }
+  return optionsOf(values, defaults);
+}
+
+/**
+ * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
+ * `HOLDFAST_DIR` overrides their directory. `HOLDFAST_RESP_HOST` also reaches a witness without Redis clients, and
+ * `open()` would refuse a part of `resp` without its port or path.
+ */
+export function withoutUnusedParts(given: OpenOptions): OpenOptions {
+  const { dir, resp, ...others } = given;
+  const options = dir === '' || dir === undefined ? others : { ...others, dir };
+  if (resp?.port !== undefined) return { ...options, resp };
+  if (resp?.path === undefined) return options;
+  const { host: _, ...local } = resp;
+  return { ...options, resp: local };
+}
+
+/**
+ * Returns the secret in `file`. Without a file, returns `fromVariable`, or `undefined` if that is empty. Throws `IO` if
+ * the file has no secret, with `noun` in the message.
+ */
+export function readSecret(
+  file: string | undefined,
+  fromVariable: string | undefined,
+  noun: string,
+): string | undefined {
+  if (file === undefined) return fromVariable || undefined;
+  let secret: string;
+  try {
+    secret = readFileSync(file, 'utf8').trimEnd();
+  } catch (cause) {
+    throw new HoldfastError('IO', `the ${noun} file cannot be read: ${messageOf(cause)}`, { cause });
+  }
+  if (secret === '') throw new HoldfastError('IO', `the ${noun} file ${file} is empty`);
+  return secret;
+}
