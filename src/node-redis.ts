@@ -15,7 +15,7 @@ import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
 import { setTimeout } from './timers.js';
 
 /** After these errors of `Store.connectClient`, no further attempt can succeed. */
-const FINAL_CODES = ['CLOSED', 'FAULTED', 'CORRUPT', 'NOT_PEER', 'NOT_SUPPORTED'];
+const FINAL_CODES = ['CLOSED', 'NOT_PEER', 'NOT_SUPPORTED'];
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));
 
@@ -29,7 +29,7 @@ export interface StoreSocketOptions {
   readonly lookup: () => void;
   /** Connects a new socket to the store. */
   readonly construct: (done: () => void) => void;
-  /** Returns the milliseconds before a reconnect, or `false` if the store is closed. */
+  /** Returns the milliseconds before a reconnect, or `false` if the store is closed or faulted. */
   readonly reconnectStrategy: (retries: number, cause?: Error) => number | false;
 }
 
@@ -56,7 +56,11 @@ export function socketOptions(store: Store): StoreSocketOptions {
       done();
     },
     reconnectStrategy(retries, cause) {
-      const isFinal = store.isClosed || isMisuse(cause) || FINAL_CODES.includes(codeOf(cause) ?? '');
+      const isFinal =
+        store.isClosed ||
+        !store.health.isLive ||
+        isMisuse(cause) ||
+        FINAL_CODES.includes(codeOf(cause) ?? '');
       return isFinal ? false : retryDelayMs(retries + 1);
     },
   };

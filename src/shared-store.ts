@@ -16,7 +16,6 @@ interface Shared {
   changedNames(options: OpenOptions): string[];
   /** The listeners that the last call has added. */
   readonly listeners: Listener[];
-  isFaulted: boolean;
 }
 
 type Listener = [event: string, listener: () => void];
@@ -54,7 +53,7 @@ export async function openShared(id: string, options: OpenOptions = {}): Promise
       if (changed.length === 0) throw error;
       return undefined;
     });
-    if (store !== undefined && !store.isClosed && !shared.isFaulted) {
+    if (store !== undefined && !store.isClosed && store.health.isLive) {
       if (changed.length > 0) throw otherOptions(id, changed);
       if (options.on !== undefined) replaceListeners(store, shared, options.on);
       return store;
@@ -70,12 +69,10 @@ async function openFirst(id: string, options: OpenOptions): Promise<Store> {
   const first = settingsOf(options);
   const changedNames = (later: OpenOptions) => differences(first, settingsOf(later));
   const listeners = listenersOf(options.on);
-  const shared: Shared = { opening: open(options), changedNames, listeners, isFaulted: false };
+  const shared: Shared = { opening: open(options), changedNames, listeners };
   sharedStores().set(id, shared);
   try {
-    return (await shared.opening).on('fault', () => {
-      shared.isFaulted = true;
-    });
+    return await shared.opening;
   } catch (error) {
     sharedStores().delete(id);
     throw error;
@@ -105,6 +102,8 @@ function differences(first: Map<string, unknown>, later: Map<string, unknown>): 
  */
 function otherOptions(id: string, names: readonly string[]): TypeError {
   const text = `the shared store '${id}' is open with other values of ${names.join(', ')}`;
+  // A new `Health` would report `opening` forever, because the store reports to the first one.
+  if (names.includes('health')) return new TypeError(`${text}; omit the option health, and use store.health`);
   return new TypeError(`${text}; restart the process to apply them, or use another id for a second store`);
 }
 

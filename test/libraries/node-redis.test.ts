@@ -136,7 +136,8 @@ test('a process ends by itself with clients that have no listener, and that retr
 });
 
 test('a pool has several connections', async () => {
-  const pool = closing(await createClientPool({ socket: socketOptions(await inMemory()) }).connect());
+  const pool = closing(createClientPool({ socket: socketOptions(await inMemory()) }));
+  await pool.connect();
   const [popped] = await Promise.all([pool.blPop('jobs', 0), pool.rPush('jobs', 'first')]);
   expect(popped).toEqual({ key: 'jobs', element: 'first' });
 });

@@ -57,7 +57,12 @@ function pending() {
 }
 
 /** Calls `getOrCompute`, and resolves when the call has found a claim and has asked for its age. */
-async function waiting(store: Store, key: string, compute: (signal: AbortSignal) => unknown, signal?: AbortSignal) {
+async function waiting(
+  store: Store,
+  key: string,
+  compute: (signal: AbortSignal) => unknown,
+  signal?: AbortSignal,
+) {
   const pttl = vi.spyOn(store, 'pttl');
   const result = store.json().getOrCompute(key, compute, { signal });
   result.catch(() => {});

@@ -1,11 +1,13 @@
 /** `openShared`, with modules that are evaluated again. */
 import { cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type OpenOptions, open, openShared, Store } from 'holdfast';
+import { Health, type OpenOptions, open, openShared, Store } from 'holdfast';
 import { createServer } from 'vite';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { makeProject, ROOT } from '../support/markdown.js';
+
+vi.setConfig({ testTimeout: 60_000 });
 
 function directory(): string {
   const { path, remove } = temporaryDirectory();
@@ -19,9 +21,7 @@ async function shared(id: string, options?: OpenOptions): Promise<Store> {
   return store;
 }
 
-test('a module that Vite evaluates again keeps its store, and one with open() learns the remedy', {
-  timeout: 60_000,
-}, async () => {
+test('a module that Vite evaluates again keeps its store, and one with open() learns the remedy', async () => {
   const root = makeProject();
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const vite = await createServer({
@@ -50,7 +50,7 @@ test('a module that Vite evaluates again keeps its store, and one with open() le
   expect(second.store).toBe(first.store);
 });
 
-test('a second copy of holdfast finds the store of the first', { timeout: 60_000 }, async () => {
+test('a second copy of holdfast finds the store of the first', async () => {
   const root = directory();
   cpSync(join(ROOT, 'dist'), join(root, 'dist'), {
     recursive: true,
@@ -109,9 +109,7 @@ test('a store that is still closing is replaced once, with its data', async () =
   expect(await first.get('k')).toBe('v');
 });
 
-test('only the listeners of the last call run, and a faulted store is replaced', {
-  timeout: 60_000,
-}, async () => {
+test('only the listeners of the last call run, and a faulted store is replaced', async () => {
   const dir = directory();
   const [before, after] = [vi.fn(), vi.fn()];
   const old = await shared('faulted', { dir, on: { fault: before } });
@@ -124,6 +122,12 @@ test('only the listeners of the last call run, and a faulted store is replaced',
   const store = await shared('faulted', { dir });
   expect(store).not.toBe(old);
   expect(await store.incr('n')).toBe(1);
+});
+
+test('a new Health is refused, because the store would not report to it', async () => {
+  const health = new Health();
+  expect(await shared('health', { health })).toBe(await openShared('health', { health }));
+  await expect(openShared('health', { health: new Health() })).rejects.toThrow('use store.health');
 });
 
 test('options in the place of the id are refused', async () => {
