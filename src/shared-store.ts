@@ -98,7 +98,7 @@ function differences(first: Map<string, unknown>, later: Map<string, unknown>): 
 
 /**
  * The store is not replaced instead. Two modules that use one id by mistake would then close each other's store, also
- * in production, and a store in memory would lose its data.
+ * in production. A store in memory would lose its data.
  */
 function otherOptions(id: string, names: readonly string[]): TypeError {
   const text = `the shared store '${id}' is open with other values of ${names.join(', ')}`;
