@@ -49,7 +49,7 @@ const SLOW = [
   'test/resp/{client-limits,message-order,misuse}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',
-  'test/values/*.test.ts',
+  'test/values/{compute,shared-store}.test.ts',
   'test/cli/exec.test.ts',
 ];
 

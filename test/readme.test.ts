@@ -146,7 +146,9 @@ function wrongWithCommand(command: Command, words: readonly string[]): string | 
   if (first === undefined) return undefined;
   if (command.commands.length > 0) return `${command.name()} has no command ${first}`;
   const known = command.options.map(({ long }) => long);
-  const unknown = words.find((word) => word.startsWith('--') && !known.includes(word));
+  // The words after `--` belong to the command that `exec` runs.
+  const own = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
+  const unknown = own.find((word) => word.startsWith('--') && !known.includes(word));
   return unknown === undefined ? undefined : `${command.name()} has no option ${unknown}`;
 }
 
