@@ -121,6 +121,8 @@ export type {
   LcsOptions,
   SetOptions,
 } from './commands/families/strings.js';
+export type { SchemaIssue, SchemaResult, StandardSchema } from './commands/json/schema.js';
+export type { ComputeOptions, JsonValues } from './commands/json/values.js';
 export type {
   Async,
   Bulk,
@@ -143,6 +145,7 @@ export { type ErrorCode, HoldfastError } from './errors.js';
 export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';
 export type { Change, ChangeFeed, Feed, Message } from './feeds/feed.js';
 export type { ChangesOptions, FeedOptions } from './feeds/feeds.js';
+export { Health, type HealthOptions, type HealthState, type ProbeHandler } from './health.js';
 export type { Histogram } from './histogram.js';
 export { Keyspace, type KeyspaceMemory, type KeyspaceOptions } from './keyspace.js';
 export type { EventMessage } from './monitoring/emitter.js';
@@ -156,12 +159,16 @@ export type {
 export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
+export type { Duration, Size } from './option-checks.js';
+export { optionsFromEnv } from './options/environment.js';
 export type { MemoryOptions, NotificationOptions } from './options/keyspace.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';
 export type { RespOptions } from './options/resp.js';
+export type { StatefulSetOptions } from './options/stateful-set.js';
 export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options/tls.js';
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { RespAddress } from './resp/server/endpoint.js';
+export { openShared } from './shared-store.js';
 export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

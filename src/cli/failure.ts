@@ -3,8 +3,15 @@ import { isMisuse, messageOf } from '../kinds.js';
 import { Interrupted } from './interrupt.js';
 import { printable } from './printable.js';
 
-/** Exit codes. */
-export const EXIT = { fine: 0, failed: 1, usage: 2, unusable: 2 } as const;
+/** Exit codes. The last two are those of a shell, for a command that `exec` cannot start. */
+export const EXIT = {
+  fine: 0,
+  failed: 1,
+  usage: 2,
+  unusable: 2,
+  notExecutable: 126,
+  noCommand: 127,
+} as const;
 
 /** Invalid use of the command line. */
 export class UsageError extends Error {
@@ -24,6 +31,15 @@ export async function asUsage<T>(check: () => T | Promise<T>): Promise<T> {
   } catch (error) {
     if (isMisuse(error)) throw new UsageError(error.message, { cause: error });
     throw error;
+  }
+}
+
+/** Reads files that the user has named, and converts a `HoldfastError` to a {@link FileError}. */
+export async function asFileUse<T>(read: () => T | Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (error) {
+    throw error instanceof HoldfastError ? new FileError(error.code, error.message, { cause: error }) : error;
   }
 }
 

@@ -1,10 +1,16 @@
 import { constants } from 'node:os';
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+/** The signals that ask a process to end. */
+export const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 /** One Ctrl-C can arrive twice within this time: from the terminal, and forwarded by `npx`. */
-const DUPLICATE_MS = 500;
+export const DUPLICATE_MS = 500;
 /** A signal that ends a process. */
 export type EndSignal = (typeof SIGNALS)[number];
+
+/** Returns the exit code that shells report for a process that `signal` has ended. */
+export function exitCodeAfter(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal];
+}
 
 /** The command was interrupted by a signal. */
 export class Interrupted extends Error {
@@ -14,7 +20,7 @@ export class Interrupted extends Error {
 
   constructor(signal: EndSignal) {
     super(`interrupted by ${signal}`);
-    this.exitCode = 128 + constants.signals[signal];
+    this.exitCode = exitCodeAfter(signal);
   }
 }
 

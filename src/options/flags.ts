@@ -16,8 +16,8 @@ export interface Flag {
   readonly syntax: Syntax<unknown> | undefined;
   /** Set if the flag names a file with a secret. Without the flag, this variable contains the secret itself. */
   readonly secretVariable: string | undefined;
-  /** Plain text with the choices and the default. */
-  readonly help: string;
+  /** Returns plain text with the choices and the default. It is built on demand, because `optionsFromEnv` does not need it. */
+  help(): string;
 }
 
 /** Returns the environment variable of a flag: `HOLDFAST_HTTP_PORT` for `--http-port`. */
@@ -62,15 +62,17 @@ function flagOf({ option, row, details }: (typeof FLAGGED)[number]): Flag {
     throw new TypeError(
       `the kind of ${option} has no text form; add a syntax to ${name}, or set flag: false`,
     );
-  const choices = syntax?.choices === undefined ? '' : `; one of ${syntax.choices.join(', ')}`;
-  const fallback = defaultOf(row, details, syntax);
   return {
     name,
     option,
     variable: hasVariable ? variableOf(name) : undefined,
     syntax,
     secretVariable,
-    help: plainText(`${help}${choices}${fallback === undefined ? '' : ` (default: ${fallback})`}`),
+    help() {
+      const choices = syntax?.choices === undefined ? '' : `; one of ${syntax.choices.join(', ')}`;
+      const fallback = defaultOf(row, details, syntax);
+      return plainText(`${help}${choices}${fallback === undefined ? '' : ` (default: ${fallback})`}`);
+    },
   };
 }
 
@@ -78,11 +80,14 @@ function flagOf({ option, row, details }: (typeof FLAGGED)[number]): Flag {
 export const FLAGS: readonly Flag[] = FLAGGED.map(flagOf);
 
 /**
- * Builds the options of `open()` from the parsed values of flags. An object such as `resp` is only created if one of
- * its flags has a value. The result is not checked yet.
+ * Builds the options of `open()` from the parsed values of flags, which replace those in a copy of `defaults`. An object
+ * such as `resp` is only created if one of its flags has a value. The result is not checked yet.
  */
-export function optionsOf(values: Iterable<readonly [Flag, unknown]>): OpenOptions {
-  const options: Record<string, unknown> = {};
+export function optionsOf(
+  values: Iterable<readonly [Flag, unknown]>,
+  defaults: OpenOptions = {},
+): OpenOptions {
+  const options: Record<string, unknown> = { ...defaults };
   for (const [flag, value] of values) {
     if (value !== undefined) setAt(options, flag.option.split('.'), value);
   }
@@ -90,6 +95,6 @@ export function optionsOf(values: Iterable<readonly [Flag, unknown]>): OpenOptio
 }
 
 function setAt(options: Record<string, unknown>, [name = '', ...rest]: string[], value: unknown): void {
-  options[name] ??= rest.length === 0 ? value : {};
+  options[name] = rest.length === 0 ? value : { ...(options[name] as object | undefined) };
   if (rest.length > 0) setAt(options[name] as Record<string, unknown>, rest, value);
 }
