@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto';
 import { RedisStore } from 'connect-redis';
 import express from 'express';
 import session from 'express-session';
-import { createRedis } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
+import { createClient } from 'redis';
 import { startOrders, totalOf } from './orders.js';
 
 const DAY_MS = 24 * 3_600_000;
@@ -12,7 +13,8 @@ const DAY_MS = 24 * 3_600_000;
 export async function createApp(store) {
   // Every process runs this at every start. Only the first write has an effect, so all sign cookies with the same secret.
   await store.compareAndSet('cookie-secret', null, randomUUID());
-  const redis = createRedis(store);
+  const redis = createClient({ socket: socketOptions(store) }).on('error', console.error);
+  await redis.connect();
   const orders = await startOrders(store);
 
   const app = express().use(express.json());
@@ -35,7 +37,7 @@ export async function createApp(store) {
 
   async function close() {
     await orders.close();
-    await redis.quit();
+    await redis.close();
   }
   return { app, close };
 }

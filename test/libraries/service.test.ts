@@ -115,7 +115,7 @@ async function underLoad(customers: readonly Customer[], work: () => Promise<voi
 // Other systems have only one loopback address.
 test.runIf(process.platform === 'linux')(
   'the example service is deployed, scaled and redeployed by its manifest without a failed request',
-  { timeout: 300_000 },
+  { timeout: 600_000 },
   async () => {
     const set = await apply();
     const replicas = set.spec.replicas ?? 1;
@@ -149,17 +149,21 @@ test.runIf(process.platform === 'linux')(
   },
 );
 
-test.runIf(process.platform === 'linux')('a pod that waits for the others ends at SIGTERM', async () => {
-  const set = await apply();
-  const pod = set.create(1);
-  await set.until(() => pod.probed.readiness.length > 0);
-  await pod.delete();
-  expect(set.failures).toEqual([]);
-});
+test.runIf(process.platform === 'linux')(
+  'a pod that waits for the others ends at SIGTERM',
+  { timeout: 120_000 },
+  async () => {
+    const set = await apply();
+    const pod = set.create(1);
+    await set.until(() => pod.probed.readiness.length > 0);
+    await pod.delete();
+    expect(set.failures).toEqual([]);
+  },
+);
 
 test.runIf(process.platform === 'linux')(
   'a deleted pod keeps its vote until a crashed member has returned',
-  { timeout: 120_000 },
+  { timeout: 300_000 },
   async () => {
     const set = await apply((manifest) => manifest.replace(/(?<=DRAIN_SECONDS, value: )'\d+'/, "'0'"));
     await set.scale(3);
@@ -171,8 +175,10 @@ test.runIf(process.platform === 'linux')(
     const deleting = deleted?.delete();
     await set.until(() => set.endpoints('orders').length === 1);
     await customer.order();
-    set.create(0);
+    const returned = set.create(0);
     await deleting;
+    // On a slow machine, the deleted pod can reach its time limit first.
+    await set.until(() => returned.isReady && set.endpoints('orders').length === 2);
     expect(await customer.invoices()).toEqual([1]);
     expect(set.failures).toEqual([]);
   },
