@@ -156,7 +156,8 @@ export type {
 export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
-export type { MemoryOptions, NotificationOptions } from './options/keyspace.js';
+export type { Clock } from './native/keyspace-clock.js';
+export type { ClockOptions, MemoryOptions, NotificationOptions } from './options/keyspace.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';
 export type { RespOptions } from './options/resp.js';
 export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options/tls.js';

@@ -11,7 +11,13 @@ import { type ChangesOptions, type FeedBulk, type FeedOptions, Feeds } from './f
 import { localSources } from './feeds/local-sources.js';
 import { type Bytes, type NativeStatistics, native } from './native/addon.js';
 import type { CollectionLimits } from './native/collection-limits.js';
-import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './options/keyspace.js';
+import { attachPlain, KeyspaceClock } from './native/keyspace-clock.js';
+import {
+  type ClockOptions,
+  type MemoryOptions,
+  memoryLimitOf,
+  type NotificationOptions,
+} from './options/keyspace.js';
 import { checkValues, namesFor } from './options/rows.js';
 import { OPTIONS } from './options/table.js';
 import {
@@ -25,7 +31,7 @@ import {
 } from './rdb/index.js';
 
 /** Options of a {@link Keyspace}. Unknown options throw. */
-export interface KeyspaceOptions extends MemoryOptions, NotificationOptions {
+export interface KeyspaceOptions extends MemoryOptions, NotificationOptions, ClockOptions {
   /** Limits for compact encodings and for scripts. Default: those of Redis. */
   limits?: Partial<CollectionLimits> | undefined;
 }
@@ -67,6 +73,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   readonly #created: boolean;
   readonly #jobs = new Jobs();
   readonly #feeds: Feeds;
+  readonly #clock: KeyspaceClock | undefined;
   #closed = false;
 
   /** @throws TypeError or RangeError for an unknown option or an invalid value. */
@@ -76,13 +83,15 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   constructor(options: KeyspaceOptions | Attachment = {}) {
     const attached = options instanceof Attachment;
     const id = attached ? options.id : create(options);
-    const strings = native.attach([id], 'plain', false);
-    const buffers = native.attach([id], 'plain', true);
-    const blockedClients = new BlockedClients();
+    const strings = attachPlain(id, false);
+    const buffers = attachPlain(id, true);
+    const clock = KeyspaceClock.of(id);
+    const blockedClients = new BlockedClients(clock);
     super({ handle: strings, bytes: false, refusal: closed, blockedClients });
     this.id = id;
     this.bytes = new SyncCommands({ handle: buffers, bytes: true, refusal: closed, blockedClients });
     this.#created = !attached;
+    this.#clock = clock;
     this.#feeds = new Feeds(() => {
       native.checkNotFaulted(id);
       return localSources([id]);
@@ -199,6 +208,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     checkPath(path);
     checkNames('load', options, ['onProgress', 'signal', 'db']);
     if (this.#closed) return Promise.reject(closed());
+    this.#clock?.update();
     return this.#jobs.run(options, (watched) => loadFile(path, this.id, watched));
   }
 
@@ -217,6 +227,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     checkPath(path);
     checkNames('save', options, ['onProgress', 'signal', 'aux', 'exact', 'version', 'compress']);
     if (this.#closed) return Promise.reject(closed());
+    this.#clock?.update();
     return this.#jobs.run(options, (watched) => saveFile([this.id], path, watched));
   }
 
@@ -235,7 +246,10 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
     this.#closed = true;
     void this.#jobs.close(closed());
     void this.#feeds.close();
-    if (this.#created) native.keyspaceClose(this.id);
+    if (this.#created) {
+      this.#clock?.close();
+      native.keyspaceClose(this.id);
+    }
     this.#release();
   }
 
@@ -247,6 +261,7 @@ export class Keyspace extends SyncCommands<string> implements Disposable {
   #checkOpen(): void {
     if (this.#closed) throw closed();
     native.checkNotFaulted(this.id);
+    this.#clock?.update();
   }
 }
 
@@ -255,6 +270,7 @@ function create(options: KeyspaceOptions): number {
   const checked = checkValues(OPTIONS, options, 'keyspace');
   const id = native.keyspaceCreate(memoryLimitOf(options, checked), checked.limits);
   native.setKeyspaceEvents(id, checked.notifyKeyspaceEvents);
+  if (checked.clock !== undefined) KeyspaceClock.follow(id, checked.clock);
   return id;
 }
 

@@ -2,6 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { limits } from '../limits.js';
+import { native } from '../native/addon.js';
 import { checkRdb, LIBRARY_SLOT, type RequestStats, records, requests } from '../rdb/index.js';
 import { readableTwice } from '../rdb/twice.js';
 import { performance } from '../timers.js';
@@ -41,13 +42,15 @@ export interface StoreLoadResult {
 
 /**
  * Loads all keys and libraries of a file. The whole file is verified first, so a damaged one changes nothing. Rejects with
- * the first error of a request. Keys that were acknowledged before it remain.
+ * the first error of a request. Keys that were acknowledged before it remain. Keys that have expired at `nowMs` are
+ * skipped.
  */
 export async function loadKeys(
   path: string,
   shards: number,
   send: (shard: ShardId, resp: Buffer) => Promise<unknown>,
   { onProgress, signal }: StoreLoadOptions,
+  nowMs = native.wallMs(),
 ): Promise<StoreLoadResult> {
   const startedMs = performance.now();
   const watched = signal === undefined ? {} : { signal };
@@ -63,7 +66,7 @@ export async function loadKeys(
   const onRead = (_done: number, _total: number, stats: RequestStats): void => {
     moduleData = stats.moduleData;
   };
-  for await (const piece of requests(path, { ...watched, withLibraries: true, onProgress: onRead })) {
+  for await (const piece of requests(path, { ...watched, nowMs, withLibraries: true, onProgress: onRead })) {
     for (const { slot, resp } of records(piece)) {
       if (slot === LIBRARY_SLOT)
         await Promise.all(Array.from({ length: shards }, (_, shard) => send(shard, resp)));

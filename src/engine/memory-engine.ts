@@ -5,6 +5,7 @@ import { addressedArgv, type EncodedExecutor, type Executor, type Request } from
 import type { Bulk } from '../commands/variants.js';
 import { HoldfastError } from '../errors.js';
 import { type NativeHandle, native, type ReplyValue } from '../native/addon.js';
+import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
@@ -14,20 +15,26 @@ import { loadKeys } from './load.js';
 const VERSION = native.clusterVersions.newest;
 
 /** Creates a store that consists of a single keyspace of this process. */
-export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }: CheckedOptions): Engine {
+export function memoryEngine(checked: CheckedOptions): Engine {
+  const { self, memoryLimit, limits, notifyKeyspaceEvents } = checked;
   const id = native.keyspaceCreate(memoryLimit, limits);
   native.setKeyspaceEvents(id, notifyKeyspaceEvents);
-  const strings = native.attach([id], 'plain', false);
-  const buffers = native.attach([id], 'plain', true);
-  const clients = native.attach([id], 'plain', false);
-  const blockedClients = new BlockedClients();
+  const clock = checked.clock && KeyspaceClock.follow(id, checked.clock);
+  const strings = attachPlain(id, false);
+  const buffers = attachPlain(id, true);
+  const clients = attachPlain(id, false);
+  const blockedClients = new BlockedClients(clock);
   const closed = () => new HoldfastError('CLOSED', 'the store is closed');
   const reads = () => new StoreReads(strings, buffers, closed, () => 0);
   return {
     kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
     data: {
-      keyspaces: [id],
+      // Saves, digests and metrics use the id instead of a handle, and must also see the present time of a test.
+      get keyspaces() {
+        clock?.update();
+        return [id];
+      },
       local: reads(),
       leased: reads(),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
@@ -35,7 +42,7 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
     },
     start: async () => {},
     load: (path, options) =>
-      loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options),
+      loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options, clock?.nowMs()),
     status: async () => {
       native.statistics(id);
       return {
@@ -50,6 +57,7 @@ export function memoryEngine({ self, memoryLimit, limits, notifyKeyspaceEvents }
       strings.release();
       buffers.release();
       await others;
+      clock?.close();
       native.keyspaceClose(id);
       clients.release();
     },

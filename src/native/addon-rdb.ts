@@ -25,7 +25,8 @@ export interface NativeRdbRequestOptions {
   hasModules?: boolean;
   /** Whether function libraries become records with the slot `LIBRARY_SLOT`. */
   withLibraries?: boolean;
-  withExpired?: boolean;
+  /** Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock. */
+  nowMs?: number;
 }
 
 /** Numbers of processed keys. */

@@ -454,6 +454,13 @@ export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, 
   boottimeMs(): number;
   /** The wall clock as Unix time in milliseconds, with a fraction. */
   wallMs(): number;
+  /**
+   * Replaces the wall clock of a keyspace without a log, and removes its expired keys. `ms` is the Unix time if the clock
+   * `isFrozen`, and otherwise its lead over the wall clock. Does nothing if the keyspace no longer exists.
+   */
+  setTestTime(id: number, ms: number, isFrozen: boolean): void;
+  /** The time that {@link setTestTime} has selected, in whole Unix milliseconds. `null` if it was never called. */
+  testTimeMs(id: number): number | null;
   /** Whether the kernel reports the wall clock as synchronized. */
   isWallSynchronized(): boolean;
   /**

@@ -1,5 +1,6 @@
 /** The options that a `Keyspace` and a store have in common. */
 import type { MaxMemoryPolicy, NativeMemoryLimit } from '../native/addon.js';
+import type { Clock } from '../native/keyspace-clock.js';
 import { type Checked, isSet } from './rows.js';
 import type { OPTIONS } from './table.js';
 
@@ -54,6 +55,16 @@ export interface NotificationOptions {
    * Redis: `notify-keyspace-events`.
    */
   notifyKeyspaceEvents?: string | undefined;
+}
+
+/** Lets a test control the time. */
+export interface ClockOptions {
+  /**
+   * A `TestClock` of `holdfast/testing`. Expiry, `TIME`, stream ids, idle times of keys and the timeouts of blocking
+   * commands then follow the `Date` of the test, including fake timers. Only for data in the memory of this process, so
+   * not with `dir`, `peers`, `connect` or `redis`. Default: the clock of the system.
+   */
+  clock?: Clock | undefined;
 }
 
 /**

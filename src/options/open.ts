@@ -12,7 +12,7 @@ import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { object, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
-import { type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
+import { type ClockOptions, type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
@@ -22,7 +22,7 @@ import { type ClientTlsOptions, checkPeerTls, type PeerTlsOptions } from './tls.
  * Options of {@link open}. The memory options apply to all shards of a process together. They must be the
  * same on every peer, because the leader of a shard selects the keys to evict for all peers.
  */
-export interface OpenOptions extends MemoryOptions, NotificationOptions {
+export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOptions {
   /**
    * Uses the data of a peer instead of a copy: `host:port` or the path of a Unix domain socket, as in the option `resp` of
    * the peer. With a list, another address is used if one fails. Only `name`, `timeoutMs`, `openTimeoutMs`, `signal`,
@@ -183,7 +183,7 @@ export type WorkerSettings = ReturnType<typeof workerSettingsOf>;
  * to the application's thread, and secrets. Only the worker with the sockets gets `secret` and the certificates.
  */
 export function workerSettingsOf(options: CheckedOptions) {
-  const { signal, on, logger, tls, secret, resp, ...settings } = options;
+  const { signal, on, logger, tls, secret, resp, clock, ...settings } = options;
   return settings;
 }
 
@@ -203,6 +203,10 @@ export function checkOpenOptions(options: OpenOptions): CheckedOptions {
   const replicated = values.peers !== undefined || values.dir !== undefined;
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
+  if (values.clock !== undefined && replicated) {
+    const reason = 'a log has its own clock, which all peers share and which never runs backwards';
+    throw new TypeError(`clock cannot be combined with dir or peers: ${reason}`);
+  }
   checkTimers(values.timers);
   return {
     ...values,

@@ -511,6 +511,14 @@ export const OPTIONS = {
     help: 'logs every event; `console` and pino fit',
     details: 'See [Logs](../operations/monitoring.md#logs)',
   },
+  clock: {
+    kind: kind.clock,
+    defaultText: 'the clock of the system',
+    stores: DATA_AND_KEYSPACE,
+    flag: false,
+    help: 'lets a test control expiry and timeouts; not with `dir` or `peers`',
+    details: 'See [Time in tests](../guides/testing-time.md)',
+  },
   signal: {
     kind: kind.abortSignal,
     defaultText: 'none',

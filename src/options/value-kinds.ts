@@ -3,6 +3,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { EVENTS, type Logger } from '../events.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
+import type { Clock } from '../native/keyspace-clock.js';
 import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
 import * as checks from '../option-checks.js';
 import type { StoreListeners } from './open.js';
@@ -242,6 +243,15 @@ export const eventLetters: Kind<string> = {
 
 /** An `AbortSignal` of any realm. */
 export const abortSignal: Kind<AbortSignal> = { description: '`AbortSignal`', check: checks.abortSignal };
+
+/** A `TestClock`, also of another realm. */
+export const clock: Kind<Clock> = {
+  description: '`TestClock`',
+  check(value, name) {
+    if (typeof (value as Clock | null)?.addFollower === 'function') return value as Clock;
+    throw new TypeError(`${name} must be a TestClock of holdfast/testing`);
+  },
+};
 
 /** An object like `console`. */
 export const logger: Kind<Logger> = {

@@ -90,8 +90,8 @@ export interface RequestsOptions {
   hasModules?: boolean;
   /** Whether function libraries become records with the slot {@link LIBRARY_SLOT}. */
   withLibraries?: boolean;
-  /** Whether expired keys become records, too. Default: false. */
-  withExpired?: boolean;
+  /** Keys that have expired at this Unix time in milliseconds are skipped, so 0 skips none. Default: the wall clock. */
+  nowMs?: number;
   /** Called with the bytes read, the size of the file, and the numbers of keys. */
   onProgress?: (done: number, total: number, stats: RequestStats) => void;
   /** Aborts the conversion, which rejects with the signal's reason. */

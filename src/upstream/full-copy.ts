@@ -21,7 +21,7 @@ export async function loadCopy(
   { replace, onProgress, signal }: CopyOptions,
 ): Promise<StreamPosition> {
   // The stream may extend the life of a key that has expired by the clock of this process.
-  const options = { withExpired: true, withLibraries: true, signal };
+  const options = { nowMs: 0, withLibraries: true, signal };
   await verify(path, options);
   const position = { ...start, database: await selectedDatabase(path, signal) };
   await writer.begin(position, replace);

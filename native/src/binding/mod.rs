@@ -19,6 +19,7 @@ mod read_lease;
 mod replica;
 mod runtime;
 mod subscriber;
+mod test_time;
 
 use crate::heap;
 use napi::bindgen_prelude::{Env, JsValue, Object};

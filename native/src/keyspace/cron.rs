@@ -8,7 +8,7 @@
 //! It works in short slices, and holds each lock only for a few keys. It ends soon after the last keyspace.
 
 use super::registry::Registered;
-use super::{Keyspace, SEGMENTS, seconds};
+use super::{Keyspace, SEGMENTS};
 use crate::heap;
 use parking_lot::{Condvar, Mutex};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -108,7 +108,7 @@ impl Keyspace {
 
     /// Works for about the time of `slice`. Returns whether something is left to do.
     fn run_cron(&self, slice: Duration) -> bool {
-        self.access_s.store(seconds(self.reading_ms()), Ordering::Relaxed);
+        self.update_access_time();
         self.skip_busy_threads();
         self.listeners.backlog.end_if_unused();
         let evicts = self.evict_in_background();

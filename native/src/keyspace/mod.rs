@@ -64,7 +64,7 @@ pub use table::entry::StringBuilder;
 pub use table::hasher::KeyHasher;
 pub use table::staging::{StagingPlan, StagingTable};
 pub use table::stripe::{DATABASE_PREFIX, DATABASES, Database, DatabaseKey};
-pub use time::WallOffset;
+pub use time::{TestTime, WallOffset};
 pub use upstream::Upstream;
 
 use crate::clock;
@@ -463,7 +463,9 @@ impl Keyspace {
         let gate = (!self.follows_log()).then(|| self.lock_gate());
         let mut guard = self.lock(segment);
         drop(gate);
-        // The keyspace may have begun to follow a server since the caller has read the time.
+        // Since the caller has read the time, a test may have turned its clock back, and written new keys.
+        let now = self.test_ms().map_or(now, |test_ms| test_ms.min(now));
+        // The keyspace may also have begun to follow a server.
         let now = self.upstream.expiry_ms(now);
         let (mut reclaimed, mut expires) = (0, false);
         for (database, segment) in guard.iter_mut() {

@@ -1,4 +1,4 @@
-//! The clock of a keyspace: the wall clock, or the clock of a log.
+//! The clock of a keyspace: the wall clock, the clock of a log, or the clock of a test.
 
 use super::{Keyspace, seconds};
 use crate::clock;
@@ -30,6 +30,47 @@ impl WallOffset {
     }
 }
 
+/// The value of `test_time` for keyspaces without the clock of a test.
+const NO_TEST: i64 = i64::MIN;
+
+/// Maximum number of expired keys that [`Keyspace::set_test_time`] holds in memory before it drops them.
+const KEYS_PER_SWEEP: usize = 4096;
+
+/// The time that a test has selected instead of the wall clock. The milliseconds must fit into 62 bits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TestTime {
+    /// The time stands still at these Unix milliseconds.
+    Frozen(i64),
+    /// The time runs, and is ahead of the wall clock by these milliseconds. They can be negative.
+    Shifted(i64),
+}
+
+impl TestTime {
+    /// Packs the variant into the lowest bit, so that a reader never combines it with an older number.
+    fn encode(self) -> i64 {
+        match self {
+            TestTime::Frozen(ms) => (ms << 1) | 1,
+            TestTime::Shifted(ms) => ms << 1,
+        }
+    }
+
+    fn decode(bits: i64) -> TestTime {
+        match bits & 1 {
+            1 => TestTime::Frozen(bits >> 1),
+            _ => TestTime::Shifted(bits >> 1),
+        }
+    }
+
+    /// Returns Unix milliseconds. Times before 1970 count as 0, because stream ids and expiries have no sign.
+    #[cold]
+    fn now_ms(self) -> i64 {
+        match self {
+            TestTime::Frozen(ms) => ms.max(0),
+            TestTime::Shifted(ms) => (clock::wall_ms() + ms).max(0),
+        }
+    }
+}
+
 /// The state of a keyspace's clock.
 #[derive(Debug)]
 pub(super) struct Clock {
@@ -40,6 +81,9 @@ pub(super) struct Clock {
     log_ahead_ns: AtomicI64,
     /// The [`WallOffset`] of the last log entry.
     wall_offset_ms: AtomicI64,
+    /// An encoded [`TestTime`], or [`NO_TEST`]. It is separate from `log_ms`, because a log also changes
+    /// eviction, scripts and locking, and because a test can turn its clock back.
+    test_time: AtomicI64,
 }
 
 impl Default for Clock {
@@ -48,6 +92,7 @@ impl Default for Clock {
             log_ms: AtomicI64::new(WALL),
             log_ahead_ns: AtomicI64::new(0),
             wall_offset_ms: AtomicI64::new(0),
+            test_time: AtomicI64::new(NO_TEST),
         }
     }
 }
@@ -67,6 +112,44 @@ impl Keyspace {
             .log_ahead_ns
             .store(ahead_of_boottime_ns(reached_ms), Ordering::Relaxed);
         self.access_s.store(seconds(now_ms), Ordering::Relaxed);
+    }
+
+    /// Replaces the wall clock of a keyspace without a log, and removes all keys and fields that have expired.
+    ///
+    /// The cron thread would remove them up to 100 ms later. `DBSIZE` and the event `expired` would then depend on
+    /// the speed of the test. For the same reason, expired keys are removed before the time runs backwards:
+    /// otherwise some of them would reappear.
+    pub fn set_test_time(&self, time: TestTime) {
+        if time.now_ms() < self.clock_ms() {
+            self.reclaim_all();
+        }
+        self.clock.test_time.store(time.encode(), Ordering::Release);
+        self.access_s.store(seconds(time.now_ms()), Ordering::Release);
+        self.reclaim_all();
+    }
+
+    fn reclaim_all(&self) {
+        if !self.keeps_expired.load(Ordering::Relaxed) {
+            while self.reclaim(KEYS_PER_SWEEP) > 0 {}
+        }
+    }
+
+    /// Returns the time of the test's clock in Unix milliseconds, or `None` if the keyspace has no such clock.
+    #[inline]
+    pub fn test_ms(&self) -> Option<i64> {
+        match self.clock.test_time.load(Ordering::Acquire) {
+            NO_TEST => None,
+            bits => Some(TestTime::decode(bits).now_ms()),
+        }
+    }
+
+    /// Updates the clock for access times, unless another thread has set a newer time meanwhile.
+    pub(super) fn update_access_time(&self) {
+        let old_s = self.access_s.load(Ordering::Acquire);
+        let new_s = seconds(self.reading_ms());
+        let _ = self
+            .access_s
+            .compare_exchange(old_s, new_s, Ordering::Relaxed, Ordering::Relaxed);
     }
 
     /// Sets the difference between the wall clock and the log's clock.
@@ -89,10 +172,10 @@ impl Keyspace {
         self.upstream.expiry_ms(self.clock_ms())
     }
 
-    /// Returns the time of the log's clock, or else of the wall clock.
+    /// Returns the time of the log's clock, or else of the test's clock or the wall clock.
     pub fn clock_ms(&self) -> i64 {
         match self.clock.log_ms.load(Ordering::Acquire) {
-            WALL => clock::wall_ms(),
+            WALL => self.test_ms().unwrap_or_else(clock::wall_ms),
             ms => ms,
         }
     }
@@ -101,7 +184,7 @@ impl Keyspace {
     /// adds the time since the last one. It never decides whether a key has expired.
     pub fn reading_ms(&self) -> i64 {
         match self.clock.log_ms.load(Ordering::Acquire) {
-            WALL => clock::wall_ms(),
+            WALL => self.test_ms().unwrap_or_else(clock::wall_ms),
             ms => {
                 let ahead_ns = self.clock.log_ahead_ns.load(Ordering::Relaxed);
                 let reading_ns = ahead_ns.saturating_add_unsigned(clock::boottime_ns());
@@ -114,4 +197,33 @@ impl Keyspace {
 fn ahead_of_boottime_ns(ms: i64) -> i64 {
     ms.saturating_mul(1_000_000)
         .saturating_sub_unsigned(clock::boottime_ns())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::execute_now;
+
+    #[test]
+    fn a_test_time_keeps_its_sign_and_variant() {
+        for ms in [0, 1, -1, 1 << 53, -(1 << 53)] {
+            for time in [TestTime::Frozen(ms), TestTime::Shifted(ms)] {
+                assert_eq!(TestTime::decode(time.encode()), time);
+            }
+        }
+    }
+
+    #[test]
+    fn a_sweep_that_began_before_the_clock_was_turned_back_keeps_new_keys() {
+        let keyspace = Keyspace::new();
+        let began_ms = keyspace.now_ms();
+        keyspace.set_test_time(TestTime::Frozen(0));
+        execute_now(&keyspace, &[b"SET", b"a", b"v", b"EX", b"60"]).expect("the command is right");
+        for segment in 0..crate::keyspace::SEGMENTS {
+            keyspace.reclaim_in(segment, began_ms, 1, &mut None);
+        }
+        assert_eq!(keyspace.statistics().keys, 1);
+        keyspace.set_test_time(TestTime::Frozen(60_000));
+        assert_eq!(keyspace.statistics().keys, 0);
+    }
 }

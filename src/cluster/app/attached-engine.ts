@@ -6,6 +6,7 @@ import type { Attachment, StoreStatus } from '../../engine/engine.js';
 import { memoryEncodedExecutor } from '../../engine/memory-engine.js';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
+import { KeyspaceClock } from '../../native/keyspace-clock.js';
 import type { MemberId } from '../../raft/types.js';
 import { setImmediate } from '../../timers.js';
 import { isShardReply } from '../callers.js';
@@ -29,8 +30,9 @@ export interface AttachedEngine {
 export function attachEngine(attachment: Attachment): AttachedEngine {
   if (attachment.shardPorts.length > 0) return new AttachedPeer(attachment);
   const handle = native.attach(attachment.keyspaces, 'plain', false);
+  const [clock] = attachment.keyspaces.map((id) => KeyspaceClock.of(id));
   return {
-    executor: memoryEncodedExecutor(handle, new BlockedClients()),
+    executor: memoryEncodedExecutor(handle, new BlockedClients(clock)),
     status: async () => attachment.status,
   };
 }

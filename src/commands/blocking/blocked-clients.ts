@@ -18,6 +18,7 @@ import {
   native,
   type ReplyValue,
 } from '../../native/addon.js';
+import type { KeyspaceClock } from '../../native/keyspace-clock.js';
 import { type Waiter, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { setImmediate } from '../../timers.js';
 import { requestOf } from '../client-api.js';
@@ -112,7 +113,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #reject: (error: unknown) => void = () => {};
   /** The waiter id. `undefined` before the start and after the end. */
   #id: number | undefined;
-  #timer: LongTimer | undefined;
+  #timer: { clear(): void } | undefined;
   /** The attempt in progress. */
   #attempt: OwnedAttempt<T> | undefined;
   /** Set if the client has to stop. Called if the attempt in progress finds nothing. */
@@ -139,14 +140,15 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   }
 
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
-  start(timeoutMs: number | undefined): void {
+  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined): void {
     const { kind, keys, signature } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     if (timeoutMs !== undefined) {
-      this.#timer = new LongTimer(timeoutMs, () => this.#stop(() => this.#resolve(this.#runner.nothing)));
+      const onTimeout = () => this.#stop(() => this.#resolve(this.#runner.nothing));
+      this.#timer = clock?.startTimer(timeoutMs, onTimeout) ?? new LongTimer(timeoutMs, onTimeout);
     }
     this.#try('first');
   }
@@ -298,6 +300,12 @@ export class BlockedClients {
   /** Pushes that {@link #follow} has not processed yet. */
   #pushes: Push[] = [];
   #refusal: HoldfastError | undefined;
+  readonly #clock: KeyspaceClock | undefined;
+
+  /** Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. */
+  constructor(clock?: KeyspaceClock) {
+    this.#clock = clock;
+  }
 
   /** Whether {@link follow} has to see the pushes. */
   get awaitPushes(): boolean {
@@ -329,7 +337,7 @@ export class BlockedClients {
     const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
     this.#add(client, keys);
     try {
-      client.start(timeoutMs);
+      client.start(timeoutMs, this.#clock);
     } catch (error) {
       this.#remove(client, keys);
       throw error;

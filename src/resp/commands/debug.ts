@@ -2,6 +2,7 @@
 import { requestOf } from '../../commands/client-api.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
+import { wallMsOf } from '../../native/keyspace-clock.js';
 import { withoutTouch } from '../../native/no-touch.js';
 import { digest } from '../../rdb/index.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -88,7 +89,7 @@ export function killScript(_: readonly Buffer[], __: Client, { keyspaces }: Serv
 async function describeValue(
   [, , key = Buffer.alloc(0)]: readonly Buffer[],
   { database }: Client,
-  { executor }: ServerContext,
+  { executor, keyspaces }: ServerContext,
 ): Promise<string> {
   const commands = [['DUMP'], ['OBJECT', 'ENCODING'], ['OBJECT', 'IDLETIME']];
   const requests = commands.map((words) => ({ ...requestOf([...words, key]), database }));
@@ -99,7 +100,7 @@ async function describeValue(
   if (!Buffer.isBuffer(payload)) return encode.error('ERR no such key');
   // LFU policies record no idle time.
   const idle = typeof idleTime === 'number' ? idleTime : 0;
-  const access = `lru:${(Math.floor(native.wallMs() / 1000) - idle) % 2 ** 24} lru_seconds_idle:${idle}`;
+  const access = `lru:${(Math.floor(wallMsOf(keyspaces) / 1000) - idle) % 2 ** 24} lru_seconds_idle:${idle}`;
   const size = `serializedlength:${payload.length - DUMP_OVERHEAD_BYTES}`;
   return encode.status(`Value at:0x0 refcount:1 encoding:${encoding} ${size} ${access}`);
 }

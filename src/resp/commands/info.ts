@@ -7,6 +7,7 @@ import { keyId } from '../../commands/api/watch.js';
 import { parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import { native } from '../../native/addon.js';
+import { wallMsOf } from '../../native/keyspace-clock.js';
 import { array, bulk, integer } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
 import { maxClientsOf } from '../client-settings.js';
@@ -106,12 +107,12 @@ function serverFields(server: ServerContext, { name }: StoreStatus, client: Clie
     process_id: process.pid,
     run_id: runId(server),
     tcp_port: server.port,
-    server_time_usec: Math.floor(native.wallMs() * 1000),
+    server_time_usec: Math.floor(wallMsOf(server.keyspaces) * 1000),
     uptime_in_seconds: uptimeSeconds,
     uptime_in_days: Math.floor(uptimeSeconds / 86_400),
     hz: CRON_HZ,
     configured_hz: CRON_HZ,
-    lru_clock: Math.floor(native.wallMs() / 1000) % 2 ** 24,
+    lru_clock: Math.floor(wallMsOf(server.keyspaces) / 1000) % 2 ** 24,
     executable: process.execPath,
     config_file: '',
     ...listenerFields(server),

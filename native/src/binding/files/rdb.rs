@@ -87,8 +87,8 @@ pub struct RdbRequestOptions {
     pub has_modules: Option<bool>,
     /// Whether the output contains records for function libraries.
     pub with_libraries: Option<bool>,
-    /// Whether the output contains expired keys.
-    pub with_expired: Option<bool>,
+    /// Keys that have expired at this Unix time in milliseconds are skipped. Default: the wall clock.
+    pub now_ms: Option<f64>,
 }
 
 /// The numbers of converted and skipped keys. See `RequestStats`.
@@ -126,11 +126,7 @@ impl RdbRequests {
         RdbRequests {
             reader: Reader::default(),
             requests: Requests::with(RequestOptions {
-                now_ms: if options.with_expired == Some(true) {
-                    0
-                } else {
-                    clock::wall_ms()
-                },
+                now_ms: options.now_ms.map_or_else(clock::wall_ms, |ms| ms as i64),
                 filter: options.filter.unwrap_or_default().into(),
                 prefix: options.prefix.map(bytes_of).unwrap_or_default(),
                 version: options.version,

@@ -1,0 +1,49 @@
+/** What test runners put in the place of `Date` and of its method `now`. */
+
+/** A function that `jest.spyOn` or `vi.spyOn` may have replaced. */
+type Now = (() => number) & { getMockImplementation?(): (() => number) | undefined };
+
+/** The `Date` of `@sinonjs/fake-timers`, which Jest and Vitest use. */
+interface SinonDate {
+  readonly clock?: { setSystemTime?(ms: number): void };
+}
+
+const builtIns = new WeakMap<Now, boolean>();
+
+/** Whether `now` is the function of the JavaScript engine, in any realm. Its result is then the wall clock. */
+export function isBuiltIn(now: Now): boolean {
+  let result = builtIns.get(now);
+  if (result === undefined) {
+    result = /^function now\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(now));
+    builtIns.set(now, result);
+  }
+  return result;
+}
+
+/**
+ * Returns the time of `date` in whole Unix milliseconds.
+ *
+ * A store reads the time whenever it polls. A spy would record these calls, and a test that counts the calls of its
+ * application would fail at random. So this function calls the implementation of a spy directly.
+ */
+export function timeOf(date: DateConstructor): number {
+  const now: Now = date.now;
+  const read = now.getMockImplementation === undefined ? now : now.getMockImplementation();
+  const ms = Number(read?.call(date));
+  // A spy may have no implementation, or one without a result. The constructor still has the time.
+  return Number.isFinite(ms) ? Math.floor(ms) : new date().getTime();
+}
+
+/**
+ * Returns the function that sets the time of fake timers, or `undefined` if `date` does not belong to any. It fires no
+ * timer. A spy on `now` hides the time of the fake timers, so setting that time would have no effect.
+ */
+export function setterOf(date: DateConstructor): ((ms: number) => void) | undefined {
+  if ((date.now as Now).getMockImplementation !== undefined) return undefined;
+  const { clock } = date as SinonDate;
+  if (clock?.setSystemTime !== undefined) return clock.setSystemTime.bind(clock);
+  // Each test of `node:test` has its own `mock.timers`. Only this property of the fake leads to the active one.
+  const key = Object.getOwnPropertySymbols(date).find(({ description }) => description === 'MockTimers');
+  const timers: { setTime?(ms: number): void } | undefined = key && Reflect.get(date, key);
+  return timers?.setTime?.bind(timers);
+}

@@ -1,0 +1,188 @@
+/** The clock with which a test controls the time of its stores and of its own `Date`. */
+import { isDate } from 'node:util/types';
+import type { Clock, ClockFollower, ClockSetting } from '../../native/keyspace-clock.js';
+import { nextTurn } from '../../timers.js';
+import { durationMs } from './duration.js';
+import { setterOf, timeOf } from './fakes.js';
+import { ShiftedDate, type TestGlobal } from './shifted-date.js';
+
+/**
+ * The clients of a store count as idle after this number of turns of the event loop without a command. A round trip in
+ * memory takes one turn, and the handshake of a new client takes several without a command on keys.
+ */
+const IDLE_TURNS = 20;
+/** The limit for that wait, because a client that sends commands in a loop is never idle. */
+const TURNS_MAX = 1_000;
+/** The last time that a `Date` can have, in Unix milliseconds. */
+const DATE_MS_MAX = 8.64e15;
+
+/**
+ * The time of a test. Pass it as the option `clock` to `open()` or `new Keyspace()`. Expiry, `TIME`, stream ids, idle
+ * times of keys and the timeouts of blocking commands then use it.
+ *
+ * It always shows the time of the test's `Date`, so the fake timers of Jest, Vitest and `node:test` move it. Its own
+ * methods move `Date`, too, because libraries such as BullMQ compare both. Call {@link restore} after the test.
+ *
+ * @example
+ * const clock = new TestClock();
+ * const cache = new Keyspace({ clock });
+ * cache.set('session', 'ann', { ex: 3600 });
+ * await clock.advance('1h');
+ * console.log(cache.get('session')); // null
+ * clock.restore();
+ */
+export class TestClock implements Clock {
+  readonly #global: TestGlobal;
+  readonly #followers = new Set<ClockFollower>();
+  /** The replacements of `Date` that this clock has changed, oldest first. */
+  readonly #shifted = new Set<ShiftedDate>();
+  /** The `Date` of the fake timers that this clock has moved last, and the sum of these moves. */
+  #moved: { readonly date: DateConstructor; readonly ms: number } | undefined;
+  /** The number of calls of {@link restore}. */
+  #restores = 0;
+
+  /** @param global - The global object that has the `Date` of the test. */
+  constructor(global: { Date: DateConstructor } = globalThis) {
+    if (typeof global?.Date !== 'function')
+      throw new TypeError('the argument of TestClock must be a global object; to set the time, call freeze(time)');
+    this.#global = global;
+  }
+
+  /**
+   * Returns the time in Unix milliseconds, which is that of the test's `Date`.
+   *
+   * @example
+   * const inOneMinute = new TestClock().now() + 60_000;
+   */
+  now(): number {
+    return timeOf(this.#global.Date);
+  }
+
+  /**
+   * Stops the time, so that only {@link advance} moves it. A blocking command then has no timeout in real time. Under
+   * fake timers it only sets their time, and the test runner can still move it.
+   *
+   * @param at - A `Date`, Unix milliseconds, or a text for `Date.parse`. It can be in the past. Default: now.
+   * @throws TypeError or RangeError if `at` is no time from 1970 on.
+   * @example
+   * new TestClock().freeze('2030-01-01T00:00:00Z');
+   */
+  freeze(at?: Date | number | string): void {
+    const atMs = at === undefined ? undefined : unixMs(at);
+    if (!this.#moveFakeTimers(atMs === undefined ? 0 : atMs - this.now())) this.#ownDate().freeze(this, atMs);
+    this.#updateFollowers();
+  }
+
+  /**
+   * Lets the time run again, from where it stands. Fake timers are not affected.
+   *
+   * @example
+   * const clock = new TestClock();
+   * clock.freeze('2030-01-01T00:00:00Z');
+   * clock.unfreeze(); // the first seconds of 2030 now pass
+   */
+  unfreeze(): void {
+    if (ShiftedDate.of(this.#global.Date) !== undefined) this.#ownDate().unfreeze(this);
+    this.#updateFollowers();
+  }
+
+  /**
+   * Moves the time forwards in one step, for the stores and for the test's `Date`. It fires no `setTimeout` of the
+   * application, neither a real nor a fake one.
+   *
+   * Commands that clients in this thread have already sent run first, at the old time. The promise resolves when expired
+   * keys are removed, and these clients have received their notifications and the timeouts of their blocking commands.
+   *
+   * @param duration - Milliseconds, or a text such as `'90s'`, `'1h30m'` or `'7d'`. The units are `ms`, `s`, `m`, `h`,
+   * `d` and `w`.
+   * @throws TypeError or RangeError at once, for an invalid or negative duration.
+   * @example
+   * await new TestClock().advance('7d');
+   */
+  advance(duration: number | string): Promise<void> {
+    const ms = durationMs(duration);
+    if (this.now() + ms > DATE_MS_MAX) throw new RangeError(`a Date cannot advance by ${duration}`);
+    return this.#advance(ms);
+  }
+
+  /**
+   * Undoes what this clock has done to `Date`, so the time returns and runs again. Keys that have expired stay deleted.
+   * The clock can still be used.
+   *
+   * @example
+   * const clock = new TestClock();
+   * await clock.advance('7d');
+   * clock.restore(); // usually in `afterEach`
+   */
+  restore(): void {
+    this.#restores++;
+    if (this.#moved?.date === this.#global.Date) this.#moveFakeTimers(-Math.min(this.#moved.ms, this.now()));
+    this.#moved = undefined;
+    for (const shifted of [...this.#shifted].reverse()) shifted.release(this);
+    this.#shifted.clear();
+    this.#updateFollowers();
+  }
+
+  /** @internal */
+  setting(): ClockSetting {
+    return ShiftedDate.settingOf(this.#global.Date);
+  }
+
+  /** @internal */
+  addFollower(follower: ClockFollower): () => void {
+    this.#followers.add(follower);
+    return () => void this.#followers.delete(follower);
+  }
+
+  /**
+   * The first wait prevents a lost timeout. A worker of BullMQ reads `Date`, and sends a command that blocks for 10
+   * seconds. If the time jumped while that command was on its way, the 10 seconds would only begin after the jump.
+   */
+  async #advance(ms: number): Promise<void> {
+    const restores = this.#restores;
+    await this.#untilIdle();
+    // The test has ended without waiting for this call. The next test must not inherit the jump.
+    if (restores !== this.#restores) return;
+    if (ms > 0 && !this.#moveFakeTimers(ms)) this.#ownDate().shift(this, ms);
+    this.#updateFollowers();
+    await this.#untilIdle();
+  }
+
+  /** Counts turns instead of milliseconds, so that the result does not depend on the speed of the machine. */
+  async #untilIdle(): Promise<void> {
+    const countCalls = () => [...this.#followers].reduce((sum, { calls }) => sum + calls, 0);
+    for (let turns = 0, idleTurns = 0; turns < TURNS_MAX && idleTurns < IDLE_TURNS; turns++) {
+      const calls = countCalls();
+      await nextTurn();
+      idleTurns = countCalls() === calls ? idleTurns + 1 : 0;
+    }
+  }
+
+  /** Adds `ms` to the time of the test's fake timers. Returns false if it has none. */
+  #moveFakeTimers(ms: number): boolean {
+    const date = this.#global.Date;
+    const setTime = setterOf(date);
+    if (setTime === undefined) return false;
+    setTime(this.now() + ms);
+    this.#moved = { date, ms: ms + (this.#moved?.date === date ? this.#moved.ms : 0) };
+    return true;
+  }
+
+  #ownDate(): ShiftedDate {
+    const shifted = ShiftedDate.install(this.#global);
+    this.#shifted.add(shifted);
+    return shifted;
+  }
+
+  #updateFollowers(): void {
+    for (const follower of this.#followers) follower.update();
+  }
+}
+
+function unixMs(at: Date | number | string): number {
+  if (!isDate(at) && typeof at !== 'number' && typeof at !== 'string')
+    throw new TypeError('the time must be a Date, Unix milliseconds or a text such as 2030-01-01T00:00:00Z');
+  const ms = new Date(at).getTime();
+  if (ms >= 0) return ms;
+  throw new RangeError(`the time must be a valid date from 1970 on, not ${String(at)}`);
+}
