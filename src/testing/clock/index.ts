@@ -16,6 +16,9 @@ const TURNS_MAX = 1_000;
 /** The last time that a `Date` can have, in Unix milliseconds. */
 const DATE_MS_MAX = 8.64e15;
 
+/** The keyspaces that follow the `Date` of a global object. Each of its clocks moves all of them, and waits for all. */
+const followersOf = new WeakMap<TestGlobal, Set<ClockFollower>>();
+
 /**
  * The time of a test. Pass it as the option `clock` to `open()` or `new Keyspace()`. Expiry, `TIME`, stream ids, idle
  * times of keys and the timeouts of blocking commands then use it.
@@ -33,7 +36,7 @@ const DATE_MS_MAX = 8.64e15;
  */
 export class TestClock implements Clock {
   readonly #global: TestGlobal;
-  readonly #followers = new Set<ClockFollower>();
+  readonly #followers: Set<ClockFollower>;
   /** The replacements of `Date` that this clock has changed, oldest first. */
   readonly #shifted = new Set<ShiftedDate>();
   /** The `Date` of the fake timers that this clock has moved last, and the sum of these moves. */
@@ -46,6 +49,8 @@ export class TestClock implements Clock {
     if (typeof global?.Date !== 'function')
       throw new TypeError('the argument of TestClock must be a global object; to set the time, call freeze(time)');
     this.#global = global;
+    this.#followers = followersOf.get(global) ?? new Set();
+    followersOf.set(global, this.#followers);
   }
 
   /**
