@@ -1,0 +1,134 @@
+/** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
+import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
+import { testGlobal } from '../test-global.js';
+import { ioredis } from './installed.js';
+import { Realm } from './realm.js';
+import { type MockData, MockServer } from './server.js';
+
+export type { MockData };
+
+/** The options of ioredis, and those that ioredis-mock adds. */
+export interface MockOptions extends RedisOptions {
+  /**
+   * Keys that the constructor writes, with `keyPrefix` and to the database `db`. They replace keys with the same names.
+   * An object is a hash, an array a list, a `Set` a set and a `Map` a sorted set. Default: none.
+   */
+  data?: MockData | undefined;
+  /** Sets `notify-keyspace-events` of the store, such as `'KEA'`. Default: no change. */
+  notifyKeyspaceEvents?: string | undefined;
+}
+
+/** The arguments of the constructor: a port and a host or a `redis://` address, and the options. Each can be missing. */
+type MockArguments = (number | string | MockOptions | null | undefined)[];
+
+/** The class of the clients. As in ioredis, the exports of the module are also its properties. */
+export interface RedisMock extends Pick<typeof import('ioredis'), OtherExports> {
+  new (...args: MockArguments): Redis;
+  readonly default: RedisMock;
+  readonly Redis: RedisMock;
+  /** A single client with the method `nodes`. Commands can combine keys of any slots. */
+  readonly Cluster: new (
+    nodes?: readonly ClusterNode[],
+    options?: ClusterOptions & { redisOptions?: MockOptions },
+  ) => Redis & { nodes(role?: NodeRole): Redis[] };
+}
+
+type OtherExports = 'Command' | 'Pipeline' | 'ReplyError' | 'ScanStream' | 'print';
+
+/** What ioredis sends before a connection is ready. These commands must not wait for that moment. */
+const HANDSHAKE = ['hello', 'auth', 'select', 'client', 'readonly', 'info'];
+
+/** The stores of one class, and the realm of its test if that is a sandbox. */
+interface Context {
+  serverOf(options: RedisOptions): MockServer;
+  readonly realm: Realm | undefined;
+}
+
+function connectorFor({ serverOf }: Context) {
+  return class Connector extends ioredis.AbstractConnector {
+    readonly #options: RedisOptions;
+
+    constructor(options: RedisOptions) {
+      super(options.disconnectTimeout ?? 0);
+      this.#options = options;
+    }
+
+    async connect() {
+      const stream = serverOf(this.#options).connect();
+      if (stream === undefined) throw new Error('the test file has ended, and its stores are closed');
+      this.stream = stream as typeof this.stream;
+      return this.stream;
+    }
+  };
+}
+
+/** Separates the address from the options, because ioredis accepts at most three arguments. */
+function split(args: MockArguments): { address: (number | string)[]; options: MockOptions } {
+  const address = args.filter((one) => typeof one === 'number' || typeof one === 'string');
+  return { address, options: Object.assign({}, ...args.filter((one) => typeof one === 'object')) };
+}
+
+function clientClass(context: Context) {
+  const Connector = connectorFor(context);
+  const Base = ioredis.Redis as new (...args: unknown[]) => Redis;
+  return class Redis extends Base {
+    constructor(...args: MockArguments) {
+      const { address, options } = split(args);
+      const { data, notifyKeyspaceEvents, ...others } = options;
+      super(...address, { ...others, Connector });
+      const server = context.serverOf(this.options);
+      if (notifyKeyspaceEvents) server.notifyAbout(notifyKeyspaceEvents);
+      if (data) server.write(data, this.options.db ?? 0, String(this.options.keyPrefix ?? ''));
+    }
+
+    override sendCommand(command: Command, stream?: never): unknown {
+      if (this.status === 'connect' && HANDSHAKE.includes(command.name)) return super.sendCommand(command, stream);
+      context.realm?.adoptResultOf(command);
+      // With `lazyConnect`, the first command connects. ioredis reports a failure to the waiting commands.
+      if (this.status === 'wait' && this.options.enableOfflineQueue) this.connect().catch(() => {});
+      context.serverOf(this.options).order.add(this, () => super.sendCommand(command, stream));
+      return command.promise;
+    }
+
+    /** Earlier commands still run, as in ioredis-mock. ioredis itself sets `reconnect`, also during a handshake. */
+    override disconnect(reconnect = false): void {
+      if (reconnect) super.disconnect(true);
+      else context.serverOf(this.options).order.add(this, () => super.disconnect());
+    }
+
+    override duplicate(override?: object): never {
+      return new Redis({ ...this.options, ...override }) as never;
+    }
+  };
+}
+
+/** Returns a class of clients for the running test file. Its stores are empty, and no other class shares them. */
+export function createMock(): RedisMock {
+  const global = testGlobal();
+  const servers = new Map<string, MockServer>();
+  const realm = global === globalThis ? undefined : new Realm(global);
+  const serverOf = ({ host, port, path }: RedisOptions): MockServer => {
+    const address = path || `${host}:${port}`;
+    const server = servers.get(address) ?? new MockServer();
+    servers.set(address, server);
+    return server;
+  };
+  const Client = clientClass({ serverOf, realm });
+  class Cluster extends Client {
+    constructor(_nodes?: unknown, { keyPrefix, lazyConnect, redisOptions }: ClusterOptions = {}) {
+      super({ keyPrefix, lazyConnect, ...redisOptions } as MockOptions);
+    }
+
+    nodes(role: NodeRole = 'all'): Redis[] {
+      return role === 'slave' ? [] : [this];
+    }
+  }
+  const { Command, Pipeline, ScanStream, print } = ioredis;
+  const properties = {
+    ...{ default: Client, Redis: Client, Cluster, Command, Pipeline, ScanStream, print },
+    ReplyError: realm?.ReplyError ?? ioredis.ReplyError,
+    createClient: (...args: MockArguments) => new Client(...args),
+  };
+  // The class inherits getters with these names from ioredis, so an assignment would throw.
+  return Object.defineProperties(Client, Object.getOwnPropertyDescriptors(properties)) as unknown as RedisMock;
+}
