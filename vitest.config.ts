@@ -88,6 +88,7 @@ export default defineConfig({
     alias: {
       'holdfast/rdb': fileURLToPath(new URL('./dist/rdb-tools.js', import.meta.url)),
       'holdfast/ioredis': fileURLToPath(new URL('./dist/ioredis.js', import.meta.url)),
+      'holdfast/testing': fileURLToPath(new URL('./dist/testing/index.js', import.meta.url)),
       holdfast: fileURLToPath(new URL('./dist/index.js', import.meta.url)),
     },
   },

@@ -23,14 +23,14 @@ const pack = (folder) => {
 };
 
 /** The entry for CommonJS: the same module, and types that TypeScript accepts for `require()` with `--module node16`. */
-function required({ types, default: code }) {
+function required({ types, require, default: code }) {
   const path = types.replace(/\.ts$/, '.cts');
   const module = `./${basename(code)}`;
   writeFileSync(
     join(MAIN, path),
     `// @ts-ignore: Node.js loads ES modules with require().\nexport * from '${module}';\n`,
   );
-  return { types: path, default: code };
+  return { types: path, default: require ?? code };
 }
 
 /** Replaces each link to a file that is not in the package by its text and the path in the repository. */
@@ -87,7 +87,9 @@ if (process.argv.includes('--split')) {
 
 for (const field of DEVELOPMENT) delete manifest[field];
 for (const [name, entry] of Object.entries(manifest.exports)) {
-  if (entry.types !== undefined) manifest.exports[name] = { require: required(entry), ...entry };
+  // The first condition that matches wins, so `require` must precede `types`.
+  if (entry.types !== undefined)
+    manifest.exports[name] = { require: required(entry), types: entry.types, default: entry.default };
 }
 writeFileSync(join(MAIN, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
 pack(MAIN);

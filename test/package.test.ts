@@ -18,7 +18,7 @@ test('the tarball contains the compiled code and the documentation only', { time
 
   const paths = execFileSync('tar', ['tf', tarball], { encoding: 'utf8' }).trim().split('\n');
   const expected =
-    /^package\/(dist\/.*\.(js|d\.c?ts)|docs\/.*\.(md|svg|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
+    /^package\/(dist\/.*\.(c?js|d\.c?ts)|docs\/.*\.(md|svg|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
   expect(paths.filter((path) => !expected.test(path))).toEqual([]);
 
   const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
@@ -32,6 +32,8 @@ test('the tarball contains the compiled code and the documentation only', { time
   const entries = [
     manifest.bin.holdfast,
     manifest.exports['.'].default,
+    manifest.exports['.'].require.default,
+    manifest.exports['./testing/jest'],
     manifest.exports['./rdb'].require.types,
     manifest.exports['./ioredis'].default,
     manifest.exports['./ioredis'].require.types,

@@ -5,8 +5,8 @@
 // import `dist/native/addon.js`, and receives the same instance of the module as the package. `tsc` adds the types.
 //
 // `--package DIR` writes to DIR instead, and without source maps, because the package does not contain the sources.
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
 
@@ -67,10 +67,29 @@ const ownUrls = {
   },
 };
 
-const { dependencies, peerDependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+/**
+ * Writes the file for `require()` of an entry point. It returns the ES module, so a program that uses both `require`
+ * and `import` has one copy of the package. The plain `require` also lets tools that trace files find the module.
+ */
+function writeCommonJs(entry) {
+  const path = join(dir, relative('dist', entry.require));
+  const loader = `./${relative(dirname(path), join(dir, 'commonjs.cjs'))}`;
+  const module = `./${basename(entry.default)}`;
+  const lines = [
+    "'use strict';",
+    `const { isSandboxed, requireOutside } = require('${loader}');`,
+    `module.exports = isSandboxed ? requireOutside(__filename, '${module}') : require('${module}');`,
+  ];
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, `${lines.join('\n')}\n`);
+}
+
+const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const { dependencies, peerDependencies } = manifest;
 const { values } = parseArgs({ options: { package: { type: 'string' } } });
 const dir = values.package ?? join(ROOT, 'dist');
-const sources = readdirSync(SRC, { recursive: true }).filter((path) => /(?<!\.d)\.ts$/.test(path));
+const files = readdirSync(SRC, { recursive: true });
+const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path));
 
 // The names of chunks change with the imports, so files of an earlier build would remain.
 rmSync(dir, { recursive: true, force: true });
@@ -99,3 +118,7 @@ await build({
     sourcemap: values.package === undefined,
   },
 });
+
+for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
+// A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.
+for (const path of files) if (path.endsWith('.cjs')) cpSync(join(SRC, path), join(dir, path));

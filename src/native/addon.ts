@@ -348,6 +348,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, 
    */
   attach(ids: readonly number[], mode: HandleMode, bytes: false): NativeHandle<string>;
   attach(ids: readonly number[], mode: HandleMode, bytes: true): NativeHandle<Buffer>;
+  /** Makes random commands and the order of keys repeatable. The first call must precede the first write. */
+  keyspaceSeed(id: number, seed: number): void;
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
   /** Throws `FAULTED` after a panic in a command of this keyspace. */

@@ -25,6 +25,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['redis-engine', 'monitoring'],
   ['store'],
   ['index', 'ioredis', 'cli'],
+  ['testing'],
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
@@ -46,7 +47,15 @@ const IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*'([^']+)'/g;
 const URL_OF_FILE = /new URL\('(\.[^']+\.js)',\s*import\.meta\.url\)/g;
 
 /** Where the programs of the package begin: everything has to be reachable from there. */
-const ENTRIES = ['src/index.ts', 'src/ioredis.ts', 'src/rdb-tools.ts', 'src/cli/main.ts'];
+const ENTRIES = [
+  'src/index.ts',
+  'src/ioredis.ts',
+  'src/rdb-tools.ts',
+  'src/cli/main.ts',
+  'src/testing/index.ts',
+  'src/testing/register.ts',
+  'src/testing/vitest.ts',
+];
 
 const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.ts$/.test(path);
 

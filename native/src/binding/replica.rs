@@ -199,6 +199,19 @@ pub fn keyspace_create(
     })
 }
 
+/// Makes random commands and the order of keys repeatable, for tests of applications. The order depends on the hash
+/// function, which only an empty keyspace can change. So the first call must precede the first write.
+#[napi(catch_unwind)]
+pub fn keyspace_seed(id: u32, seed: u32) {
+    if let Some(shard) = registry::get(id) {
+        let hasher = KeyHasher::shared(b"repeatable");
+        if shard.keyspace.hasher() != hasher {
+            shard.keyspace.set_hasher(hasher);
+        }
+        shard.keyspace.set_seed(seed.into());
+    }
+}
+
 /// The keyspaces that a worker has created. A terminated worker runs no more JavaScript that could close them.
 #[derive(Default)]
 struct CreatedKeyspaces(RefCell<Vec<u32>>);

@@ -349,6 +349,11 @@ impl Keyspace {
         self.seed.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
     }
 
+    /// Makes the following calls of [`Keyspace::draw_seed`] repeatable.
+    pub fn set_seed(&self, seed: u64) {
+        self.seed.store(seed, Ordering::Relaxed);
+    }
+
     /// Whether a command panicked and left the keyspace inconsistent.
     pub fn is_faulted(&self) -> bool {
         self.faulted.load(Ordering::Relaxed)
