@@ -428,7 +428,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     const { Endpoint } = await import('./resp/server/endpoint.js');
     const { settingsOf } = await import('./resp/commands/config.js');
     if (this.isClosed) throw closed();
-    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.#services(), {
+    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.services(), {
       startedAtMs: this.#startedAtMs,
       keyspaces: this.#parts.data().keyspaces,
       settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
@@ -438,8 +438,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     return use(this.#resp);
   }
 
-  /** Returns the functions that commands of Redis clients can call. */
-  #services(): StoreServices {
+  /** @internal Returns the functions that commands of Redis clients can call. */
+  services(): StoreServices {
     return {
       save: async (path) => {
         // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.

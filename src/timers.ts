@@ -74,7 +74,7 @@ function rebuiltTimers(): Timers {
 }
 
 /** A fake of Sinon has a `clock`, and a fake of `node:test` is a bound method. */
-const isFake = (current: (...args: never[]) => unknown): boolean =>
+export const isFake = (current: (...args: never[]) => unknown): boolean =>
   'clock' in current || current.name.startsWith('bound ');
 
 const timers: Timers = [nodeTimers.setTimeout, nodeTimers.setInterval, nodeTimers.setImmediate].some(isFake)

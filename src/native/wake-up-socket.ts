@@ -22,6 +22,7 @@ class WakeUpSocket {
   #socket: Socket | undefined;
   #id = -1;
   #isScheduled = false;
+  #keepsAlive = true;
 
   /**
    * Adds a waiter for keys of one shard, and returns its id. See {@link NativeHandle.addWaiter} for `signature`.
@@ -39,7 +40,7 @@ class WakeUpSocket {
   ): number {
     this.#socket ??= this.#open();
     const id = handle.addWaiter(kind, keys, signature, this.#id, database);
-    if (this.#waiters.size === 0) this.#socket.ref();
+    if (this.#waiters.size === 0 && this.#keepsAlive) this.#socket.ref();
     this.#waiters.set(id, waiter);
     return id;
   }
@@ -53,7 +54,7 @@ class WakeUpSocket {
   register<T extends { readonly id: number }>(open: (socket: number) => T, waiter: Waiter): T {
     this.#socket ??= this.#open();
     const subscriber = open(this.#id);
-    this.#socket.ref();
+    if (this.#keepsAlive) this.#socket.ref();
     this.#waiters.set(subscriber.id, waiter);
     return subscriber;
   }
@@ -73,6 +74,13 @@ class WakeUpSocket {
     if (!this.#waiters.delete(id)) return;
     if (this.#waiters.size === 0) this.#socket?.unref();
     native.removeWaiter(id);
+  }
+
+  /** Sets whether waiters keep the process alive. After the last test, a forgotten subscriber must not. */
+  setKeepsAlive(keepsAlive: boolean): void {
+    this.#keepsAlive = keepsAlive;
+    if (keepsAlive && this.#waiters.size > 0) this.#socket?.ref();
+    else this.#socket?.unref();
   }
 
   #open(): Socket {

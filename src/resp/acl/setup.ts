@@ -10,6 +10,8 @@ import { hashOf, newUser, RuleError, SEPARATOR, type User, withRules, wordsOf } 
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
 const EVERYTHING = ['on', 'nopass', '~*', '&*', '+@all'];
 
+type Access = CheckedRespOptions['access'];
+
 /** Everything about users that commands can change. */
 export interface AclState {
   readonly users: readonly User[];
@@ -80,16 +82,21 @@ export function openSetup(): AclSetup {
   };
 }
 
-/** Returns the setup for the option `resp`. Rejects like {@link readUsers}. */
-export async function setupOf(options: CheckedRespOptions['access']): Promise<AclSetup> {
-  const { password, aclFile: file, protectedMode } = options;
+/** Returns the setup for a password and for users with their rules. Throws a `TypeError` for an invalid rule. */
+export function setupWith({ password, users }: Pick<Access, 'password' | 'users'>, option: string): AclSetup {
   const setup = openSetup();
+  if (password === undefined && users === undefined) return setup;
   const passwordHash = password && hashOf(bytesOf(password));
-  const given = Object.entries(options.users ?? {}).map(([name, rules]) =>
-    parseUser(`resp.users.${wordsOf(name)[0] ?? ''}`, bytesOf(name), wordsOf(bytesOf(rules))),
+  const given = Object.entries(users ?? {}).map(([name, rules]) =>
+    parseUser(`${option}.${wordsOf(name)[0] ?? ''}`, bytesOf(name), wordsOf(bytesOf(rules))),
   );
-  let { users } = setup.initial;
-  if (file !== undefined) users = await readUsers(file, passwordHash);
-  else if (password !== undefined || options.users !== undefined) users = withDefault(given, passwordHash);
-  return { ...setup, file, passwordHash, initial: { ...setup.initial, users, protectedMode } };
+  return { ...setup, passwordHash, initial: { ...setup.initial, users: withDefault(given, passwordHash) } };
+}
+
+/** Returns the setup for the option `resp`. Rejects like {@link readUsers}. */
+export async function setupOf(options: Access): Promise<AclSetup> {
+  const { aclFile: file, protectedMode } = options;
+  const setup = setupWith(options, 'resp.users');
+  const users = file === undefined ? setup.initial.users : await readUsers(file, setup.passwordHash);
+  return { ...setup, file, initial: { ...setup.initial, users, protectedMode } };
 }

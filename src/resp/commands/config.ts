@@ -112,7 +112,8 @@ function immutableSettings({ settings, port, discovery, keyspaces }: ServerConte
   ]);
 }
 
-function allSettings(server: ServerContext): Settings {
+/** Returns the present value of each setting. */
+export function allSettings(server: ServerContext): Settings {
   const id = activityId(server);
   const settings = new Map([
     ...immutableSettings(server),
@@ -193,7 +194,11 @@ function changesOf(argv: readonly Buffer[], server: ServerContext): Settings | s
 /** Runs `CONFIG SET`. The settings of keyspaces are a write to each shard. An invalid value changes nothing. */
 export async function configSet(argv: readonly Buffer[], _: Client, server: ServerContext): Promise<string> {
   const changes = changesOf(argv, server);
-  if (typeof changes === 'string') return changes;
+  return typeof changes === 'string' ? changes : applySettings(changes, server);
+}
+
+/** Changes settings to values that were checked, and returns the reply for `CONFIG SET`. */
+export async function applySettings(changes: Settings, server: ServerContext): Promise<string> {
   const ofKeyspace = new Map(native.settings(activityId(server)));
   const replicated = [...changes].filter(([name]) => ofKeyspace.has(name));
   if (replicated.length > 0) {

@@ -28,11 +28,16 @@ const resumeClients = onEveryThread('resumeClients', ({ clients }) => {
 
 /** Runs `CLIENT UNPAUSE`. */
 export function unpause(_: readonly Buffer[], __: Client, server: ServerContext): string {
+  endPause(server);
+  return encode.OK;
+}
+
+/** Lets all paused clients continue. */
+export function endPause(server: ServerContext): void {
   server.counters.set('allPausedUntilMs', 0);
   server.counters.set('writesPausedUntilMs', 0);
   // If the other thread is too busy, the timers of its clients resume them.
   resumeClients(server).catch(() => {});
-  return encode.OK;
 }
 
 /** Delays the requests of one client during a pause. */

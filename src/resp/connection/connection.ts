@@ -91,6 +91,11 @@ export class Connection implements ClientConnection {
     });
   }
 
+  /** Ends the subscriptions and waits of the client without a message to it. The socket stays open. */
+  abandon(): void {
+    this.#dispatcher.leave();
+  }
+
   get outputBytes(): number {
     return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
   }

@@ -159,10 +159,14 @@ export class Dispatcher {
     return reply;
   }
 
+  /** Replies with an error instead of running a request. Inside MULTI, EXEC then fails. */
+  protected reject(argv: readonly Buffer[], error: string): Dispatched {
+    return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, error));
+  }
+
   #dispatchChecked(argv: readonly Buffer[]): Dispatched {
     const refusal = this.#refusalOf(argv);
-    if (refusal !== undefined)
-      return this.#supervisor.run(argv, (name) => this.#refuseCommand(name, refusal));
+    if (refusal !== undefined) return this.reject(argv, refusal);
     const { tracking } = this.#client;
     return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
   }

@@ -52,6 +52,9 @@ export interface RespDependencies extends SharedSetup {
   readonly recentTopology?: ServerContext['recentTopology'];
 }
 
+const plainDispatcher = (client: Client, server: ServerContext): Dispatcher =>
+  new Dispatcher(server.executor, client, server);
+
 /** Accepts connections of Redis clients. */
 export class RespServer {
   readonly #dependencies: RespDependencies;
@@ -105,8 +108,22 @@ export class RespServer {
     return true;
   }
 
-  /** Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. */
-  accept(socket: Duplex, remote: string, local: string, origin: Origin): void {
+  /**
+   * Ends the subscriptions and waits of all clients and forgets them, but leaves their connections open. A client that
+   * a test has not closed would otherwise reconnect forever. The garbage collector frees the connection with its client.
+   */
+  abandonClients(): void {
+    for (const connection of this.#connections.values()) connection.abandon();
+    this.#connections.clear();
+    this.#clients.clear();
+    this.#limits.clientsChanged();
+  }
+
+  /**
+   * Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. With `dispatcherOf`, a store for tests
+   * sees each request before it runs.
+   */
+  accept(socket: Duplex, remote: string, local: string, origin: Origin, dispatcherOf = plainDispatcher): void {
     const counters = this.#counters;
     const refusal = this.#refusalOf(remote, origin);
     if (refusal !== undefined) {
@@ -125,7 +142,7 @@ export class RespServer {
     else this.#users.permissionsOf(client);
     client.origin.usesPort = origin === 'loopback' || origin === 'network';
     client.cluster.isEnabled = client.origin.usesPort && this.#dependencies.discovery?.isCluster === true;
-    const dispatcher = new Dispatcher(this.#dependencies.executor, client, this.context());
+    const dispatcher = dispatcherOf(client, this.context());
     const events = {
       onInput: (bytes: number) => {
         client.lastCommandAtMs = native.boottimeMs();

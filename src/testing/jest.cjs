@@ -1,0 +1,5 @@
+// The set-up file for Jest: `setupFiles: ['holdfast/testing/jest']`. Jest runs it in the sandbox of each test file.
+'use strict';
+const { requireOutside } = require('../commonjs.cjs');
+
+requireOutside(__filename, './set-up/runners.js').setUpJest(typeof jest === 'undefined' ? undefined : jest);

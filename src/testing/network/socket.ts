@@ -1,0 +1,120 @@
+/** Turns a `net.Socket` into the end of a connection in memory. The client keeps the object that it has created. */
+import type { Socket } from 'node:net';
+import { constants } from 'node:os';
+import type { Duplex } from 'node:stream';
+import type { Address } from '../../net/address.js';
+import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../timers.js';
+
+type Done = (error?: Error | null) => void;
+
+/** Returns the error of Node.js for a port on which no server listens. */
+function refused({ host, port }: Address): Error {
+  const facts = { errno: -constants.errno.ECONNREFUSED, code: 'ECONNREFUSED', syscall: 'connect' };
+  return Object.assign(new Error(`connect ECONNREFUSED ${host}:${port}`), facts, { address: host, port });
+}
+
+/** The state of one connection attempt of a socket. */
+class Redirection {
+  readonly #socket: Socket;
+  /** The client's end of the connection in memory. `undefined` while the socket is connecting. */
+  #link: Duplex | undefined;
+  /** The one write or end that waits for the connection. A stream starts the next one only after it. */
+  #waiting: ((link: Duplex) => void) | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  /** These replace the methods of the socket that need a handle of the system. */
+  readonly methods = {
+    _read: () => void this.#link?.resume(),
+    _write: (piece: Buffer | string, encoding: BufferEncoding, done: Done) =>
+      this.#whenLinked((link) => {
+        this.#idleTimer?.refresh();
+        // After `QUIT`, the link ends before the client knows it. A kernel accepts such a write, too.
+        if (link.writable) link.write(piece, encoding, () => done());
+        else done();
+      }),
+    _writev: null,
+    _final: (done: Done) =>
+      this.#whenLinked((link) => {
+        link.end();
+        done();
+      }),
+    _destroy: (error: Error | null, done: Done) => this.#destroy(error, done),
+    setTimeout: (ms: number, onTimeout?: () => void) => this.#setTimeout(ms, onTimeout),
+    ref: () => this.#socket,
+    unref: () => this.#socket,
+  };
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+  }
+
+  connect(link: Duplex, events: readonly string[]): void {
+    const socket = this.#socket;
+    this.#link = link;
+    link.on('data', (piece: Buffer) => {
+      this.#idleTimer?.refresh();
+      if (this.#link === link && !socket.push(piece)) link.pause();
+    });
+    link.on('close', () => {
+      if (this.#link !== link) return;
+      socket.push(null);
+      // As in `node:net`, this emits `end` even if the client does not read.
+      socket.read(0);
+    });
+    Object.assign(socket, { connecting: false });
+    this.#waiting?.(link);
+    for (const event of events) if (!socket.destroyed) socket.emit(event);
+  }
+
+  #whenLinked(work: (link: Duplex) => void): void {
+    if (this.#link === undefined) this.#waiting = work;
+    else work(this.#link);
+  }
+
+  #setTimeout(ms: number, onTimeout: (() => void) | undefined): Socket {
+    const socket = this.#socket;
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = ms > 0 ? setTimeout(() => socket.emit('timeout'), ms).unref() : undefined;
+    if (onTimeout !== undefined) socket[ms > 0 ? 'once' : 'off']('timeout', onTimeout);
+    return socket;
+  }
+
+  #destroy(error: Error | null, done: Done): void {
+    const [socket, link] = [this.#socket, this.#link];
+    this.#link = undefined;
+    clearTimeout(this.#idleTimer);
+    // The socket can connect again, also to an address that is not redirected.
+    for (const name of Object.keys(this.methods)) Reflect.deleteProperty(socket, name);
+    Object.assign(socket, { connecting: false });
+    // A kernel still delivers what was written before, and the link does so in an earlier immediate.
+    if (link !== undefined) setImmediate(() => link.destroy());
+    done(error);
+    nextTick(() => socket.emit('close', error !== null));
+  }
+}
+
+/**
+ * Connects `socket` to the stream that `dial` returns, and then emits `events`. If `dial` returns `undefined`, the socket
+ * fails with `ECONNREFUSED`. The socket does not keep the process alive.
+ */
+export function redirectSocket(
+  socket: Socket,
+  address: Address,
+  dial: () => Duplex | undefined,
+  events: readonly string[],
+): Socket {
+  const redirection = new Redirection(socket);
+  // Node.js has no public method to reuse a closed socket. Its own `connect` calls this one.
+  if (socket.destroyed) (socket as { _undestroy?(): void })._undestroy?.();
+  Reflect.deleteProperty(socket, 'write');
+  Object.assign(socket, redirection.methods, { connecting: true });
+  if (socket.timeout) socket.setTimeout(socket.timeout);
+  // As with a kernel, the result arrives in a later turn. Clients add their listeners only after some promises.
+  setImmediate(() => {
+    if (socket._destroy !== redirection.methods._destroy || socket.destroyed) return;
+    const link = dial();
+    if (link === undefined) socket.destroy(refused(address));
+    else redirection.connect(link, events);
+  });
+  return socket;
+}

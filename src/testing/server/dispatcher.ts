@@ -1,0 +1,112 @@
+/** Runs the requests of one client of a test store. It records them, and applies the faults that the test has prepared. */
+import type { Client, ServerContext } from '../../resp/client.js';
+import { descriptionOf, nameOf } from '../../resp/command.js';
+import { type Dispatched, Dispatcher } from '../../resp/connection/dispatcher.js';
+import * as encode from '../../resp-codec/encode.js';
+import { clearTimeout, setTimeout } from '../../timers.js';
+import type { Effect } from './faults.js';
+
+const DEFAULT_USER = Buffer.from('default');
+const READ_ONLY = encode.error("READONLY You can't write against a read only replica.");
+
+/** What a {@link TestDispatcher} needs of its server. */
+export interface Supervision {
+  /** Whether a wrong user or password is refused even while the user `default` needs no password. */
+  readonly checksCredentials: boolean;
+  /** Records a new request, and returns its fault. `name` is its first argument in upper case. */
+  receive(name: string, argv: readonly Buffer[]): Effect | undefined;
+  /** Whether this connection leads to the replica of a store with the option `sentinel`. */
+  isReplica(): boolean;
+  /** Returns the reply to all requests after the store was closed, and `undefined` before. */
+  closedReply(): string | undefined;
+}
+
+/** The dispatcher of a redirected connection. Clients of other stores do not pay for it, because it is a subclass. */
+export class TestDispatcher extends Dispatcher {
+  readonly #client: Client;
+  readonly #server: ServerContext;
+  readonly #supervision: Supervision;
+  /** The last request with its fault. The connection passes the same array again until the request has run. */
+  #request: { readonly argv: readonly Buffer[]; readonly effect: Effect | undefined } | undefined;
+  /** Set while the fault `delay` holds back the last request. */
+  #delay: NodeJS.Timeout | undefined;
+  /** Whether a request has ended without a reply. The client would take any later reply for the missing one. */
+  #isMute = false;
+
+  constructor(client: Client, server: ServerContext, supervision: Supervision) {
+    super(server.executor, client, server);
+    this.#client = client;
+    this.#server = server;
+    this.#supervision = supervision;
+  }
+
+  /** Native pipelines would run requests without {@link dispatch}. */
+  override readonly startPipeline = () => undefined;
+
+  override dispatch(argv: readonly Buffer[]): Dispatched {
+    const name = nameOf(argv[0]);
+    const closedReply = this.#supervision.closedReply();
+    if (closedReply !== undefined) return this.#replyAfterClose(name, closedReply);
+    if (this.#isMute) return '';
+    if (this.#request?.argv !== argv) this.#receive(name, argv);
+    if (this.#delay !== undefined || this.blocked) return undefined;
+    const effect = this.#request?.effect;
+    if (effect?.kind === 'error') return this.reject(argv, effect.reply);
+    if (this.#supervision.isReplica() && descriptionOf(argv, name)?.flags.includes('write'))
+      return this.reject(argv, READ_ONLY);
+    const reply = super.dispatch(this.#withAcceptedCredentials(name, argv));
+    return reply !== undefined && effect?.kind === 'lostReply' ? this.#lose(reply, effect.disconnects) : reply;
+  }
+
+  override leave(): void {
+    if (this.blocked || this.#delay !== undefined) this.#isMute = true;
+    clearTimeout(this.#delay);
+    this.#delay = undefined;
+    super.leave();
+  }
+
+  /** Lets a delayed request run now. */
+  endDelay(): void {
+    if (this.#delay === undefined) return;
+    clearTimeout(this.#delay);
+    this.#delay = undefined;
+    this.#client.connection.resume();
+  }
+
+  #receive(name: string, argv: readonly Buffer[]): void {
+    const effect = this.#supervision.receive(name, argv);
+    this.#request = { argv, effect };
+    if (effect?.kind === 'delay') this.#delay = setTimeout(() => this.endDelay(), effect.ms);
+  }
+
+  #lose(reply: NonNullable<Dispatched>, disconnects: boolean): Dispatched {
+    this.#isMute = true;
+    const drop = (): string => {
+      // `destroy` would also lose the replies to the earlier requests of a pipeline.
+      if (disconnects) this.#client.connection.end();
+      return '';
+    };
+    return reply instanceof Promise ? reply.then(drop) : drop();
+  }
+
+  /** A test may close its clients after the store, so `QUIT` still works. */
+  #replyAfterClose(name: string, closedReply: string): string {
+    if (name === 'QUIT') this.#client.connection.end();
+    if (this.#isMute) return '';
+    return name === 'QUIT' ? encode.OK : closedReply;
+  }
+
+  /**
+   * Applications bring the credentials of their real server. While `default` needs no password, this method replaces an
+   * unknown user by `default`. A user or a password that the test has set with a command is checked as usual.
+   */
+  #withAcceptedCredentials(name: string, argv: readonly Buffer[]): readonly Buffer[] {
+    if (name !== 'AUTH' && name !== 'HELLO') return argv;
+    const { users } = this.#server;
+    if (this.#supervision.checksCredentials || !users.isOpen) return argv;
+    if (name === 'AUTH' && argv.length === 2) return argv.toSpliced(1, 0, DEFAULT_USER);
+    const at = argv.findIndex((word) => nameOf(word) === 'AUTH') + 1;
+    const user = at === 0 ? undefined : argv[at]?.toString('latin1');
+    return user === undefined || users.named(user) !== undefined ? argv : argv.with(at, DEFAULT_USER);
+  }
+}

@@ -1,0 +1,140 @@
+/** Serves the redirected connections of a test store. Clients see what they would see on a port. */
+import type { Duplex } from 'node:stream';
+import { native } from '../../native/addon.js';
+import { type Address, formatAddress } from '../../net/address.js';
+import { TRUSTED } from '../../resp/acl/users.js';
+import type { Client, ServerContext, Settings } from '../../resp/client.js';
+import { sharedClientSettings } from '../../resp/client-settings.js';
+import { allSettings, applySettings, settingsOf } from '../../resp/commands/config.js';
+import { endPause } from '../../resp/commands/pause.js';
+import { MemorySocket } from '../../resp/server/memory-socket.js';
+import { RespServer } from '../../resp/server/server.js';
+import { SharedCounters } from '../../resp/shared-counters.js';
+import type { MemoryStore } from '../memory-store.js';
+import { OWN_PORT } from '../network/addresses.js';
+import type { CheckedTestOptions } from '../options.js';
+import { CommandLog } from './command-log.js';
+import { TestDispatcher } from './dispatcher.js';
+import { Faults } from './faults.js';
+import { SentinelGroup } from './sentinel.js';
+
+/** Clients appear to connect from the ports that systems use for that. */
+const [CLIENT_PORT_MIN, CLIENT_PORTS] = [49_152, 16_384];
+
+/** An open connection. */
+interface Session {
+  readonly dispatcher: TestDispatcher;
+  /** Whether it leads to the master or the replica of {@link SentinelGroup}. */
+  readonly isToNode: boolean;
+}
+
+/** The server of one test store. */
+export class TestServer {
+  readonly commands = new CommandLog();
+  readonly faults = new Faults();
+  /** Missing without the option `sentinel`. */
+  readonly group: SentinelGroup | undefined;
+  readonly #options: CheckedTestOptions;
+  readonly #server: RespServer;
+  readonly #sessions = new Map<Client, Session>();
+  #connections = 0;
+  #isDown = false;
+  #closedReply: string | undefined;
+  /** The settings before the first `CONFIG` of a client. Reading them for each new store would take too long. */
+  #initialSettings: Settings | undefined;
+
+  constructor({ store, keys, executor, options }: MemoryStore, host: string, checked: CheckedTestOptions) {
+    const counters = new SharedCounters();
+    counters.set('port', OWN_PORT);
+    this.#options = checked;
+    this.#server = new RespServer({
+      startedAtMs: native.boottimeMs(),
+      keyspaces: [keys.id],
+      settings: new Map([...settingsOf(options), ['cluster-enabled', checked.cluster ? 'yes' : 'no']]),
+      acl: checked.acl,
+      discovery: undefined,
+      store: store.services(),
+      counters,
+      clientSettings: sharedClientSettings(),
+      executor,
+      status: () => store.status(),
+      otherThread: undefined,
+    });
+    const { sentinel } = checked;
+    this.group = sentinel === undefined ? undefined : new SentinelGroup(host, sentinel, () => this.#server.context());
+  }
+
+  get hasClients(): boolean {
+    return this.#sessions.size > 0;
+  }
+
+  /** Returns the client's end of a new connection to `address`, or `undefined` while the server is down. */
+  dial(address: Address): Duplex | undefined {
+    if (this.#isDown) return undefined;
+    const [clientEnd, serverEnd] = MemorySocket.pair();
+    const remote = `127.0.0.1:${CLIENT_PORT_MIN + (this.#connections++ % CLIENT_PORTS)}`;
+    this.#server.accept(serverEnd, remote, formatAddress(address), 'loopback', (client, server) => {
+      serverEnd.once('close', () => this.#sessions.delete(client));
+      return this.#dispatcherOf(client, server, address);
+    });
+    return clientEnd;
+  }
+
+  /** While the server is down, it has no connections and refuses new ones. */
+  setDown(isDown: boolean): void {
+    this.#isDown = isDown;
+    if (isDown) for (const { connection } of this.#sessions.keys()) connection.destroy();
+  }
+
+  /** Closes the connections to the master and the replica, as Sentinel does after a failover. */
+  disconnectNodes(): void {
+    for (const [{ connection }, { isToNode }] of this.#sessions) if (isToNode) connection.end();
+  }
+
+  /** Undoes faults, and the changes of users and settings. The connections stay open. */
+  reset(): void {
+    const server = this.#server.context();
+    this.#isDown = false;
+    this.commands.clear();
+    this.faults.clear();
+    for (const { dispatcher } of this.#sessions.values()) dispatcher.endDelay();
+    endPause(server);
+    server.users.state.update(() => this.#options.acl.initial);
+    if (this.#initialSettings === undefined) return;
+    const present = allSettings(server);
+    const changes = [...this.#initialSettings].filter(([name, value]) => present.get(name) !== value);
+    // The keyspace changes at once, and the other settings before the next request. Only a closed store can fail.
+    applySettings(new Map(changes), server).catch(() => {});
+  }
+
+  /** Stops serving. Clients stay connected, and receive `reply` for each further request. */
+  close(reply: string): void {
+    this.#closedReply = reply;
+    this.#server.abandonClients();
+    this.#sessions.clear();
+  }
+
+  #dispatcherOf(client: Client, server: ServerContext, { host, port }: Address): TestDispatcher {
+    const { group } = this;
+    const { cluster: isCluster, checkCredentials } = this.#options;
+    const isToNode = group?.isNode(host, port) === true;
+    // `CLUSTER SLOTS` and `INFO` must name the address that the client has dialled.
+    const discovery = { host, port, isTls: false, isShared: true, masterName: 'mymaster', isCluster };
+    const context = group?.contextOf(server, isToNode ? port : undefined) ?? { ...server, port, discovery };
+    client.cluster.isEnabled = isCluster;
+    // Sentinels have their own passwords, and usually none.
+    if (group !== undefined && !isToNode) client.user = TRUSTED;
+    const dispatcher = new TestDispatcher(client, context, {
+      checksCredentials: checkCredentials,
+      receive: (name, argv) => {
+        if (name === 'CONFIG') this.#initialSettings ??= allSettings(server);
+        this.commands.add(name, argv);
+        return this.faults.take(name, argv);
+      },
+      isReplica: () => isToNode && port !== group?.masterPort,
+      closedReply: () => this.#closedReply,
+    });
+    this.#sessions.set(client, { dispatcher, isToNode });
+    return dispatcher;
+  }
+}

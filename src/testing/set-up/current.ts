@@ -1,0 +1,90 @@
+/** The store of a test file, for port 6379 and `REDIS_URL`. */
+import { messageOf } from '../../kinds.js';
+import { type AddressPattern, patternOf, REDIS_PORT, type TestAddress } from '../network/addresses.js';
+import { routeTo } from '../network/redirect.js';
+import { testGlobal } from '../test-global.js';
+import { type StoreRoute, storeRoutes, TestRedis } from '../test-redis.js';
+import { keepImmediatesRunning } from './immediates.js';
+
+/** The line that installs the redirect, for each test runner. */
+export const SET_UP_LINES = {
+  jest: "setupFiles: ['holdfast/testing/jest'] in the configuration of Jest",
+  vitest: "setupFiles: ['holdfast/testing/vitest'] in the configuration of Vitest",
+  register: '--import holdfast/testing/register for node:test and Mocha',
+};
+
+/** Returns the error for a set-up file that another test runner has loaded. */
+export function wrongRunner(file: keyof typeof SET_UP_LINES): TypeError {
+  const others = Object.entries(SET_UP_LINES).flatMap(([name, line]) => (name === file ? [] : line));
+  return new TypeError(`holdfast/testing/${file} does not fit this test runner; use ${others.join(', or ')}`);
+}
+
+/** Reads `REDIS_URL` for each connection, because tests and `dotenv` often set it after the set-up file. */
+function defaultPatterns({ REDIS_URL: url = '' }: NodeJS.ProcessEnv): AddressPattern[] {
+  try {
+    return [{ port: REDIS_PORT }, patternOf(url, 'REDIS_URL')];
+  } catch {
+    // A test may set an invalid value on purpose, and this function also runs for its HTTP requests.
+    return [{ port: REDIS_PORT }];
+  }
+}
+
+/** A value that cannot be redirected, such as the path of a socket, would let the tests write to a real server. */
+function checkUrl(url: string): void {
+  try {
+    patternOf(url, 'REDIS_URL');
+  } catch (error) {
+    throw new TypeError(`${messageOf(error)}; for the tests, set REDIS_URL=redis://localhost:6379`);
+  }
+}
+
+/**
+ * Prepares the stores for the next test file.
+ *
+ * If each file has its own global object, the stores of the previous file are closed. Otherwise the files also share
+ * their modules, and so the client that an application creates when it is loaded. The stores are then reset, because
+ * that client has to stay connected.
+ */
+export function beginTestFile(): void {
+  const global = testGlobal();
+  const { process } = global;
+  process.env.REDIS_URL ||= `redis://127.0.0.1:${REDIS_PORT}`;
+  const hasDefault = storeRoutes().some((route) => route.isDefault && route.global === global);
+  for (const route of storeRoutes()) {
+    if (route.global !== global) void route.redis.closeWith('');
+    else if (hasDefault && route.patterns().length > 0) route.redis.reset();
+  }
+  if (hasDefault) return;
+  checkUrl(process.env.REDIS_URL);
+  keepImmediatesRunning(global);
+  new TestRedis({}, () => defaultPatterns(process.env));
+}
+
+/**
+ * Closes the stores of a finished test file. Its forgotten clients receive no further replies, because an error would
+ * make them log after the end of the file, which fails the run in Jest.
+ */
+export function endTestFile(global: object): void {
+  for (const route of storeRoutes()) if (route.global === global) void route.redis.closeWith('');
+}
+
+/**
+ * Returns the store that receives new connections to an address. By default, this is the store that the set-up file has
+ * created for the present test file.
+ *
+ * @param address - A port, `host:port` or a URL. Default: 6379.
+ * @throws TypeError if no store has the address. The message contains the line that is missing.
+ * @example
+ * const redis = currentRedis();
+ * console.log(redis.keys.ttl('session:ann'));
+ */
+export function currentRedis(address: TestAddress = REDIS_PORT): TestRedis {
+  const { host = 'localhost', port } = patternOf(address, 'the address');
+  const route = routeTo({ host, port }) as StoreRoute | undefined;
+  if (route !== undefined) return route.redis;
+  const advice =
+    port === REDIS_PORT
+      ? `add ${Object.values(SET_UP_LINES).join(', or ')}`
+      : `call testRedis({ addresses: ['${host}:${port}'] }) first`;
+  throw new TypeError(`no test store has the address ${host}:${port}; ${advice}`);
+}

@@ -1,0 +1,124 @@
+/** Finds the start and the end of the test files in each test runner. */
+import { AsyncResource } from 'node:async_hooks';
+import { realpathSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../timers.js';
+import { network } from '../network/redirect.js';
+import { testGlobal } from '../test-global.js';
+import { beginTestFile, endTestFile, wrongRunner } from './current.js';
+
+/** Jest ends a worker by force if it does not exit within 500 ms. */
+const TEARDOWN_POLL_MS = 50;
+/** The time that hooks of the user have after the last test, before waiting clients no longer keep the process alive. */
+const EXIT_DELAY_MS = 250;
+
+/** The part of the object `jest` that is needed here. Versions before 29.5 lack the method. */
+interface Jest {
+  isEnvironmentTornDown?(): boolean;
+}
+
+/**
+ * Prepares a test file of Jest. The store does not close in `afterAll`, because Jest runs these hooks in the order of their
+ * definition. A hook of the test file that closes its client would come too late.
+ */
+export function setUpJest(jest: Jest | undefined): void {
+  if (jest === undefined) throw wrongRunner('jest');
+  const global = testGlobal();
+  beginTestFile();
+  const poll = setInterval(() => {
+    if (jest.isEnvironmentTornDown?.() === false) return;
+    clearInterval(poll);
+    if (jest.isEnvironmentTornDown !== undefined) endTestFile(global);
+  }, TEARDOWN_POLL_MS).unref();
+}
+
+let exitTimer: NodeJS.Timeout | undefined;
+
+/**
+ * Lets the process end although a client is still subscribed or blocked. Closing the store would not be safe, because
+ * further hooks can follow, and even further tests after an `await` at the top level of a file.
+ */
+function allowExit(): void {
+  clearTimeout(exitTimer);
+  exitTimer = setTimeout(() => wakeUpSocket.setKeepsAlive(false), EXIT_DELAY_MS).unref();
+}
+
+function preventExit(): void {
+  clearTimeout(exitTimer);
+  wakeUpSocket.setKeepsAlive(true);
+}
+
+/** The part of the class `Runner` of Mocha that is needed here. */
+interface MochaRunner {
+  on(event: string, listener: (subject: { readonly file?: string }) => void): void;
+  run(...args: unknown[]): unknown;
+}
+
+/** Returns the prototype of the class `Runner` if Mocha is the program of this process. */
+function mochaRunner(): MochaRunner | undefined {
+  const [, program = ''] = process.argv;
+  if (!/[\\/]_?mocha(\.js)?$|[\\/]mocha[\\/]lib[\\/]/.test(program)) return undefined;
+  return createRequire(realpathSync(program))('mocha').Runner.prototype;
+}
+
+/**
+ * Mocha runs all files in one process, and only a module of `--require` can have hooks. These would also come after the
+ * `before` hooks of a file, and so remove the keys that they have written. The events of the runner come before them.
+ */
+function followMocha(prototype: MochaRunner): void {
+  const { run } = prototype;
+  let current: string | undefined;
+  const enter = ({ file }: { readonly file?: string }): void => {
+    if (!file || file === current) return;
+    if (current !== undefined) beginTestFile();
+    current = file;
+  };
+  prototype.run = function (...args) {
+    preventExit();
+    this.on('suite', enter);
+    this.on('test', enter);
+    this.on('end', allowExit);
+    return run.apply(this, args);
+  };
+}
+
+/**
+ * `node:test` runs each file in a process of its own, so only the end matters. Adding a hook starts a test report, which
+ * must not happen in other processes that inherit `--import`. So this function waits for a connection in a process that
+ * has loaded `node:test`.
+ */
+function followNodeTest(): void {
+  // A hook belongs to the test in which it is added, so the bound function leaves that test.
+  const addHooks = AsyncResource.bind(() => {
+    const { moduleLoadList = [] } = process as { moduleLoadList?: string[] };
+    if (network().onDial === undefined || !moduleLoadList.includes('NativeModule test')) return;
+    network().onDial = undefined;
+    const { after, afterEach, beforeEach } = process.getBuiltinModule('node:test');
+    let hasEnded = false;
+    after(() => {
+      hasEnded = true;
+      allowExit();
+    });
+    // `after` runs only once, even if the file adds further tests later.
+    beforeEach(preventExit);
+    afterEach(() => hasEnded && allowExit());
+  });
+  // In CommonJS, the application can connect before the test file requires `node:test`.
+  network().onDial = () => nextTick(addHooks);
+}
+
+/** Prepares a process of Mocha, of `node:test` or of any other program. */
+export function setUpProcess(): void {
+  if (testGlobal() !== globalThis) throw wrongRunner('register');
+  beginTestFile();
+  const mocha = mochaRunner();
+  if (mocha === undefined) followNodeTest();
+  else followMocha(mocha);
+}
+
+/** Prepares a test file of Vitest, which ends its workers by itself. */
+export function setUpVitest(): void {
+  if (process.env.VITEST === undefined || testGlobal() !== globalThis) throw wrongRunner('vitest');
+  beginTestFile();
+}
