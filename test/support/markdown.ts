@@ -45,7 +45,7 @@ export function makeProject(): string {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-docs-'));
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(ROOT, join(folder, 'node_modules', 'holdfast'));
-  for (const name of ['@types', 'ioredis'])
+  for (const name of ['@types', 'bullmq', 'ioredis'])
     symlinkSync(join(ROOT, 'node_modules', name), join(folder, 'node_modules', name));
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
   return folder;

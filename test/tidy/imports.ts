@@ -53,6 +53,7 @@ const ENTRIES = [
   'src/rdb-tools.ts',
   'src/cli/main.ts',
   'src/testing/index.ts',
+  'src/testing/ioredis-mock/index.ts',
   'src/testing/register.ts',
   'src/testing/vitest.ts',
 ];

@@ -18,14 +18,19 @@ interface Jest {
   isEnvironmentTornDown?(): boolean;
 }
 
-/**
- * Prepares a test file of Jest. The store does not close in `afterAll`, because Jest runs these hooks in the order of their
- * definition. A hook of the test file that closes its client would come too late.
- */
+/** Prepares a test file of Jest. */
 export function setUpJest(jest: Jest | undefined): void {
   if (jest === undefined) throw wrongRunner('jest');
-  const global = testGlobal();
   beginTestFile();
+  endWithJest(jest);
+}
+
+/**
+ * Closes the stores of the running test file after its end. They do not close in `afterAll`, because Jest runs these hooks
+ * in the order of their definition. A hook of the test file that closes its client would come too late.
+ */
+export function endWithJest(jest: Jest): void {
+  const global = testGlobal();
   const poll = setInterval(() => {
     if (jest.isEnvironmentTornDown?.() === false) return;
     clearInterval(poll);
