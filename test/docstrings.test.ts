@@ -9,6 +9,8 @@ const PRELUDE = `
 import { formatPrometheus, Keyspace, type Lock, open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { readRdb, writeRdb } from 'holdfast/rdb';
+import { currentRedis, type TestRedis, testRedis } from 'holdfast/testing';
+declare const redis: TestRedis;
 declare const store: Store;
 declare const keyspace: Keyspace;
 declare const lock: Lock;

@@ -7,6 +7,7 @@ import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Client, ServerContext } from './client.js';
 import { CATALOG, type Description } from './reference/catalog.js';
+import { findKeys } from './reference/key-specs.js';
 
 export { excerpt, nameOf };
 
@@ -72,6 +73,11 @@ export function wrongSubcommand([parent, name]: readonly Buffer[]): string {
 export function descriptionOf(argv: readonly Buffer[], name = nameOf(argv[0])): Description | undefined {
   const command = name.includes('|') ? undefined : CATALOG.get(name);
   return command?.subcommands.length && argv.length > 1 ? CATALOG.get(`${name}|${nameOf(argv[1])}`) : command;
+}
+
+/** Returns the keys of a request, as `COMMAND GETKEYS` finds them. An invalid request may have none. */
+export function keysOf(argv: readonly Buffer[], command = descriptionOf(argv)): Buffer[] {
+  return command?.keySpecs.flatMap((spec) => findKeys(spec, argv) ?? []) ?? [];
 }
 
 /** The internal commands of the store that light clients send. */

@@ -7,10 +7,9 @@ import { native } from '../../native/addon.js';
 import { formatNodeAddress } from '../../net/address.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { descriptionOf } from '../command.js';
+import { descriptionOf, keysOf } from '../command.js';
 import type { Gate } from '../connection/gates.js';
 import type { Description } from '../reference/catalog.js';
-import { findKeys } from '../reference/key-specs.js';
 import { type Node, whyNoMaster } from './view.js';
 
 /** Each peer receives the messages of all shards. So a subscription need not move with the leader. */
@@ -38,9 +37,7 @@ export const REDIRECT_GATE: Gate = {
     const [command, topology] = [descriptionOf(argv, name), server.recentTopology?.()];
     if (command === undefined || topology === undefined || SERVED_EVERYWHERE.includes(command.name))
       return undefined;
-    const slots = command.keySpecs
-      .flatMap((spec) => findKeys(spec, argv) ?? [])
-      .map((key) => native.slotOf(key));
+    const slots = keysOf(argv, command).map((key) => native.slotOf(key));
     const [shard, ...others] = new Set(slots.map((slot) => shardOfSlot(slot, topology.masters.length)));
     // For keys of several shards, the executor returns `CROSSSLOT`.
     if (shard === undefined || others.length > 0) return undefined;

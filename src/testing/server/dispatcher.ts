@@ -1,6 +1,7 @@
 /** Runs the requests of one client of a test store. It records them, and applies the faults that the test has prepared. */
+import { native } from '../../native/addon.js';
 import type { Client, ServerContext } from '../../resp/client.js';
-import { descriptionOf, nameOf } from '../../resp/command.js';
+import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
 import { type Dispatched, Dispatcher } from '../../resp/connection/dispatcher.js';
 import * as encode from '../../resp-codec/encode.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
@@ -8,6 +9,7 @@ import type { Effect } from './faults.js';
 
 const DEFAULT_USER = Buffer.from('default');
 const READ_ONLY = encode.error("READONLY You can't write against a read only replica.");
+const CROSS_SLOT = encode.error("CROSSSLOT Keys in request don't hash to the same slot");
 
 /** What a {@link TestDispatcher} needs of its server. */
 export interface Supervision {
@@ -26,6 +28,8 @@ export class TestDispatcher extends Dispatcher {
   readonly #client: Client;
   readonly #server: ServerContext;
   readonly #supervision: Supervision;
+  /** In a cluster: the slots of the keys since `MULTI`. */
+  readonly #slots = new Set<number>();
   /** The last request with its fault. The connection passes the same array again until the request has run. */
   #request: { readonly argv: readonly Buffer[]; readonly effect: Effect | undefined } | undefined;
   /** Set while the fault `delay` holds back the last request. */
@@ -51,9 +55,8 @@ export class TestDispatcher extends Dispatcher {
     if (this.#request?.argv !== argv) this.#receive(name, argv);
     if (this.#delay !== undefined || this.blocked) return undefined;
     const effect = this.#request?.effect;
-    if (effect?.kind === 'error') return this.reject(argv, effect.reply);
-    if (this.#supervision.isReplica() && descriptionOf(argv, name)?.flags.includes('write'))
-      return this.reject(argv, READ_ONLY);
+    const error = effect?.kind === 'error' ? effect.reply : this.#topologyError(name, argv);
+    if (error !== undefined) return this.reject(argv, error);
     const reply = super.dispatch(this.#withAcceptedCredentials(name, argv));
     return reply !== undefined && effect?.kind === 'lostReply' ? this.#lose(reply, effect.disconnects) : reply;
   }
@@ -77,6 +80,19 @@ export class TestDispatcher extends Dispatcher {
     const effect = this.#supervision.receive(name, argv);
     this.#request = { argv, effect };
     if (effect?.kind === 'delay') this.#delay = setTimeout(() => this.endDelay(), effect.ms);
+  }
+
+  /**
+   * Returns the error with which a replica or a cluster would refuse the request. The store has a single shard and could
+   * run it, but the test would then pass for code that fails in production.
+   */
+  #topologyError(name: string, argv: readonly Buffer[]): string | undefined {
+    if (this.#supervision.isReplica() && descriptionOf(argv, name)?.flags.includes('write')) return READ_ONLY;
+    if (!this.#client.cluster.isEnabled) return undefined;
+    if (this.#client.transaction.queued < 0) this.#slots.clear();
+    const own = new Set(keysOf(argv).map((key) => native.slotOf(key)));
+    for (const slot of own) this.#slots.add(slot);
+    return (name === 'EXEC' ? this.#slots : own).size > 1 ? CROSS_SLOT : undefined;
   }
 
   #lose(reply: NonNullable<Dispatched>, disconnects: boolean): Dispatched {

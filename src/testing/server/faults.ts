@@ -1,8 +1,7 @@
 /** The faults that a test has prepared for the next commands of Redis clients. */
 import { checkNames } from '../../commands/options.js';
 import { text, whole } from '../../option-checks.js';
-import { descriptionOf } from '../../resp/command.js';
-import { findKeys } from '../../resp/reference/key-specs.js';
+import { descriptionOf, keysOf } from '../../resp/command.js';
 
 /** Selects the commands that a fault applies to. */
 export interface FaultOptions {
@@ -34,11 +33,6 @@ export function commandNameOf(command: string): string {
   throw new TypeError(`there is no command '${command}'; ${advice}`);
 }
 
-function hasKey(argv: readonly Buffer[], key: Buffer): boolean {
-  const keys = descriptionOf(argv)?.keySpecs.flatMap((spec) => findKeys(spec, argv) ?? []);
-  return keys?.some((one) => one.equals(key)) === true;
-}
-
 /** The faults of one store. A command has at most one fault: the oldest that matches. */
 export class Faults {
   readonly #faults = new Set<Fault>();
@@ -60,8 +54,9 @@ export class Faults {
   /** Returns the effect for a request, and counts it. `name` is its first argument in upper case. */
   take(name: string, argv: readonly Buffer[]): Effect | undefined {
     for (const fault of this.#faults) {
+      const { key } = fault;
       if (fault.name !== '*' && fault.name !== name) continue;
-      if (fault.key !== undefined && !hasKey(argv, fault.key)) continue;
+      if (key !== undefined && !keysOf(argv).some((one) => one.equals(key))) continue;
       if (--fault.left === 0) this.#faults.delete(fault);
       return fault.effect;
     }

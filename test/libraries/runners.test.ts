@@ -1,0 +1,103 @@
+/** The set-up files of `holdfast/testing` in the real test runners, with each version of ioredis and node-redis. */
+import { execFile } from 'node:child_process';
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+/** A runner that does not exit by itself is killed after this time. */
+const TIMEOUT_MS = 100_000;
+/** The tests of `isolation` in two files, and those of `clients` in one. */
+const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 18];
+const ALL_TESTS = ISOLATION_TESTS + CLIENT_TESTS;
+const JEST = 'node_modules/jest/bin/jest.js';
+const MOCHA = 'node_modules/mocha/bin/mocha.js';
+const VITEST = join(ROOT, 'node_modules/vitest/vitest.mjs');
+
+const project = temporaryDirectory();
+const write = (name: string, text: string) => writeFileSync(join(project.path, name), text);
+
+/** The package is a copy, because runners transform a linked package as if it were code of the user. */
+beforeAll(() => {
+  const [libraries, modules] = [join(import.meta.dirname, 'node_modules'), join(project.path, 'node_modules')];
+  cpSync(join(import.meta.dirname, 'fixtures/runners'), project.path, { recursive: true });
+  mkdirSync(modules);
+  for (const name of readdirSync(libraries)) symlinkSync(join(libraries, name), join(modules, name));
+  const filter = (path: string) => !/\.(map|ts)$/.test(path);
+  for (const name of ['package.json', 'dist'])
+    cpSync(join(ROOT, name), join(modules, 'holdfast', name), { recursive: true, filter });
+  symlinkSync(join(ROOT, 'build'), join(modules, 'holdfast/build'));
+  mkdirSync(join(modules, 'holdfast/node_modules'));
+  symlinkSync(join(ROOT, 'node_modules/piscina'), join(modules, 'holdfast/node_modules/piscina'));
+  write('package.json', '{ "private": true }');
+  for (const runner of ['jest', 'vitest', 'mocha', 'node-test']) {
+    for (const [file, part] of Object.entries({ a: 'isolation', b: 'isolation', c: 'clients' }))
+      write(`${file}.${runner}.test.cjs`, `require('./suite.cjs').${part}(require('./${runner}.cjs'));`);
+  }
+});
+afterAll(() => project.remove());
+
+/** Runs Node.js in the project, without the variables of the Vitest that runs this file. */
+function node(...args: string[]): Promise<{ exit: unknown; output: string }> {
+  const env = { PATH: process.env.PATH, NO_COLOR: '1', REDIS_URL: 'redis://cache.invalid:6400' };
+  return new Promise((resolve) => {
+    const options = { cwd: project.path, env, timeout: TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
+    execFile(process.execPath, args, options, (error, stdout, stderr) =>
+      resolve({ exit: error?.signal ?? error?.code ?? 0, output: stdout + stderr }),
+    );
+  });
+}
+
+function jest(setUpFile: string, files: string): string[] {
+  const config = {
+    setupFiles: [setUpFile, './further.cjs'],
+    testRegex: `${files}\\.jest\\.test\\.cjs$`,
+    testTimeout: TIMEOUT_MS,
+    cacheDirectory: join(project.path, '.cache'),
+    // The links in node_modules lead out of the project.
+    transformIgnorePatterns: ['/node_modules/'],
+  };
+  return [JEST, '--runInBand', '--config', JSON.stringify(config)];
+}
+
+function vitest(files: string, options: object): string[] {
+  const setupFiles = ['holdfast/testing/vitest', './further.cjs'];
+  const include = [`${files}.vitest.test.cjs`];
+  const config = { setupFiles, include, globals: true, maxWorkers: 1, testTimeout: TIMEOUT_MS, ...options };
+  write('vitest.config.mjs', `export default ${JSON.stringify({ cacheDir: '.cache', test: config })};`);
+  return [VITEST, 'run'];
+}
+
+const REGISTER = ['--import', 'holdfast/testing/register', '--require', './further.cjs'];
+const filesOf = (runner: string) => ['a', 'b', 'c'].map((file) => `${file}.${runner}.test.cjs`);
+
+test.each([
+  ['Jest', () => jest('holdfast/testing/jest', '[abc]'), `${ALL_TESTS} passed`],
+  ['Vitest', () => vitest('[abc]', {}), `${ALL_TESTS} passed`],
+  [
+    'Vitest in a thread without isolation',
+    () => vitest('[ab]', { pool: 'threads', isolate: false }),
+    `${ISOLATION_TESTS} passed`,
+  ],
+  ['Mocha', () => [MOCHA, ...REGISTER, '--timeout', '0', ...filesOf('mocha')], `${ALL_TESTS} passing`],
+  ['node:test', () => [...REGISTER, '--test', ...filesOf('node-test')], `pass ${ALL_TESTS}`],
+])('%s passes without Redis, and exits by itself', { timeout: 2 * TIMEOUT_MS }, async (_, args, summary) => {
+  const { exit, output } = await node(...args());
+  expect(exit, output).toBe(0);
+  expect(output).toContain(summary);
+  expect(output).not.toMatch(/Unhandled error|Cannot log after/);
+});
+
+test('require and import return the same copy of the package', async () => {
+  const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
+  expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
+});
+
+test.each([
+  ['register in Jest', () => jest('holdfast/testing/register', 'a'), "['holdfast/testing/jest']"],
+  ['jest in Node.js', () => ['--require', 'holdfast/testing/jest', '-e', '0'], '--import holdfast/testing/register'],
+  ['vitest in Node.js', () => ['--import', 'holdfast/testing/vitest', '-e', '0'], '--import holdfast/testing/register'],
+])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
+  expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });
+});
