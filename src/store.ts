@@ -25,6 +25,7 @@ import { isMisuse } from './kinds.js';
 import { StoreEmitter } from './monitoring/emitter.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
+import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
@@ -414,7 +415,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** @internal Opens a connection for a Redis client of this thread. */
   connectClient(): Promise<Duplex> {
     return this.#unlessClosed(
-      async () => this.#engine.remote?.dial() ?? this.#withEndpoint((endpoint) => endpoint.connect()),
+      async () => this.#engine.remote?.dial() ?? trackConnect(this.#withEndpoint((resp) => resp.connect())),
     );
   }
 

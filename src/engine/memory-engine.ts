@@ -44,6 +44,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
     load: (path, options) =>
       loadKeys(path, 1, async (_, resp) => buffers.call(decodeArguments(resp)), options, clock?.nowMs()),
     status: async () => {
+      clock?.update();
       native.statistics(id);
       return {
         name: self.name,

@@ -11,14 +11,14 @@ import { type NativeHandle, native } from './addon.js';
 /** Real milliseconds between two readings of the clock while no command runs. */
 const POLL_MS = 10;
 
-/** @internal The state of a clock. It does not change while a clock runs at the speed of the wall clock. */
+/** The state of a clock. It does not change while a clock runs at the speed of the wall clock. */
 export interface ClockSetting {
   readonly isFrozen: boolean;
   /** The Unix time if the clock is frozen, and otherwise its lead over the wall clock. */
   readonly ms: number;
 }
 
-/** @internal A keyspace as its clock sees it. */
+/** A keyspace as its clock sees it. */
 export interface ClockFollower {
   /** The number of calls of its handles on this thread. While it grows, clients are busy. */
   readonly calls: number;
@@ -30,9 +30,12 @@ export interface ClockFollower {
 export interface Clock {
   /** Returns the time in Unix milliseconds. */
   now(): number;
-  /** @internal */
-  setting(): ClockSetting;
-  /** @internal Returns a function that removes the follower again. */
+  /**
+   * For stores: returns the present state, or `undefined` if the `Date` of the test has no time now. With `isOptional`,
+   * it also returns `undefined` instead of calling a stub of the test.
+   */
+  setting(isOptional: boolean): ClockSetting | undefined;
+  /** For stores: adds a keyspace, and returns a function that removes it again. */
   addFollower(follower: ClockFollower): () => void;
 }
 
@@ -46,6 +49,11 @@ interface Timer {
 
 /** The clocks that this thread passes to native code, by the id of their keyspace. */
 const followed = new Map<number, KeyspaceClock>();
+/** The clocks that poll. They share one interval, because a test suite may leave thousands of stores open. */
+const polling = new Set<KeyspaceClock>();
+let poll: NodeJS.Timeout | undefined;
+/** The connections in memory that wait for the code of the server to load. */
+const connecting = new Set<Promise<unknown>>();
 
 /** The clock of one keyspace on one thread, and the timeouts that run by it. */
 export class KeyspaceClock implements ClockFollower {
@@ -54,9 +62,8 @@ export class KeyspaceClock implements ClockFollower {
   readonly #timers = new Set<Timer>();
   /** Missing on other threads than that of the test, and after {@link close}. */
   #source: Clock | undefined;
-  #setting: ClockSetting | undefined;
+  #setting: ClockSetting = { isFrozen: false, ms: 0 };
   #removeFollower: (() => void) | undefined;
-  #poll: NodeJS.Timeout | undefined;
 
   private constructor(id: number) {
     this.#id = id;
@@ -68,6 +75,7 @@ export class KeyspaceClock implements ClockFollower {
     followed.set(id, clock);
     clock.#source = source;
     clock.#removeFollower = source.addFollower(clock);
+    native.setTestTime(id, 0, false);
     clock.update();
     clock.#pollIfNeeded();
     return clock;
@@ -88,10 +96,10 @@ export class KeyspaceClock implements ClockFollower {
    * Passes a changed time to native code, which removes the expired keys. Timeouts end at once, too. Otherwise a
    * client would receive an element that the test has pushed after the timeout.
    */
-  update(): void {
-    const setting = this.#source?.setting();
+  update(isOptional = false): void {
+    const setting = this.#source?.setting(isOptional);
     if (setting === undefined) return;
-    if (setting.ms === this.#setting?.ms && setting.isFrozen === this.#setting.isFrozen) return;
+    if (setting.ms === this.#setting.ms && setting.isFrozen === this.#setting.isFrozen) return;
     this.#setting = setting;
     native.setTestTime(this.#id, setting.ms, setting.isFrozen);
     this.#runTimers();
@@ -139,16 +147,36 @@ export class KeyspaceClock implements ClockFollower {
   }
 
   #pollIfNeeded(): void {
-    if (this.#source === undefined && this.#timers.size === 0) {
-      clearInterval(this.#poll);
-      this.#poll = undefined;
-      return;
+    if (this.#source === undefined && this.#timers.size === 0) polling.delete(this);
+    else polling.add(this);
+    if (polling.size > 0) poll ??= setInterval(KeyspaceClock.#pollAll, POLL_MS).unref();
+    else {
+      clearInterval(poll);
+      poll = undefined;
     }
-    this.#poll ??= setInterval(() => {
-      this.update();
-      this.#runTimers();
-    }, POLL_MS).unref();
   }
+
+  /**
+   * A stub for `Date.now` may count its calls, or return another time for each. Calls at random moments would make its
+   * test flaky, even if that test uses no store. So only a clock with a pending timeout calls a stub here.
+   */
+  static #pollAll(): void {
+    for (const clock of polling) {
+      clock.update(clock.#timers.size === 0);
+      clock.#runTimers();
+    }
+  }
+}
+
+/** Returns `connection`, and lets {@link untilConnected} wait for it. */
+export function trackConnect<T>(connection: Promise<T>): Promise<T> {
+  connecting.add(connection);
+  return connection.finally(() => connecting.delete(connection));
+}
+
+/** Resolves when no connection in memory waits for a module. Never rejects. */
+export function untilConnected(): Promise<unknown> {
+  return Promise.allSettled(connecting);
 }
 
 /** Returns a handle for a keyspace without a log. If this thread has its clock, each function reads the clock first. */

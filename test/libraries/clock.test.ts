@@ -20,7 +20,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { closing, serve } from './library.js';
 
 const ROUNDS = Number(process.env.HOLDFAST_TEST_CLOCK_ROUNDS ?? 10);
-const ROUND_MS_MAX = process.env.HOLDFAST_TEST_CLOCK_ROUNDS === undefined ? Number.POSITIVE_INFINITY : 1000;
+const IS_TIMED = process.env.HOLDFAST_TEST_CLOCK_ROUNDS !== undefined;
 const WEEK_MS = 7 * 86_400_000;
 
 /** Prepares a library, and returns one round of its test. */
@@ -89,7 +89,7 @@ describe.each(Object.entries(MODES))('with %s', (_, selectMode) => {
     for (let round = 0; round < ROUNDS; round++) {
       const startMs = performance.now();
       await run(round);
-      expect(performance.now() - startMs).toBeLessThan(ROUND_MS_MAX);
+      if (IS_TIMED) expect(performance.now() - startMs).toBeLessThan(1000);
     }
   });
 });

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -100,4 +100,56 @@ test.each([
   ['vitest in Node.js', () => ['--import', 'holdfast/testing/vitest', '-e', '0'], '--import holdfast/testing/register'],
 ])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
   expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });
+});
+
+const MOCK = 'holdfast/testing/ioredis-mock';
+/** The tests of `common` and of `further` in `mock-suite.cjs`. */
+const [COMMON_TESTS, FURTHER_TESTS] = [7, 6];
+
+/** Writes a test file for Jest. `before` runs first, and `Redis` comes from the module `name`. */
+function writeMockTests(file: string, name: string, before = ''): void {
+  const further = "suite.further(Redis, jest, require('holdfast/testing').TestClock);";
+  const common = `const suite = require('./mock-suite.cjs'), Redis = require('${name}'); suite.common(Redis, jest);`;
+  write(`${file}.mock.test.cjs`, `${before}\n${common}\n${file === 'original' ? '' : further}`);
+}
+
+function jestWithMapper(files: string, moduleNameMapper: object): string[] {
+  const config = { moduleNameMapper, transform: {}, testTimeout: TIMEOUT_MS, cacheDirectory: '.cache' };
+  return [JEST, '-i', '--config', JSON.stringify({ ...config, testRegex: `/${files}\\.mock\\.test\\.cjs$` })];
+}
+
+describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => {
+  const both = COMMON_TESTS + FURTHER_TESTS;
+
+  async function expectPassed(count: number, args: string[]): Promise<void> {
+    const { exit, output } = await node(...args);
+    expect(exit, output).toBe(0);
+    expect(output).toContain(`${count} passed`);
+    expect(output).not.toMatch(/Unhandled error|Warning|did not exit/);
+  }
+
+  test('is tested with cases that ioredis-mock itself passes', async () => {
+    writeMockTests('original', 'ioredis-mock');
+    await expectPassed(COMMON_TESTS, jestWithMapper('original', {}));
+  });
+
+  test('works in Jest as the alias of ioredis-mock, also inside jest.mock', async () => {
+    writeMockTests('direct', 'ioredis-mock');
+    writeMockTests('factory', 'ioredis', "jest.mock('ioredis', () => require('ioredis-mock'));");
+    await expectPassed(2 * both, jestWithMapper('(direct|factory)', { '^ioredis-mock$': MOCK }));
+  });
+
+  test('works in Jest as the alias of ioredis', async () => {
+    writeMockTests('mapped', 'ioredis');
+    await expectPassed(both, jestWithMapper('mapped', { '^ioredis$': MOCK }));
+  });
+
+  test('works in Vitest as the alias of both', async () => {
+    const imports = "import { TestClock } from 'holdfast/testing'; import suite from './mock-suite.cjs';";
+    const calls = 'suite.common(Redis, vi); suite.further(Redis, vi, TestClock);';
+    write('direct.mock.test.mjs', `import Redis from 'ioredis-mock'; ${imports} ${calls}`);
+    write('mapped.mock.test.mjs', `import { Redis } from 'ioredis'; ${imports} ${calls}`);
+    const alias = { ioredis: MOCK, 'ioredis-mock': MOCK };
+    await expectPassed(2 * both, vitest('', { setupFiles: [], include: ['*.mock.test.mjs'], alias }));
+  });
 });

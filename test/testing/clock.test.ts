@@ -243,6 +243,14 @@ describe('fake timers', () => {
   });
 });
 
+test('a store that is not used calls no stub for Date.now', async () => {
+  await setUp();
+  const times = [1, 2];
+  vi.spyOn(Date, 'now').mockImplementation(() => times.shift() ?? 0);
+  await sleep(50);
+  expect(times).toEqual([1, 2]);
+});
+
 describe('the option clock', () => {
   test('also applies to attached objects and to other threads', async () => {
     const clock = newClock();

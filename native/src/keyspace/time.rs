@@ -128,8 +128,9 @@ impl Keyspace {
         self.reclaim_all();
     }
 
+    /// Does not wait for a long script of another thread, because the test could then not send `SCRIPT KILL`.
     fn reclaim_all(&self) {
-        if !self.keeps_expired.load(Ordering::Relaxed) {
+        if !self.keeps_expired.load(Ordering::Relaxed) && self.outlasts_script() {
             while self.reclaim(KEYS_PER_SWEEP) > 0 {}
         }
     }

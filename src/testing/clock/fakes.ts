@@ -8,10 +8,24 @@ interface SinonDate {
   readonly clock?: { setSystemTime?(ms: number): void };
 }
 
+/**
+ * Returns the function `now` of `date`, or `undefined` if it has none, as after `jest.spyOn(global, 'Date')`. A getter
+ * counts as none: after a test file, Jest replaces the properties of its globals by getters that print a warning.
+ */
+export function nowOf(date: unknown): Now | undefined {
+  for (let owner = date; typeof owner === 'function'; owner = Object.getPrototypeOf(owner)) {
+    const found = Object.getOwnPropertyDescriptor(owner, 'now');
+    if (found !== undefined) return typeof found.value === 'function' ? found.value : undefined;
+  }
+  return undefined;
+}
+
 const builtIns = new WeakMap<Now, boolean>();
 
-/** Whether `now` is the function of the JavaScript engine, in any realm. Its result is then the wall clock. */
-export function isBuiltIn(now: Now): boolean {
+/** Whether `date.now` is the function of the JavaScript engine, in any realm. Its result is then the wall clock. */
+export function isBuiltIn(date: DateConstructor): boolean {
+  const now = nowOf(date);
+  if (now === undefined) return false;
   let result = builtIns.get(now);
   if (result === undefined) {
     result = /^function now\(\) \{\s*\[native code\]/.test(Function.prototype.toString.call(now));
@@ -23,11 +37,12 @@ export function isBuiltIn(now: Now): boolean {
 /**
  * Returns the time of `date` in whole Unix milliseconds.
  *
- * A store reads the time whenever it polls. A spy would record these calls, and a test that counts the calls of its
- * application would fail at random. So this function calls the implementation of a spy directly.
+ * A store reads the time for each command. A spy would record these calls, and a test that counts the calls of its
+ * application would fail. So this function calls the implementation of a spy directly.
  */
 export function timeOf(date: DateConstructor): number {
-  const now: Now = date.now;
+  const now = nowOf(date);
+  if (now === undefined) throw new TypeError('the Date of the test has no function now; restore it, or use fake timers');
   const read = now.getMockImplementation === undefined ? now : now.getMockImplementation();
   const ms = Number(read?.call(date));
   // A spy may have no implementation, or one without a result. The constructor still has the time.
@@ -39,7 +54,8 @@ export function timeOf(date: DateConstructor): number {
  * timer. A spy on `now` hides the time of the fake timers, so setting that time would have no effect.
  */
 export function setterOf(date: DateConstructor): ((ms: number) => void) | undefined {
-  if ((date.now as Now).getMockImplementation !== undefined) return undefined;
+  const now = nowOf(date);
+  if (now === undefined || 'mock' in now || 'isSinonProxy' in now) return undefined;
   const { clock } = date as SinonDate;
   if (clock?.setSystemTime !== undefined) return clock.setSystemTime.bind(clock);
   // Each test of `node:test` has its own `mock.timers`. Only this property of the fake leads to the active one.

@@ -1,9 +1,10 @@
 /** The clock with which a test controls the time of its stores and of its own `Date`. */
 import { isDate } from 'node:util/types';
-import type { Clock, ClockFollower, ClockSetting } from '../../native/keyspace-clock.js';
+import { type Clock, type ClockFollower, type ClockSetting, untilConnected } from '../../native/keyspace-clock.js';
 import { nextTurn } from '../../timers.js';
+import { testGlobal } from '../test-global.js';
 import { durationMs } from './duration.js';
-import { setterOf, timeOf } from './fakes.js';
+import { nowOf, setterOf, timeOf } from './fakes.js';
 import { ShiftedDate, type TestGlobal } from './shifted-date.js';
 
 /**
@@ -44,8 +45,8 @@ export class TestClock implements Clock {
   /** The number of calls of {@link restore}. */
   #restores = 0;
 
-  /** @param global - The global object that has the `Date` of the test. */
-  constructor(global: { Date: DateConstructor } = globalThis) {
+  /** @param global - The global object that has the `Date` of the test. Default: that of the running test file. */
+  constructor(global: { Date: DateConstructor } = testGlobal()) {
     if (typeof global?.Date !== 'function')
       throw new TypeError('the argument of TestClock must be a global object; to set the time, call freeze(time)');
     this.#global = global;
@@ -74,6 +75,8 @@ export class TestClock implements Clock {
    */
   freeze(at?: Date | number | string): void {
     const atMs = at === undefined ? undefined : unixMs(at);
+    // Fake timers may have moved since the last command. Keys that have expired by that must not return.
+    this.#updateFollowers();
     if (!this.#moveFakeTimers(atMs === undefined ? 0 : atMs - this.now())) this.#ownDate().freeze(this, atMs);
     this.#updateFollowers();
   }
@@ -121,19 +124,27 @@ export class TestClock implements Clock {
    */
   restore(): void {
     this.#restores++;
-    if (this.#moved?.date === this.#global.Date) this.#moveFakeTimers(-Math.min(this.#moved.ms, this.now()));
+    this.#updateFollowers();
+    const { date, ms = 0 } = this.#moved ?? {};
+    if (date === this.#global.Date && nowOf(date) !== undefined) this.#moveFakeTimers(-Math.min(ms, this.now()));
     this.#moved = undefined;
     for (const shifted of [...this.#shifted].reverse()) shifted.release(this);
     this.#shifted.clear();
     this.#updateFollowers();
   }
 
-  /** @internal */
-  setting(): ClockSetting {
-    return ShiftedDate.settingOf(this.#global.Date);
+  /** Only stores call this: see {@link Clock.setting}. */
+  setting(isOptional: boolean): ClockSetting | undefined {
+    const date = this.#global.Date;
+    try {
+      return isOptional && ShiftedDate.isStubbed(date) ? undefined : ShiftedDate.settingOf(date);
+    } catch {
+      // The test has replaced `Date` by a stub without a time. Its stores continue with their last setting.
+      return undefined;
+    }
   }
 
-  /** @internal */
+  /** Only stores call this: see {@link Clock.addFollower}. */
   addFollower(follower: ClockFollower): () => void {
     this.#followers.add(follower);
     return () => void this.#followers.delete(follower);
@@ -158,6 +169,7 @@ export class TestClock implements Clock {
     const countCalls = () => [...this.#followers].reduce((sum, { calls }) => sum + calls, 0);
     for (let turns = 0, idleTurns = 0; turns < TURNS_MAX && idleTurns < IDLE_TURNS; turns++) {
       const calls = countCalls();
+      await untilConnected();
       await nextTurn();
       idleTurns = countCalls() === calls ? idleTurns + 1 : 0;
     }

@@ -1,6 +1,6 @@
 /** The `Date` that a `TestClock` installs if the test has no fake timers. */
 import type { ClockSetting } from '../../native/keyspace-clock.js';
-import { isBuiltIn, timeOf } from './fakes.js';
+import { isBuiltIn, nowOf, setterOf, timeOf } from './fakes.js';
 
 /** The global object of a test. In Jest, each test file has its own. */
 export interface TestGlobal {
@@ -19,8 +19,8 @@ export class ShiftedDate {
   readonly #original: DateConstructor;
   readonly #replacement: DateConstructor;
   readonly #shiftsMs = new Map<object, number>();
-  /** Set while the time stands still. `originalMs` then replaces the time of the original. */
-  #frozen: { readonly owner: object; readonly originalMs: number } | undefined;
+  /** Set while any of `owners` keeps the time still. `originalMs` then replaces the time of the original. */
+  #frozen: { readonly owners: Set<object>; readonly originalMs: number } | undefined;
 
   private constructor(global: TestGlobal) {
     this.#global = global;
@@ -32,7 +32,8 @@ export class ShiftedDate {
 
   /** Returns the instance that `date` belongs to, if any. */
   static of(date: DateConstructor): ShiftedDate | undefined {
-    return instances.get(date.now);
+    const now = nowOf(date);
+    return now && instances.get(now);
   }
 
   /** Returns the instance of `global`. Installs one if it has none. */
@@ -40,9 +41,16 @@ export class ShiftedDate {
     return ShiftedDate.of(global.Date) ?? new ShiftedDate(global);
   }
 
+  /** Whether the test has replaced the function `now` by its own one, which may count its calls or have a state. */
+  static isStubbed(date: DateConstructor): boolean {
+    const shifted = ShiftedDate.of(date);
+    if (shifted !== undefined) return shifted.#frozen === undefined && ShiftedDate.isStubbed(shifted.#original);
+    return !isBuiltIn(date) && setterOf(date) === undefined;
+  }
+
   /** Returns the setting for native code. The speed of a fake is unknown, so it counts as frozen at its present time. */
   static settingOf(date: DateConstructor): ClockSetting {
-    if (isBuiltIn(date.now)) return { isFrozen: false, ms: 0 };
+    if (isBuiltIn(date)) return { isFrozen: false, ms: 0 };
     const shifted = ShiftedDate.of(date);
     if (shifted === undefined || shifted.#frozen !== undefined) return { isFrozen: true, ms: timeOf(date) };
     const { isFrozen, ms } = ShiftedDate.settingOf(shifted.#original);
@@ -55,7 +63,8 @@ export class ShiftedDate {
 
   /** Stops the time, at `atMs` if that is set. */
   freeze(owner: object, atMs: number | undefined): void {
-    this.#frozen ??= { owner, originalMs: timeOf(this.#original) };
+    this.#frozen ??= { owners: new Set(), originalMs: timeOf(this.#original) };
+    this.#frozen.owners.add(owner);
     this.shift(owner, atMs === undefined ? 0 : atMs - this.#nowMs());
   }
 
@@ -72,7 +81,8 @@ export class ShiftedDate {
    */
   release(owner: object): void {
     this.#shiftsMs.delete(owner);
-    if (this.#frozen?.owner === owner) this.#frozen = undefined;
+    this.#frozen?.owners.delete(owner);
+    if (this.#frozen?.owners.size === 0) this.#frozen = undefined;
     if (this.#shiftsMs.size === 0 && this.#global.Date === this.#replacement) this.#global.Date = this.#original;
   }
 

@@ -4,42 +4,48 @@
  * ioredis-mock runs a command during its call. So tests call `subscribe` on one new client and `publish` on another one,
  * without an `await`. Real clients would send these commands in the order in which their handshakes end.
  */
+import type { Redis } from 'ioredis';
 import { setImmediate } from '../../timers.js';
 
-/** The part of an ioredis client that decides whether it can write. */
-interface Sender {
-  readonly status: string;
-}
+/** The events of ioredis that end a handshake. */
+const HANDSHAKE_ENDS = ['ready', 'close', 'end'];
+
+const isConnecting = ({ status }: Redis): boolean => status === 'connecting' || status === 'connect';
 
 /** The calls that wait for an earlier call of another client. */
 export class CallOrder {
-  #waiting: { readonly client: Sender; readonly send: () => void }[] = [];
+  readonly #waiting: { readonly client: Redis; readonly send: () => void }[] = [];
   /** The client that has written in this turn of the event loop. Its connection passes all these commands together. */
-  #writer: Sender | undefined;
-  #isScheduled = false;
+  #writer: Redis | undefined;
 
   /** Calls `send` as soon as `client` has connected and the earlier calls of other clients have reached the store. */
-  add(client: Sender, send: () => void): void {
-    if (this.#waiting.length === 0 && this.#mayWrite(client)) {
-      this.#writer = client;
-      send();
-    } else this.#waiting.push({ client, send });
-    this.#schedule();
+  add(client: Redis, send: () => void): void {
+    // If there are earlier calls, a handshake or the end of the turn is already awaited.
+    if (this.#waiting.push({ client, send }) === 1) this.#sendNext();
   }
 
-  #mayWrite(client: Sender): boolean {
-    return (this.#writer ?? client) === client && client.status !== 'connecting' && client.status !== 'connect';
-  }
-
-  #schedule(): void {
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
+  /** Sends the oldest calls, up to the first one of another client. */
+  #sendNext(): void {
+    const [first] = this.#waiting;
+    if (first === undefined || (this.#writer ?? first.client) !== first.client) return;
+    const { client } = first;
+    if (isConnecting(client)) {
+      const resume = (): void => {
+        for (const event of HANDSHAKE_ENDS) client.off(event, resume);
+        this.#sendNext();
+      };
+      for (const event of HANDSHAKE_ENDS) client.on(event, resume);
+      return;
+    }
+    const isFirstWrite = this.#writer === undefined;
+    this.#writer = client;
+    const other = this.#waiting.findIndex((call) => call.client !== client);
+    for (const { send } of this.#waiting.splice(0, other === -1 ? this.#waiting.length : other)) send();
+    if (!isFirstWrite) return;
+    // This runs after the immediate in which the connection passes the commands to the store.
     setImmediate(() => {
-      const waiting = this.#waiting;
-      this.#waiting = [];
       this.#writer = undefined;
-      this.#isScheduled = false;
-      for (const { client, send } of waiting) this.add(client, send);
+      this.#sendNext();
     });
   }
 }

@@ -1,5 +1,5 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
-import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
+import type { ChainableCommander, ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
 import { testGlobal } from '../test-global.js';
 import { ioredis } from './installed.js';
 import { Realm } from './realm.js';
@@ -36,7 +36,7 @@ export interface RedisMock extends Pick<typeof import('ioredis'), OtherExports> 
 type OtherExports = 'Command' | 'Pipeline' | 'ReplyError' | 'ScanStream' | 'print';
 
 /** What ioredis sends before a connection is ready. These commands must not wait for that moment. */
-const HANDSHAKE = ['hello', 'auth', 'select', 'client', 'readonly', 'info'];
+const HANDSHAKE = ['hello', 'auth', 'select', 'client', 'readonly', 'himport', 'info'];
 
 /** The stores of one class, and the realm of its test if that is a sandbox. */
 interface Context {
@@ -94,6 +94,19 @@ function clientClass(context: Context) {
     override disconnect(reconnect = false): void {
       if (reconnect) super.disconnect(true);
       else context.serverOf(this.options).order.add(this, () => super.disconnect());
+    }
+
+    override pipeline(commands?: unknown[][]): ChainableCommander {
+      const pipeline = super.pipeline(commands);
+      context.realm?.adoptResultsOf(pipeline);
+      return pipeline;
+    }
+
+    override multi(...args: unknown[]): never {
+      const started = Reflect.apply(super.multi, this, args);
+      // With `pipeline: false`, the result is the promise of the command `MULTI`.
+      if ('exec' in started) context.realm?.adoptResultsOf(started);
+      return started as never;
     }
 
     override duplicate(override?: object): never {

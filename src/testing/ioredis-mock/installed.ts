@@ -1,5 +1,19 @@
 /** The ioredis of the application. */
 import { createRequire } from 'node:module';
 
+const NEEDED = 'holdfast/testing/ioredis-mock needs ioredis 5.11 or 6; run npm install ioredis';
+
 /** An `import` could lead back to the replacement, because the test runner has an alias for `ioredis`. */
-export const ioredis: typeof import('ioredis') = createRequire(import.meta.url)('ioredis');
+function load(): typeof import('ioredis') {
+  let loaded: typeof import('ioredis');
+  try {
+    loaded = createRequire(import.meta.url)('ioredis');
+  } catch (cause) {
+    throw new Error(NEEDED, { cause });
+  }
+  // Older versions lack this export.
+  if (loaded.Redis === undefined) throw new Error(NEEDED);
+  return loaded;
+}
+
+export const ioredis = load();

@@ -4,8 +4,8 @@
  * The replacement loads ioredis outside of the sandbox, where neither the alias nor fake timers reach it. Without this
  * file, `toStrictEqual` would then fail for a reply, and `error instanceof Error` would be false in the application.
  */
-import { isMap } from 'node:util/types';
-import type { Command } from 'ioredis';
+import { isMap, isNativeError, isPromise } from 'node:util/types';
+import type { ChainableCommander, Command } from 'ioredis';
 import { ioredis } from './installed.js';
 
 type Transformer = (args: unknown[]) => unknown[];
@@ -43,18 +43,30 @@ export class Realm {
     ]);
   }
 
-  /** Lets `command` settle with a value of the sandbox. */
+  /**
+   * Lets `command` settle with a value of the sandbox. Errors inside a reply are not changed yet, because ioredis finds
+   * the failed commands of a transaction with `instanceof`.
+   */
   adoptResultOf(command: Command): void {
     const { transformReply, reject } = command;
-    command.transformReply = (reply) => this.#adopt(transformReply.call(command, reply));
-    command.reject = (error) => reject.call(command, this.#adopt(error));
+    command.transformReply = (reply) => this.#adopt(transformReply.call(command, reply), false);
+    command.reject = (error) => reject.call(command, this.#adopt(error, true));
   }
 
-  #adopt<T>(value: T): T {
-    if (typeof value !== 'object' || value === null) return value;
+  /** Lets `exec` of a pipeline or a transaction resolve to a value of the sandbox. */
+  adoptResultsOf(pipeline: ChainableCommander): void {
+    const { exec } = pipeline;
+    pipeline.exec = (callback) => {
+      const result = exec.call(pipeline, callback);
+      // The `exec` of a transaction inside a pipeline returns that pipeline.
+      return isPromise(result) && callback === undefined ? result.then((all) => this.#adopt(all, true)) : result;
+    };
+  }
+
+  #adopt<T>(value: T, withErrors: boolean): T {
+    if (typeof value !== 'object' || value === null || (!withErrors && isNativeError(value))) return value;
+    if (Array.isArray(value)) for (const item of value) this.#adopt(item, withErrors);
     const prototype = this.#prototypes.get(Object.getPrototypeOf(value));
-    if (prototype === undefined) return value;
-    if (Array.isArray(value)) for (const item of value) this.#adopt(item);
-    return Object.setPrototypeOf(value, prototype);
+    return prototype === undefined ? value : Object.setPrototypeOf(value, prototype);
   }
 }

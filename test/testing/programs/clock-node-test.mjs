@@ -1,7 +1,8 @@
 // A keyspace under the fake timers of node:test. It is not closed, because its clock must not keep the process alive.
 import assert from 'node:assert/strict';
 import { mock } from 'node:test';
-import { Keyspace } from '../../../dist/index.js';
+import { Keyspace, open } from '../../../dist/index.js';
+import { createRedis } from '../../../dist/ioredis.js';
 import { TestClock } from '../../../dist/testing/clock/index.js';
 
 const clock = new TestClock();
@@ -24,4 +25,10 @@ assert.equal(keyspace.ttl('day'), 86_400 - 3_661);
 
 mock.timers.reset();
 assert.equal(keyspace.dbsize(), 0);
+
+// The first client of a process waits for files, which takes longer than the turns that `advance` counts.
+clock.freeze();
+const first = createRedis(await open({ clock })).blpop('list', 60);
+await clock.advance('1m');
+assert.equal(await Promise.race([first, 'pending']), null);
 console.log('done');

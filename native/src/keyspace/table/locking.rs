@@ -31,6 +31,16 @@ impl Keyspace {
         guard
     }
 
+    /// Waits for the end of a running script. Returns false if it turns out to be a long one.
+    pub(in crate::keyspace) fn outlasts_script(&self) -> bool {
+        while self.gate.try_lock_for(BUSY_CHECK_INTERVAL).is_none() {
+            if self.scripts.is_running_long() {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Like [`Keyspace::db_for`], but returns `None` instead of waiting for a long script.
     pub fn db_unless_busy<'k>(&'k self, key: &'k [u8]) -> Option<Db<'k>> {
         let hash = self.hash_of(key);
