@@ -16,7 +16,8 @@ export interface RedisAddress {
   readonly tls: ConnectionOptions | undefined;
 }
 
-const DEFAULT_PORT = 6379;
+/** The port of a Redis server if its address has none. */
+export const REDIS_PORT = 6379;
 const DB_MAX = 2 ** 31 - 1;
 
 /** Whether the text starts with `redis:` or `rediss:`. */
@@ -42,7 +43,7 @@ export function parseRedisAddress(text: string, tls?: ConnectionOptions): RedisA
   if (tls !== undefined && !isSecure) throw new TypeError('TLS options need a rediss:// address');
   return {
     host,
-    port: url.port === '' ? DEFAULT_PORT : Number(url.port),
+    port: url.port === '' ? REDIS_PORT : Number(url.port),
     user: decoded(url.username),
     password: decoded(url.password),
     db: name === '' ? undefined : Number(name),

@@ -1,5 +1,7 @@
 // The set-up file for Jest: `setupFiles: ['holdfast/testing/jest']`. Jest runs it in the sandbox of each test file.
 'use strict';
-const { requireOutside } = require('../commonjs.cjs');
+const { isSandboxed, requireOutside } = require('../commonjs.cjs');
 
-requireOutside(__filename, './set-up/runners.js').setUpJest(typeof jest === 'undefined' ? undefined : jest);
+// Jest provides this module itself, also with `injectGlobals: false`.
+const globals = isSandboxed ? require('@jest/globals') : undefined;
+requireOutside(__filename, './set-up/runners.js').setUpJest(globals?.jest);

@@ -29,7 +29,10 @@ export interface TestRedisOptions extends Omit<KeyspaceOptions, 'clock'> {
    * password pass.
    */
   checkCredentials?: boolean | undefined;
-  /** Makes the store a Redis Cluster with one node, which has all slots. Default: false. */
+  /**
+   * Makes the store a Redis Cluster with one node, which has all slots. `Cluster` of ioredis finds a host name in
+   * `addresses` only if a set-up file has run before ioredis was loaded. Default: false.
+   */
   cluster?: boolean | undefined;
   /**
    * The name of a master, such as `'mymaster'`. The addresses of the store are then sentinels, which name a master and a
@@ -70,7 +73,7 @@ export function checkTestOptions(options: TestRedisOptions) {
     acl: setupWith(access, 'users'),
     checkCredentials: trueOrFalse(checkCredentials, 'checkCredentials'),
     cluster: trueOrFalse(cluster, 'cluster'),
-    sentinel: sentinel === undefined ? undefined : text(sentinel, "sentinel, the name of a master such as 'mymaster',"),
+    sentinel: sentinel === undefined ? undefined : text(sentinel, 'sentinel'),
     seed: seed === undefined ? undefined : whole(seed, 'seed', 0, 2 ** 32 - 1),
   };
 }

@@ -1,9 +1,10 @@
 /** A store for one test or one test file, which Redis clients reach by an address. */
 import type { Duplex } from 'node:stream';
+import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../errors.js';
 import type { Keyspace } from '../keyspace.js';
 import { native } from '../native/addon.js';
-import { text, trueOrFalse, whole } from '../option-checks.js';
+import { trueOrFalse } from '../option-checks.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Store } from '../store.js';
 import { TestClock } from './clock/index.js';
@@ -15,15 +16,14 @@ import { network, newHost, type Route } from './network/redirect.js';
 import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.js';
 import { commandNameOf, type FaultOptions } from './server/faults.js';
 import { TestServer } from './server/server.js';
+import { keepImmediatesRunning } from './set-up/immediates.js';
 import { testGlobal } from './test-global.js';
 
 const CLOSED = 'this test store is closed; close the client first, or call reset() instead of close() between tests';
-/** The longest delay of a timer of Node.js. */
-const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /** Options of {@link TestRedis.loseReply}. */
 export interface LoseReplyOptions extends FaultOptions {
-  /** Whether the connection closes after the command. With false, it stays open and silent. Default: true. */
+  /** Whether the connection closes after the command. With false, it stays silent until `reset()`. Default: true. */
   disconnect?: boolean | undefined;
 }
 
@@ -40,6 +40,12 @@ export interface StoreRoute extends Route {
   readonly global: object;
   /** Whether a set-up file has created the store for port 6379 and `REDIS_URL`. */
   readonly isDefault: boolean;
+  /** The options as the caller has passed them. */
+  readonly options: TestRedisOptions;
+  /** Whether the store was created for an earlier test file with the same modules, and not asked for again yet. */
+  isInherited: boolean;
+  /** Ends the faults, so that no client keeps the process alive by waiting or reconnecting. */
+  endFaults(): void;
 }
 
 /** @internal Returns the routes of the open stores of this thread. */
@@ -86,6 +92,9 @@ export class TestRedis implements AsyncDisposable {
       redis: this,
       global,
       isDefault: defaultPatterns !== undefined,
+      options,
+      isInherited: false,
+      endFaults: () => this.#server.endFaults(),
     };
     // A store that the user lists takes precedence, also if its file runs before the set-up file.
     network().routes[this.#route.isDefault ? 'unshift' : 'push'](this.#route);
@@ -172,15 +181,17 @@ export class TestRedis implements AsyncDisposable {
    * Replies to the next command with this name with an error, and does not run it. Inside `MULTI`, the transaction then
    * fails. Returns a function that removes the fault.
    *
-   * @param command - The name that the client sends, or `'*'` for any. Commands inside a script are not affected.
+   * @param command - The name that the client sends, or `'*'` for any except those that open or close a connection.
+   * Commands inside a script are not affected.
    * @param error - The text of the error. Its first word is the code.
    * @throws TypeError for an unknown command or option.
    * @example
    * redis.fail('SET', 'OOM command not allowed when used memory > maxmemory', { times: 2 });
    */
   fail(command: string, error = 'ERR injected by the test', options: FaultOptions = {}): () => void {
-    const reply = encode.error(text(error, "the error, as in fail('GET', 'ERR text', { times: 2 }),"));
-    return this.#server.faults.add('fail', command, { kind: 'error', reply }, options);
+    if (typeof error !== 'string' || error === '')
+      throw new TypeError("the error must be a text, as in fail('GET', 'ERR text', { times: 2 })");
+    return this.#server.faults.add('fail', command, { kind: 'error', reply: encode.error(error) }, options);
   }
 
   /**
@@ -193,8 +204,7 @@ export class TestRedis implements AsyncDisposable {
    * redis.delay('GET', 500, { key: 'price' });
    */
   delay(command: string, duration: number | string, options: FaultOptions = {}): () => void {
-    const ms = whole(durationMs(duration), 'the delay in milliseconds', 0, DELAY_MS_MAX);
-    return this.#server.faults.add('delay', command, { kind: 'delay', ms }, options);
+    return this.#server.faults.add('delay', command, { kind: 'delay', ms: durationMs(duration) }, options);
   }
 
   /**
@@ -253,10 +263,13 @@ export class TestRedis implements AsyncDisposable {
    * Clients are not disconnected, because they would reconnect forever and keep the process alive. They receive an error
    * for each further command except `QUIT`.
    *
+   * @throws TypeError at once for the store of a set-up file, because the next test would reach a real server.
    * @example
    * await redis.close(); // or declare it with `await using`
    */
   close(): Promise<void> {
+    if (this.#route.isDefault)
+      throw new TypeError('the set-up file closes the store of currentRedis(); to empty it, call reset()');
     return this.closeWith(encode.error(`ERR ${CLOSED}`));
   }
 
@@ -299,5 +312,10 @@ export class TestRedis implements AsyncDisposable {
  * console.log(redis.keys.hget('cart:42', 'sku-7')); // '3'
  */
 export function testRedis(options: TestRedisOptions = {}): Promise<TestRedis> {
-  return Promise.resolve(new TestRedis(options));
+  keepImmediatesRunning(testGlobal());
+  // Without isolation, Vitest runs a set-up file again, but the application keeps its client of the first store.
+  const inherited = storeRoutes().find((route) => route.isInherited && isDeepStrictEqual(route.options, options));
+  if (inherited === undefined) return Promise.resolve(new TestRedis(options));
+  inherited.isInherited = false;
+  return Promise.resolve(inherited.redis);
 }

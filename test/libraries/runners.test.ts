@@ -9,7 +9,7 @@ import { ROOT } from '../support/markdown.js';
 /** A runner that does not exit by itself is killed after this time. */
 const TIMEOUT_MS = 100_000;
 /** The tests of `isolation` in two files, and those of `clients` in one. */
-const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 18];
+const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 19];
 const ALL_TESTS = ISOLATION_TESTS + CLIENT_TESTS;
 const JEST = 'node_modules/jest/bin/jest.js';
 const MOCHA = 'node_modules/mocha/bin/mocha.js';
@@ -92,6 +92,16 @@ test.each([
 test('require and import return the same copy of the package', async () => {
   const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
   expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
+});
+
+test('without REDIS_URL, the set-up file sets it to an address of the store', async () => {
+  const program = `process.env.REDIS_URL = '';
+    require('holdfast/testing/register');
+    require('./app.cjs').cache.set('url', process.env.REDIS_URL).then(() => {
+      console.log(require('holdfast/testing').currentRedis().keys.get('url'));
+      process.exit();
+    });`;
+  expect((await node('-e', program)).output).toContain('redis://127.0.0.1:6379');
 });
 
 test.each([

@@ -18,7 +18,6 @@ describe('fail', () => {
   test('lasts until it is removed', async () => {
     await using redis = await testRedis();
     const client = clientOf(redis.url);
-    await client.ping();
     const remove = redis.fail('*', undefined, { times: Number.POSITIVE_INFINITY });
     await expect(client.get('a')).rejects.toThrow('injected');
     await expect(client.ping()).rejects.toThrow('injected');
@@ -36,15 +35,17 @@ describe('fail', () => {
 });
 
 describe('delay', () => {
-  test('holds back a command and its successors, but no other client', async () => {
+  test('holds back a command and its successors, but no other client, and reset runs them first', async () => {
     await using redis = await testRedis();
     const [slow, other] = [clientOf(redis.url), clientOf(redis.url)];
     redis.delay('SET', '1h');
-    const replies = Promise.all([slow.set('a', 1), slow.get('a')]);
+    const first = [slow.set('a', 1), slow.get('a')];
     await expect.poll(() => redis.commands('SET')).toHaveLength(1);
+    const replies = Promise.all([...first, slow.incr('n')]);
     expect(await other.get('a')).toBeNull();
     redis.reset();
-    expect(await replies).toEqual(['OK', '1']);
+    expect(await replies).toEqual(['OK', '1', 1]);
+    expect([redis.keys.dbsize(), redis.commands()]).toEqual([0, []]);
   });
 
   test('ends by itself', async () => {
@@ -67,7 +68,7 @@ describe('loseReply', () => {
     expect(await Promise.all(['a', 'b', 'c'].map((key) => client.incr(key)))).toEqual([1, 2, 1]);
   });
 
-  test('can leave the connection open and silent', async () => {
+  test('can leave the connection open and silent until reset', async () => {
     await using redis = await testRedis();
     const client = clientOf(redis.url);
     await client.ping();
@@ -76,7 +77,11 @@ describe('loseReply', () => {
     const results = await Promise.allSettled([client.incr('n'), client.ping()]);
     expect(results.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
     await expect.poll(() => redis.keys.get('n')).toBe('1');
-    expect(client.status).toBe('ready');
+    client.options.commandTimeout = undefined;
+    redis.reset();
+    expect([await client.get('n'), redis.commands()]).toEqual([null, [['GET', 'n']]]);
+    redis.loseReply('INCR', { disconnect: false });
+    expect(await Promise.all([client.incr('n'), client.quit()])).toEqual([1, 'OK']);
   });
 });
 
@@ -89,6 +94,19 @@ test('a store that is down refuses connections, and has its keys after up', asyn
   const value = client.get('a');
   redis.up();
   expect(await value).toBe('1');
+});
+
+test('a client reconnects if the store goes down while a write waits for capacity', async () => {
+  await using redis = await testRedis();
+  const client = clientOf(redis.url);
+  redis.delay('SET', '1h');
+  const first = client.set('first', 1);
+  await expect.poll(() => redis.commands('SET')).toHaveLength(1);
+  const writes = ['a', 'b', 'c'].map((key) => client.set(key, Buffer.alloc(200_000)));
+  await redis.advance(0);
+  redis.down();
+  redis.up();
+  expect(await Promise.all([first, ...writes])).toEqual(['OK', 'OK', 'OK', 'OK']);
 });
 
 test('a Sentinel client follows each failover, and the old master refuses writes', async () => {

@@ -49,8 +49,8 @@ describe('addresses', () => {
   });
 
   test('of a cluster are those that it announces', async () => {
-    await using redis = await testRedis({ addresses: ['node.invalid:7000', 7001], cluster: true });
-    const cluster = new Cluster([{ host: 'node.invalid', port: 7000 }]);
+    await using redis = await testRedis({ addresses: [7000, 7001], cluster: true });
+    const cluster = new Cluster([{ host: '127.0.0.1', port: 7000 }]);
     onTestFinished(() => cluster.disconnect());
     await Promise.all([cluster.set('a', 1), cluster.set('b', 2)]);
     expect(redis.keys.dbsize()).toBe(2);
@@ -87,9 +87,10 @@ describe('a redirected socket', () => {
 
   test('accepts a write after QUIT', async () => {
     await using redis = await testRedis();
-    const client = clientOf(redis.url);
-    await client.quit();
-    await expect(client.get('a')).rejects.toThrow('Connection is closed');
+    const socket = new Socket({ allowHalfOpen: true }).connect(redis.port, redis.host);
+    socket.resume().write('QUIT\r\n');
+    await once(socket, 'end');
+    expect(await once(socket.end('PING\r\n'), 'close')).toEqual([false]);
   });
 });
 

@@ -96,6 +96,13 @@ export class Connection implements ClientConnection {
     this.#dispatcher.leave();
   }
 
+  /** Runs the requests that have arrived at once, instead of in a later turn of the event loop. */
+  runReceived(): void {
+    this.#advance();
+    // Each read emits `data`, even while the socket is paused.
+    while (this.#socket.read() !== null);
+  }
+
   get outputBytes(): number {
     return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
   }

@@ -108,6 +108,11 @@ export class RespServer {
     return true;
   }
 
+  /** Runs the requests that all clients have sent at once, as far as they can run. */
+  runReceived(): void {
+    for (const connection of this.#connections.values()) connection.runReceived();
+  }
+
   /**
    * Ends the subscriptions and waits of all clients and forgets them, but leaves their connections open. A client that
    * a test has not closed would otherwise reconnect forever. The garbage collector frees the connection with its client.

@@ -13,7 +13,6 @@ export interface AddressPattern {
   readonly port: number;
 }
 
-export const REDIS_PORT = 6379;
 /**
  * The port in the `url` of each store. It differs from that of Redis. A client that receives only the port then fails,
  * instead of silently using the store of the test file.

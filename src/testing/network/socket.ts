@@ -20,6 +20,8 @@ class Redirection {
   #link: Duplex | undefined;
   /** The one write or end that waits for the connection. A stream starts the next one only after it. */
   #waiting: ((link: Duplex) => void) | undefined;
+  /** The callback of the write that waits for capacity. */
+  #onWritten: Done | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
 
   /** These replace the methods of the socket that need a handle of the system. */
@@ -29,8 +31,9 @@ class Redirection {
       this.#whenLinked((link) => {
         this.#idleTimer?.refresh();
         // After `QUIT`, the link ends before the client knows it. A kernel accepts such a write, too.
-        if (link.writable) link.write(piece, encoding, () => done());
-        else done();
+        this.#onWritten = done;
+        if (link.writable) link.write(piece, encoding, () => this.#endWrite());
+        else this.#endWrite();
       }),
     _writev: null,
     _final: (done: Done) =>
@@ -57,6 +60,8 @@ class Redirection {
     });
     link.on('close', () => {
       if (this.#link !== link) return;
+      // Otherwise the socket could not finish, and would never emit `close`.
+      this.#endWrite();
       socket.push(null);
       // As in `node:net`, this emits `end` even if the client does not read.
       socket.read(0);
@@ -64,6 +69,12 @@ class Redirection {
     Object.assign(socket, { connecting: false });
     this.#waiting?.(link);
     for (const event of events) if (!socket.destroyed) socket.emit(event);
+  }
+
+  #endWrite(): void {
+    const done = this.#onWritten;
+    this.#onWritten = undefined;
+    done?.();
   }
 
   #whenLinked(work: (link: Duplex) => void): void {
@@ -107,8 +118,9 @@ export function redirectSocket(
   // Node.js has no public method to reuse a closed socket. Its own `connect` calls this one.
   if (socket.destroyed) (socket as { _undestroy?(): void })._undestroy?.();
   Reflect.deleteProperty(socket, 'write');
-  Object.assign(socket, redirection.methods, { connecting: true });
-  if (socket.timeout) socket.setTimeout(socket.timeout);
+  // The option `timeout` has started a timer of Node.js, which would not notice the traffic.
+  const { timeout = 0 } = socket;
+  Object.assign(socket.setTimeout(0), redirection.methods, { connecting: true }).setTimeout(timeout);
   // As with a kernel, the result arrives in a later turn. Clients add their listeners only after some promises.
   setImmediate(() => {
     if (socket._destroy !== redirection.methods._destroy || socket.destroyed) return;

@@ -1,10 +1,10 @@
 /** Runs the requests of one client of a test store. It records them, and applies the faults that the test has prepared. */
-import { native } from '../../native/addon.js';
+import { LongTimer } from '../../commands/blocking/long-timer.js';
+import { type Encoded, native } from '../../native/addon.js';
 import type { Client, ServerContext } from '../../resp/client.js';
 import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
 import { type Dispatched, Dispatcher } from '../../resp/connection/dispatcher.js';
 import * as encode from '../../resp-codec/encode.js';
-import { clearTimeout, setTimeout } from '../../timers.js';
 import type { Effect } from './faults.js';
 
 const DEFAULT_USER = Buffer.from('default');
@@ -33,7 +33,9 @@ export class TestDispatcher extends Dispatcher {
   /** The last request with its fault. The connection passes the same array again until the request has run. */
   #request: { readonly argv: readonly Buffer[]; readonly effect: Effect | undefined } | undefined;
   /** Set while the fault `delay` holds back the last request. */
-  #delay: NodeJS.Timeout | undefined;
+  #delay: LongTimer | undefined;
+  /** Each function sends a reply that the fault `loseReply` withholds on an open connection. */
+  readonly #withheld: (() => void)[] = [];
   /** Whether a request has ended without a reply. The client would take any later reply for the missing one. */
   #isMute = false;
 
@@ -58,28 +60,39 @@ export class TestDispatcher extends Dispatcher {
     const error = effect?.kind === 'error' ? effect.reply : this.#topologyError(name, argv);
     if (error !== undefined) return this.reject(argv, error);
     const reply = super.dispatch(this.#withAcceptedCredentials(name, argv));
-    return reply !== undefined && effect?.kind === 'lostReply' ? this.#lose(reply, effect.disconnects) : reply;
+    // Otherwise the hook that closes the client after the test would wait forever.
+    if (name === 'QUIT') this.#sendWithheld();
+    if (reply === undefined || effect?.kind !== 'lostReply') return reply;
+    return effect.disconnects ? this.#disconnectAfter(reply) : this.#withhold(reply);
   }
 
   override leave(): void {
     if (this.blocked || this.#delay !== undefined) this.#isMute = true;
-    clearTimeout(this.#delay);
-    this.#delay = undefined;
+    this.endFaults();
     super.leave();
   }
 
-  /** Lets a delayed request run now. */
-  endDelay(): void {
+  /** Lets a delayed request run now, and sends the withheld replies. */
+  endFaults(): void {
+    this.#sendWithheld();
+    this.#endDelay();
+  }
+
+  #endDelay(): void {
     if (this.#delay === undefined) return;
-    clearTimeout(this.#delay);
+    this.#delay.clear();
     this.#delay = undefined;
     this.#client.connection.resume();
+  }
+
+  #sendWithheld(): void {
+    for (const send of this.#withheld.splice(0)) send();
   }
 
   #receive(name: string, argv: readonly Buffer[]): void {
     const effect = this.#supervision.receive(name, argv);
     this.#request = { argv, effect };
-    if (effect?.kind === 'delay') this.#delay = setTimeout(() => this.endDelay(), effect.ms);
+    if (effect?.kind === 'delay') this.#delay = new LongTimer(effect.ms, () => this.#endDelay());
   }
 
   /**
@@ -95,11 +108,16 @@ export class TestDispatcher extends Dispatcher {
     return (name === 'EXEC' ? this.#slots : own).size > 1 ? CROSS_SLOT : undefined;
   }
 
-  #lose(reply: NonNullable<Dispatched>, disconnects: boolean): Dispatched {
+  /** Later requests still run, but the connection keeps their replies in order, and so sends none of them either. */
+  #withhold(reply: Encoded | Promise<Encoded>): Promise<Encoded> {
+    return new Promise((resolve) => this.#withheld.push(() => resolve(reply)));
+  }
+
+  #disconnectAfter(reply: Encoded | Promise<Encoded>): Dispatched {
     this.#isMute = true;
     const drop = (): string => {
       // `destroy` would also lose the replies to the earlier requests of a pipeline.
-      if (disconnects) this.#client.connection.end();
+      this.#client.connection.end();
       return '';
     };
     return reply instanceof Promise ? reply.then(drop) : drop();

@@ -17,6 +17,9 @@ export type Effect =
   | { readonly kind: 'delay'; readonly ms: number }
   | { readonly kind: 'lostReply'; readonly disconnects: boolean };
 
+/** Clients send these commands by themselves, and ignore some of their errors. So they must not use up a fault for `*`. */
+const OF_CONNECTION = ['HELLO', 'AUTH', 'CLIENT', 'SELECT', 'INFO', 'CLUSTER', 'READONLY', 'SENTINEL', 'QUIT'];
+
 interface Fault {
   /** The name of a command in upper case, or `*`. */
   readonly name: string;
@@ -55,7 +58,7 @@ export class Faults {
   take(name: string, argv: readonly Buffer[]): Effect | undefined {
     for (const fault of this.#faults) {
       const { key } = fault;
-      if (fault.name !== '*' && fault.name !== name) continue;
+      if (fault.name === '*' ? OF_CONNECTION.includes(name) : fault.name !== name) continue;
       if (key !== undefined && !keysOf(argv).some((one) => one.equals(key))) continue;
       if (--fault.left === 0) this.#faults.delete(fault);
       return fault.effect;

@@ -91,14 +91,20 @@ export class TestServer {
     for (const [{ connection }, { isToNode }] of this.#sessions) if (isToNode) connection.end();
   }
 
+  /** Ends all faults and a `CLIENT PAUSE`. The requests that they have held back run before this method returns. */
+  endFaults(): void {
+    this.#isDown = false;
+    this.faults.clear();
+    for (const { dispatcher } of this.#sessions.values()) dispatcher.endFaults();
+    endPause(this.#server.context());
+    this.#server.runReceived();
+  }
+
   /** Undoes faults, and the changes of users and settings. The connections stay open. */
   reset(): void {
     const server = this.#server.context();
-    this.#isDown = false;
+    this.endFaults();
     this.commands.clear();
-    this.faults.clear();
-    for (const { dispatcher } of this.#sessions.values()) dispatcher.endDelay();
-    endPause(server);
     server.users.state.update(() => this.#options.acl.initial);
     if (this.#initialSettings === undefined) return;
     const present = allSettings(server);

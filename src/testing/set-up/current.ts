@@ -1,6 +1,7 @@
 /** The store of a test file, for port 6379 and `REDIS_URL`. */
 import { messageOf } from '../../kinds.js';
-import { type AddressPattern, patternOf, REDIS_PORT, type TestAddress } from '../network/addresses.js';
+import { REDIS_PORT } from '../../redis-client/redis-address.js';
+import { type AddressPattern, patternOf, type TestAddress } from '../network/addresses.js';
 import { routeTo } from '../network/redirect.js';
 import { testGlobal } from '../test-global.js';
 import { type StoreRoute, storeRoutes, TestRedis } from '../test-redis.js';
@@ -19,7 +20,7 @@ export function wrongRunner(file: keyof typeof SET_UP_LINES): TypeError {
   return new TypeError(`holdfast/testing/${file} does not fit this test runner; use ${others.join(', or ')}`);
 }
 
-/** Reads `REDIS_URL` for each connection, because tests and `dotenv` often set it after the set-up file. */
+/** Reads `REDIS_URL` for each connection, because a later set-up file or a test may change it to a real server. */
 function defaultPatterns({ REDIS_URL: url = '' }: NodeJS.ProcessEnv): AddressPattern[] {
   try {
     return [{ port: REDIS_PORT }, patternOf(url, 'REDIS_URL')];
@@ -50,12 +51,15 @@ export function beginTestFile(): void {
   const { process } = global;
   process.env.REDIS_URL ||= `redis://127.0.0.1:${REDIS_PORT}`;
   const hasDefault = storeRoutes().some((route) => route.isDefault && route.global === global);
+  if (!hasDefault) checkUrl(process.env.REDIS_URL);
   for (const route of storeRoutes()) {
     if (route.global !== global) void route.redis.closeWith('');
-    else if (hasDefault && route.patterns().length > 0) route.redis.reset();
+    else if (hasDefault && route.patterns().length > 0) {
+      route.redis.reset();
+      route.isInherited = !route.isDefault;
+    }
   }
   if (hasDefault) return;
-  checkUrl(process.env.REDIS_URL);
   keepImmediatesRunning(global);
   new TestRedis({}, () => defaultPatterns(process.env));
 }
@@ -63,9 +67,13 @@ export function beginTestFile(): void {
 /**
  * Closes the stores of a finished test file. Its forgotten clients receive no further replies, because an error would
  * make them log after the end of the file, which fails the run in Jest.
+ *
+ * A store with an address stays until the next file begins. Otherwise a forgotten timer could reach a real server.
  */
 export function endTestFile(global: object): void {
-  for (const route of storeRoutes()) if (route.global === global) void route.redis.closeWith('');
+  for (const route of storeRoutes()) {
+    if (route.global === global && route.patterns().length === 0) void route.redis.closeWith('');
+  }
 }
 
 /**

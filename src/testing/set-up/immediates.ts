@@ -2,64 +2,68 @@
  * Keeps Redis clients working under fake timers. node-redis writes its commands in `setImmediate`, and ioredis connects in
  * `nextTick`. With a fake of these, each command would wait until the test advances the time, also with a real Redis.
  *
- * Removing the fakes would break the tests that run their callbacks with `runAllTimers`. So a callback is passed to both the
- * fake and the real function, and runs once, for the first of them.
+ * Removing the fakes would break the tests that rely on them. So only the calls of Redis clients reach the real
+ * functions, and those of Node.js itself, on which sockets depend.
  */
-import { isFake, nextTick, queueMicrotask, setImmediate } from '../../timers.js';
+import { clearImmediate, isFake, nextTick, setImmediate } from '../../timers.js';
 
 type Callable = (...args: unknown[]) => unknown;
-/** Runs in place of a call of `fake`. */
-type Call = (fake: Callable, args: unknown[]) => unknown;
+type Real = (first: never, args: unknown[]) => unknown;
 
-/** The test has not run or cleared the callbacks with these results of a fake `setImmediate` yet. */
-const pending = new Set<unknown>();
+/** Matches the files of Node.js, and those of packages such as `ioredis`, `@redis/client` and `iovalkey`. */
+const CLIENT_FILE = /^node:|\/node_modules\/(?:@[^/]+\/)?[^/]*(?:redis|valkey)(?!.*\/node_modules\/)/;
 
-function alsoWith(real: (work: () => void) => void): Call {
-  return (fake, [callback, ...args]) => {
-    if (typeof callback !== 'function') return fake(callback, ...args);
-    const runOnce = () => pending.delete(key) && callback(...args);
-    const handle = fake(runOnce);
-    const key = handle ?? runOnce;
-    pending.add(key);
-    real(runOnce);
-    return handle;
-  };
+/** The getters that {@link watch} has defined. */
+const getters = new WeakSet<object>();
+
+/** Returns the file with the code that has called `callee`. */
+function callerOf(callee: (...args: never[]) => unknown): string {
+  const { prepareStackTrace, stackTraceLimit } = Error;
+  const holder = { stack: '' };
+  // The hooks of test runners would read source maps for each call.
+  Error.prepareStackTrace = (_, [site]) => site?.getFileName() ?? '';
+  Error.stackTraceLimit = 1;
+  try {
+    Error.captureStackTrace(holder, callee);
+    return holder.stack;
+  } finally {
+    Object.assign(Error, { prepareStackTrace, stackTraceLimit });
+  }
 }
 
-const clear: Call = (fake, [handle]) => {
-  pending.delete(handle);
-  return fake(handle);
-};
+function withRealForClients(fake: Callable, real: Real): Callable {
+  const apply = (_: Callable, self: unknown, args: unknown[]): unknown =>
+    CLIENT_FILE.test(callerOf(apply)) ? real(args[0] as never, args.slice(1)) : Reflect.apply(fake, self, args);
+  return new Proxy(fake, { apply });
+}
 
 /**
- * Defines `owner[name]` so that `call` replaces the calls of each fake that is assigned to it. Each assignment defines a
- * new property, because `node:test` restores the previous descriptor instead of assigning the previous function.
+ * Defines `owner[name]` so that it wraps each fake that is assigned to it. Each assignment defines a new property,
+ * because `node:test` restores the previous descriptor instead of assigning the previous function.
  */
-function watch(owner: object, name: string, call: Call, value: Callable | undefined): void {
+function watch(owner: object, name: string, real: Real, value: Callable | undefined): void {
   let wrapped: Callable | undefined;
-  Object.defineProperty(owner, name, {
-    configurable: true,
-    enumerable: true,
-    get() {
-      // Sinon marks a fake only after the assignment.
-      if (typeof value !== 'function' || !isFake(value)) return value;
-      wrapped ??= new Proxy(value, { apply: (fake, _, args) => call(fake, args) });
-      return wrapped;
-    },
-    set: (next) => watch(owner, name, call, next),
-  });
+  const get = (): unknown => {
+    // Sinon marks a fake only after the assignment.
+    if (typeof value !== 'function' || !isFake(value)) return value;
+    wrapped ??= withRealForClients(value, real);
+    return wrapped;
+  };
+  getters.add(get);
+  const set = (next: Callable) => watch(owner, name, real, next);
+  Object.defineProperty(owner, name, { configurable: true, enumerable: true, get, set });
 }
 
-/** Lets the callbacks of present and future fakes of `setImmediate`, `nextTick` and `queueMicrotask` run by themselves. */
+/** Lets Redis clients bypass the present and future fakes of `setImmediate` and `nextTick`. */
 export function keepImmediatesRunning(global: typeof globalThis): void {
-  const functions = [
-    [global, 'setImmediate', alsoWith(setImmediate)],
-    [global, 'clearImmediate', clear],
-    [global, 'queueMicrotask', alsoWith(queueMicrotask)],
-    [global.process, 'nextTick', alsoWith(nextTick)],
-  ] as const;
-  for (const [owner, name, call] of functions) {
+  const functions: [owner: object, name: string, real: Real][] = [
+    [global, 'setImmediate', (work: Callable, args) => setImmediate(() => work(...args))],
+    [global, 'clearImmediate', (immediate) => clearImmediate(immediate)],
+    [global.process, 'nextTick', (work: Callable, args) => nextTick(() => work(...args))],
+  ];
+  for (const [owner, name, real] of functions) {
+    const isWatched = getters.has(Object.getOwnPropertyDescriptor(owner, name)?.get ?? {});
     // jsdom has no `setImmediate`.
-    if (name in owner) watch(owner, name, call, Reflect.get(owner, name));
+    if (name in owner && !isWatched) watch(owner, name, real, Reflect.get(owner, name));
   }
 }

@@ -6,6 +6,7 @@ import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../timers.js';
 import { network } from '../network/redirect.js';
 import { testGlobal } from '../test-global.js';
+import { storeRoutes } from '../test-redis.js';
 import { beginTestFile, endTestFile, wrongRunner } from './current.js';
 
 /** Jest ends a worker by force if it does not exit within 500 ms. */
@@ -21,6 +22,7 @@ interface Jest {
 /** Prepares a test file of Jest. */
 export function setUpJest(jest: Jest | undefined): void {
   if (jest === undefined) throw wrongRunner('jest');
+  preventExit();
   beginTestFile();
   endWithJest(jest);
 }
@@ -34,7 +36,10 @@ export function endWithJest(jest: Jest): void {
   const poll = setInterval(() => {
     if (jest.isEnvironmentTornDown?.() === false) return;
     clearInterval(poll);
-    if (jest.isEnvironmentTornDown !== undefined) endTestFile(global);
+    if (jest.isEnvironmentTornDown === undefined) return;
+    endTestFile(global);
+    // Otherwise the next file has begun.
+    if (testGlobal() === global) allowExitNow();
   }, TEARDOWN_POLL_MS).unref();
 }
 
@@ -46,7 +51,12 @@ let exitTimer: NodeJS.Timeout | undefined;
  */
 function allowExit(): void {
   clearTimeout(exitTimer);
-  exitTimer = setTimeout(() => wakeUpSocket.setKeepsAlive(false), EXIT_DELAY_MS).unref();
+  exitTimer = setTimeout(allowExitNow, EXIT_DELAY_MS).unref();
+}
+
+function allowExitNow(): void {
+  for (const route of storeRoutes()) route.endFaults();
+  wakeUpSocket.setKeepsAlive(false);
 }
 
 function preventExit(): void {
