@@ -12,7 +12,12 @@ import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { object, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
-import { type ClockOptions, type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
+import {
+  type ClockOptions,
+  type MemoryOptions,
+  memoryLimitOf,
+  type NotificationOptions,
+} from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
