@@ -26,7 +26,9 @@ export function checkConnectOptions(options: OpenOptions): ConnectOptions {
   if (kind === 'redis' && hasCredentials)
     throw new TypeError('with redis, the address contains the user and the password');
   if (isSet(options.clock))
-    throw new TypeError(`clock cannot be combined with ${kind}: keys expire by the clock of the other process`);
+    throw new TypeError(
+      `clock cannot be combined with ${kind}: keys expire by the clock of the other process`,
+    );
   const refused = refusedNames(OPTIONS, options, kind);
   if (refused.length > 0)
     throw new TypeError(`with ${kind}, this process is no peer and has no option ${refused.join(', ')}`);

@@ -12,7 +12,12 @@ import type { LinkPeer } from '../net/link.js';
 import type { TlsSource } from '../net/tls-files.js';
 import { object, unknownNames } from '../option-checks.js';
 import type { Timers } from '../raft/types.js';
-import { type ClockOptions, type MemoryOptions, memoryLimitOf, type NotificationOptions } from './keyspace.js';
+import {
+  type ClockOptions,
+  type MemoryOptions,
+  memoryLimitOf,
+  type NotificationOptions,
+} from './keyspace.js';
 import { type CheckedRespOptions, checkResp, type RespOptions } from './resp.js';
 import { type Checked, checkValues, isSet, refusedNames } from './rows.js';
 import { DEFAULT_NAME, OPTIONS } from './table.js';
@@ -121,7 +126,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
    * Default: those of Redis.
    */
-  limits?: Partial<CollectionLimits>;
+  limits?: Partial<CollectionLimits> | undefined;
   /**
    * Timers of elections and leases, fixed at the first start of the cluster. Only for connections slower than a
    * local network.

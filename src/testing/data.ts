@@ -35,15 +35,20 @@ function scoreOf(value: unknown, place: string): number {
 
 function writeOf(key: string, value: unknown): Write {
   const place = `data[${JSON.stringify(key)}]`;
-  const items = (all: Iterable<unknown>) => Array.from(all, (item) => argumentOf(item, `each item of ${place}`));
+  const items = (all: Iterable<unknown>) =>
+    Array.from(all, (item) => argumentOf(item, `each item of ${place}`));
   if (Array.isArray(value)) return ['RPUSH', key, ...items(value)];
   if (isSet(value)) return ['SADD', key, ...items(value)];
   if (isMap(value)) {
-    const scored = [...value].flatMap(([member, score]) => [scoreOf(score, `each value of ${place}`), member]);
+    const scored = [...value].flatMap(([member, score]) => [
+      scoreOf(score, `each value of ${place}`),
+      member,
+    ]);
     return ['ZADD', key, ...items(scored)];
   }
   // A `Date` or a promise has no fields, and would silently become no key at all.
-  if (Object.prototype.toString.call(value) !== '[object Object]') return ['SET', key, argumentOf(value, place)];
+  if (Object.prototype.toString.call(value) !== '[object Object]')
+    return ['SET', key, argumentOf(value, place)];
   const fields = Object.entries(value as object);
   return ['HSET', key, ...fields.flatMap(([name, item]) => [name, argumentOf(item, `${place}.${name}`)])];
 }
@@ -69,7 +74,15 @@ export function contentOf({ id, bytes }: Keyspace): Write[] {
       const value = call('DUMP', key) as Buffer | null;
       // The key can expire between these commands.
       if (value === null) continue;
-      writes.push(['HOLDFAST.DB', database, 'RESTORE', key, expiresAtMs < 0 ? 0 : expiresAtMs, value, 'ABSTTL']);
+      writes.push([
+        'HOLDFAST.DB',
+        database,
+        'RESTORE',
+        key,
+        expiresAtMs < 0 ? 0 : expiresAtMs,
+        value,
+        'ABSTTL',
+      ]);
     }
   }
   return writes;

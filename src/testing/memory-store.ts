@@ -1,7 +1,7 @@
 /** Creates a store in memory without waiting, for set-up files and constructors, which cannot use `await`. */
 import type { EncodedExecutor } from '../commands/executor.js';
-import { EngineParts } from '../engine/parts.js';
 import { memoryEngine } from '../engine/memory-engine.js';
+import { EngineParts } from '../engine/parts.js';
 import { Keyspace } from '../keyspace.js';
 import { StoreEmitter } from '../monitoring/emitter.js';
 import { native } from '../native/addon.js';
@@ -22,7 +22,11 @@ export interface MemoryStore {
  * Like `open(options)` for a store without `peers`, `dir` and `resp`. `writes` are the initial data, from `writesOf`.
  * `seed` makes random commands and the order of keys repeatable.
  */
-export function createMemoryStore(options: OpenOptions, writes: readonly Write[] = [], seed?: number): MemoryStore {
+export function createMemoryStore(
+  options: OpenOptions,
+  writes: readonly Write[] = [],
+  seed?: number,
+): MemoryStore {
   const checked = checkOpenOptions(options);
   const { name } = checked.self;
   const engine = memoryEngine(checked);

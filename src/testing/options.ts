@@ -49,7 +49,16 @@ export interface TestRedisOptions extends Omit<KeyspaceOptions, 'clock'> {
 /** @internal The options with their defaults. `keyspace` has those that the store checks itself. */
 export type CheckedTestOptions = ReturnType<typeof checkTestOptions>;
 
-const OWN_NAMES = ['data', 'addresses', 'password', 'users', 'checkCredentials', 'cluster', 'sentinel', 'seed'];
+const OWN_NAMES = [
+  'data',
+  'addresses',
+  'password',
+  'users',
+  'checkCredentials',
+  'cluster',
+  'sentinel',
+  'seed',
+];
 const NAMES = [...OWN_NAMES, ...namesFor(OPTIONS, 'keyspace').filter((name) => name !== 'clock')];
 
 /** @internal Throws a `TypeError` or `RangeError` with the name of an invalid option. */
@@ -63,7 +72,7 @@ export function checkTestOptions(options: TestRedisOptions) {
   if (cluster && sentinel !== undefined) throw new TypeError('set either cluster or sentinel');
   const access = {
     password: password === undefined ? undefined : text(password, 'password'),
-    users: users === undefined ? undefined : RESP_OPTIONS.users.kind.check(users, 'users'),
+    users: users === undefined ? undefined : RESP_OPTIONS.users.kind.check(users, 'users', 'data'),
   };
   return {
     keyspace,

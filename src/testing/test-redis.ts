@@ -7,8 +7,8 @@ import { native } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Store } from '../store.js';
-import { TestClock } from './clock/index.js';
 import { durationMs } from './clock/duration.js';
+import { TestClock } from './clock/index.js';
 import { contentOf, replaceContent, type Write } from './data.js';
 import { createMemoryStore } from './memory-store.js';
 import { type AddressPattern, OWN_PORT } from './network/addresses.js';
@@ -19,7 +19,8 @@ import { TestServer } from './server/server.js';
 import { keepImmediatesRunning } from './set-up/immediates.js';
 import { testGlobal } from './test-global.js';
 
-const CLOSED = 'this test store is closed; close the client first, or call reset() instead of close() between tests';
+const CLOSED =
+  'this test store is closed; close the client first, or call reset() instead of close() between tests';
 
 /** Options of {@link TestRedis.loseReply}. */
 export interface LoseReplyOptions extends FaultOptions {
@@ -77,7 +78,11 @@ export class TestRedis implements AsyncDisposable {
     const checked = checkTestOptions(options);
     const global = testGlobal();
     this.clock = new TestClock(global);
-    const memory = createMemoryStore({ ...checked.keyspace, clock: this.clock }, checked.writes, checked.seed);
+    const memory = createMemoryStore(
+      { ...checked.keyspace, clock: this.clock },
+      checked.writes,
+      checked.seed,
+    );
     const credentials = checked.password === undefined ? '' : `:${encodeURIComponent(checked.password)}@`;
     this.host = newHost();
     this.url = `redis://${credentials}${this.host}:${this.port}`;
@@ -159,7 +164,9 @@ export class TestRedis implements AsyncDisposable {
    */
   restore(snapshot: TestSnapshot): void {
     if (!Array.isArray(snapshot?.writes))
-      throw new TypeError('restore needs the result of snapshot(); to return to the initial data, call reset()');
+      throw new TypeError(
+        'restore needs the result of snapshot(); to return to the initial data, call reset()',
+      );
     this.#checkOpen();
     replaceContent(this.keys, snapshot.writes);
   }
@@ -252,7 +259,9 @@ export class TestRedis implements AsyncDisposable {
   failover(): Promise<void> {
     const { group } = this.#server;
     if (group === undefined)
-      throw new TypeError("failover needs sentinels: testRedis({ sentinel: 'mymaster', addresses: [26379] })");
+      throw new TypeError(
+        "failover needs sentinels: testRedis({ sentinel: 'mymaster', addresses: [26379] })",
+      );
     this.#checkOpen();
     return group.swap().then(() => this.#server.disconnectNodes());
   }
@@ -314,7 +323,9 @@ export class TestRedis implements AsyncDisposable {
 export function testRedis(options: TestRedisOptions = {}): Promise<TestRedis> {
   keepImmediatesRunning(testGlobal());
   // Without isolation, Vitest runs a set-up file again, but the application keeps its client of the first store.
-  const inherited = storeRoutes().find((route) => route.isInherited && isDeepStrictEqual(route.options, options));
+  const inherited = storeRoutes().find(
+    (route) => route.isInherited && isDeepStrictEqual(route.options, options),
+  );
   if (inherited === undefined) return Promise.resolve(new TestRedis(options));
   inherited.isInherited = false;
   return Promise.resolve(inherited.redis);

@@ -47,7 +47,9 @@ const CASES: Record<string, Case> = {
     const sessions = new RedisStore({ client, disableTouch: true });
     const options = { secret: 's', resave: false, saveUninitialized: true, cookie: { maxAge: WEEK_MS } };
     const app = express().use(session({ ...options, store: sessions }));
-    const url = await serve(createServer(app.get('/', (request, reply) => void reply.send(request.sessionID))));
+    const url = await serve(
+      createServer(app.get('/', (request, reply) => void reply.send(request.sessionID))),
+    );
     return async () => {
       const first = await fetch(url);
       const headers = { cookie: first.headers.getSetCookie()[0]?.split(';')[0] ?? '' };

@@ -20,7 +20,10 @@ const write = (name: string, text: string) => writeFileSync(join(project.path, n
 
 /** The package is a copy, because runners transform a linked package as if it were code of the user. */
 beforeAll(() => {
-  const [libraries, modules] = [join(import.meta.dirname, 'node_modules'), join(project.path, 'node_modules')];
+  const [libraries, modules] = [
+    join(import.meta.dirname, 'node_modules'),
+    join(project.path, 'node_modules'),
+  ];
   cpSync(join(import.meta.dirname, 'fixtures/runners'), project.path, { recursive: true });
   mkdirSync(modules);
   for (const name of readdirSync(libraries)) symlinkSync(join(libraries, name), join(modules, name));
@@ -106,8 +109,16 @@ test('without REDIS_URL, the set-up file sets it to an address of the store', as
 
 test.each([
   ['register in Jest', () => jest('holdfast/testing/register', 'a'), "['holdfast/testing/jest']"],
-  ['jest in Node.js', () => ['--require', 'holdfast/testing/jest', '-e', '0'], '--import holdfast/testing/register'],
-  ['vitest in Node.js', () => ['--import', 'holdfast/testing/vitest', '-e', '0'], '--import holdfast/testing/register'],
+  [
+    'jest in Node.js',
+    () => ['--require', 'holdfast/testing/jest', '-e', '0'],
+    '--import holdfast/testing/register',
+  ],
+  [
+    'vitest in Node.js',
+    () => ['--import', 'holdfast/testing/vitest', '-e', '0'],
+    '--import holdfast/testing/register',
+  ],
 ])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
   expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });
 });

@@ -54,7 +54,9 @@ describe('a frozen clock', () => {
     await store.hset('hash', { brief: 1, lasting: 2 });
     await store.call('HPEXPIRE', 'hash', 1000, 'FIELDS', 1, 'brief');
     await clock.advance(999);
-    expect([await store.pttl('relative'), await store.pttl('absolute'), await store.hlen('hash')]).toEqual([1, 1, 2]);
+    expect([await store.pttl('relative'), await store.pttl('absolute'), await store.hlen('hash')]).toEqual([
+      1, 1, 2,
+    ]);
     await clock.advance(1);
     expect([await store.dbsize(), await store.hgetall('hash')]).toEqual([1, { lasting: '2' }]);
   });
@@ -71,7 +73,9 @@ describe('a frozen clock', () => {
     const time = [String((START_MS + HOUR_MS) / 1000), '0'];
     expect([await redis.time(), await redis.eval("return redis.call('TIME')", 0)]).toEqual([time, time]);
     expect(await redis.info('server')).toContain(`server_time_usec:${time[0]}000000\r\n`);
-    expect(await redis.xpending('stream', 'group', '-', '+', 1)).toEqual([[`${START_MS}-0`, 'ann', HOUR_MS, 1]]);
+    expect(await redis.xpending('stream', 'group', '-', '+', 1)).toEqual([
+      [`${START_MS}-0`, 'ann', HOUR_MS, 1],
+    ]);
     expect(await redis.object('IDLETIME', 'key')).toBe(3600);
   });
 
@@ -159,7 +163,11 @@ describe('the Date of the test', () => {
     expect(Date.now() - before.getTime()).toBeGreaterThanOrEqual(7 * DAY_MS);
     clock.freeze(new Date(START_MS));
     class Birthday extends Date {}
-    expect([Date.now(), new Date().getTime(), new Birthday().getTime()]).toEqual([START_MS, START_MS, START_MS]);
+    expect([Date.now(), new Date().getTime(), new Birthday().getTime()]).toEqual([
+      START_MS,
+      START_MS,
+      START_MS,
+    ]);
     expect([new Date(5).getTime(), Date.UTC(1970, 0), Date()]).toEqual([5, 0, new Date(START_MS).toString()]);
     expect([before instanceof Date, new Birthday() instanceof Birthday]).toEqual([true, true]);
     clock.restore();
@@ -258,7 +266,9 @@ describe('the option clock', () => {
     using attached = Keyspace.attach(keyspace.id);
     vi.useFakeTimers({ now: START_MS, toFake: ['Date'] });
     expect(attached.call('TIME')).toEqual([String(START_MS / 1000), '0']);
-    const worker = new Worker(new URL('./programs/clock-thread.mjs', import.meta.url), { workerData: keyspace.id });
+    const worker = new Worker(new URL('./programs/clock-thread.mjs', import.meta.url), {
+      workerData: keyspace.id,
+    });
     expect(await once(worker, 'message')).toEqual([`${START_MS}-0`]);
     expect(await Promise.all([once(worker, 'message'), clock.advance('1d')])).toEqual([[null], undefined]);
   });

@@ -120,7 +120,11 @@ test('a Sentinel client follows each failover, and the old master refuses writes
 
   for (const count of [1, 2]) {
     const oldPort = await masterPort();
-    const [[, message]] = await Promise.all([once(listener, 'message'), once(client, 'ready'), redis.failover()]);
+    const [[, message]] = await Promise.all([
+      once(listener, 'message'),
+      once(client, 'ready'),
+      redis.failover(),
+    ]);
     expect(message).toBe(`shop ${redis.host} ${oldPort} ${redis.host} ${await masterPort()}`);
     expect(await client.incr('n')).toBe(count);
     const old = clientOf(`redis://:secret@${redis.host}:${oldPort}`);

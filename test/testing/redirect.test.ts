@@ -112,7 +112,10 @@ describe('credentials', () => {
   });
 
   test('are checked against password and users', async () => {
-    await using redis = await testRedis({ password: 'p@ss/word', users: { reader: 'on >r ~* +@all -@write' } });
+    await using redis = await testRedis({
+      password: 'p@ss/word',
+      users: { reader: 'on >r ~* +@all -@write' },
+    });
     const client = clientOf(redis.url);
     expect(await client.set('a', 1)).toBe('OK');
     await expect(client.auth('wrong')).rejects.toThrow('WRONGPASS');

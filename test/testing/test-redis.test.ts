@@ -22,7 +22,11 @@ describe('a test store', () => {
     await using redis = await testRedis({ data: { ...data, set: new Set(['m']), z: new Map([['m', 2.5]]) } });
     const { keys } = redis;
     expect([keys.get('s'), keys.get('n'), keys.bytes.get('b')]).toEqual(['x', '7', Buffer.from([255])]);
-    expect([keys.lrange('l', 0, -1), keys.hget('h', 'f'), keys.llen('long')]).toEqual([['p', '2'], '1', 200_000]);
+    expect([keys.lrange('l', 0, -1), keys.hget('h', 'f'), keys.llen('long')]).toEqual([
+      ['p', '2'],
+      '1',
+      200_000,
+    ]);
     expect([keys.type('set'), keys.zscore('z', 'm'), keys.type('empty')]).toEqual(['set', 2.5, 'none']);
   });
 
@@ -109,7 +113,11 @@ test('a snapshot restores all databases, expiries and functions, also in another
   await using other = await testRedis({ data: { surplus: 1 } });
   const client = clientOf(redis.url);
   await client.multi().expire('s', 3600).xadd('log', '1-1', 'f', 'v').xgroup('CREATE', 'log', 'g', 0).exec();
-  await client.multi().select(5).set(Buffer.from([255]), 1).exec();
+  await client
+    .multi()
+    .select(5)
+    .set(Buffer.from([255]), 1)
+    .exec();
   redis.keys.call('HEXPIRE', 'h', 3600, 'FIELDS', 1, 'f');
   redis.keys.functionLoad(LIBRARY);
   const [snapshot, digest] = [redis.snapshot(), redis.keys.digest()];

@@ -128,7 +128,13 @@ export class RespServer {
    * Serves a client. `remote` and `local` are its addresses in `CLIENT LIST`. With `dispatcherOf`, a store for tests
    * sees each request before it runs.
    */
-  accept(socket: Duplex, remote: string, local: string, origin: Origin, dispatcherOf = plainDispatcher): void {
+  accept(
+    socket: Duplex,
+    remote: string,
+    local: string,
+    origin: Origin,
+    dispatcherOf = plainDispatcher,
+  ): void {
     const counters = this.#counters;
     const refusal = this.#refusalOf(remote, origin);
     if (refusal !== undefined) {

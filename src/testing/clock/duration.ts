@@ -16,7 +16,9 @@ export function durationMs(duration: number | string): number {
   const ms = typeof duration === 'string' ? parse(duration) : duration;
   if (typeof ms !== 'number') throw new TypeError(`the duration must be ${EXPECTED}`);
   if (ms >= 0 && Number.isFinite(ms)) return Math.round(ms);
-  throw new RangeError(`the duration must be finite and at least 0, not ${ms}; to go back, call freeze(time)`);
+  throw new RangeError(
+    `the duration must be finite and at least 0, not ${ms}; to go back, call freeze(time)`,
+  );
 }
 
 function parse(text: string): number {

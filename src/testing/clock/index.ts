@@ -1,6 +1,11 @@
 /** The clock with which a test controls the time of its stores and of its own `Date`. */
 import { isDate } from 'node:util/types';
-import { type Clock, type ClockFollower, type ClockSetting, untilConnected } from '../../native/keyspace-clock.js';
+import {
+  type Clock,
+  type ClockFollower,
+  type ClockSetting,
+  untilConnected,
+} from '../../native/keyspace-clock.js';
 import { nextTurn } from '../../timers.js';
 import { testGlobal } from '../test-global.js';
 import { durationMs } from './duration.js';
@@ -48,7 +53,9 @@ export class TestClock implements Clock {
   /** @param global - The global object that has the `Date` of the test. Default: that of the running test file. */
   constructor(global: { Date: DateConstructor } = testGlobal()) {
     if (typeof global?.Date !== 'function')
-      throw new TypeError('the argument of TestClock must be a global object; to set the time, call freeze(time)');
+      throw new TypeError(
+        'the argument of TestClock must be a global object; to set the time, call freeze(time)',
+      );
     this.#global = global;
     this.#followers = followersOf.get(global) ?? new Set();
     followersOf.set(global, this.#followers);
@@ -126,7 +133,8 @@ export class TestClock implements Clock {
     this.#restores++;
     this.#updateFollowers();
     const { date, ms = 0 } = this.#moved ?? {};
-    if (date === this.#global.Date && nowOf(date) !== undefined) this.#moveFakeTimers(-Math.min(ms, this.now()));
+    if (date === this.#global.Date && nowOf(date) !== undefined)
+      this.#moveFakeTimers(-Math.min(ms, this.now()));
     this.#moved = undefined;
     for (const shifted of [...this.#shifted].reverse()) shifted.release(this);
     this.#shifted.clear();

@@ -44,7 +44,8 @@ export class ShiftedDate {
   /** Whether the test has replaced the function `now` by its own one, which may count its calls or have a state. */
   static isStubbed(date: DateConstructor): boolean {
     const shifted = ShiftedDate.of(date);
-    if (shifted !== undefined) return shifted.#frozen === undefined && ShiftedDate.isStubbed(shifted.#original);
+    if (shifted !== undefined)
+      return shifted.#frozen === undefined && ShiftedDate.isStubbed(shifted.#original);
     return !isBuiltIn(date) && setterOf(date) === undefined;
   }
 
@@ -83,7 +84,8 @@ export class ShiftedDate {
     this.#shiftsMs.delete(owner);
     this.#frozen?.owners.delete(owner);
     if (this.#frozen?.owners.size === 0) this.#frozen = undefined;
-    if (this.#shiftsMs.size === 0 && this.#global.Date === this.#replacement) this.#global.Date = this.#original;
+    if (this.#shiftsMs.size === 0 && this.#global.Date === this.#replacement)
+      this.#global.Date = this.#original;
   }
 
   #shiftMs(): number {

@@ -1,5 +1,13 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
-import type { ChainableCommander, ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
+import type {
+  ChainableCommander,
+  ClusterNode,
+  ClusterOptions,
+  Command,
+  NodeRole,
+  Redis,
+  RedisOptions,
+} from 'ioredis';
 import { testGlobal } from '../test-global.js';
 import { ioredis } from './installed.js';
 import { Realm } from './realm.js';
@@ -82,7 +90,8 @@ function clientClass(context: Context) {
     }
 
     override sendCommand(command: Command, stream?: never): unknown {
-      if (this.status === 'connect' && HANDSHAKE.includes(command.name)) return super.sendCommand(command, stream);
+      if (this.status === 'connect' && HANDSHAKE.includes(command.name))
+        return super.sendCommand(command, stream);
       context.realm?.adoptResultOf(command);
       // With `lazyConnect`, the first command connects. ioredis reports a failure to the waiting commands.
       if (this.status === 'wait' && this.options.enableOfflineQueue) this.connect().catch(() => {});
@@ -143,5 +152,8 @@ export function createMock(): RedisMock {
     createClient: (...args: MockArguments) => new Client(...args),
   };
   // The class inherits getters with these names from ioredis, so an assignment would throw.
-  return Object.defineProperties(Client, Object.getOwnPropertyDescriptors(properties)) as unknown as RedisMock;
+  return Object.defineProperties(
+    Client,
+    Object.getOwnPropertyDescriptors(properties),
+  ) as unknown as RedisMock;
 }

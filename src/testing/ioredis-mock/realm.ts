@@ -14,7 +14,8 @@ type Transformer = (args: unknown[]) => unknown[];
 function acceptForeignMaps(): void {
   const transformers: Record<string, Transformer> = Reflect.get(ioredis.Command, '_transformer').argument;
   for (const [name, transform] of Object.entries(transformers)) {
-    const withOwnMaps: Transformer = (args) => transform(args.map((one) => (isMap(one) ? new Map(one) : one)));
+    const withOwnMaps: Transformer = (args) =>
+      transform(args.map((one) => (isMap(one) ? new Map(one) : one)));
     ioredis.Command.setArgumentTransformer(name, withOwnMaps as never);
   }
 }
@@ -59,7 +60,9 @@ export class Realm {
     pipeline.exec = (callback) => {
       const result = exec.call(pipeline, callback);
       // The `exec` of a transaction inside a pipeline returns that pipeline.
-      return isPromise(result) && callback === undefined ? result.then((all) => this.#adopt(all, true)) : result;
+      return isPromise(result) && callback === undefined
+        ? result.then((all) => this.#adopt(all, true))
+        : result;
     };
   }
 

@@ -28,7 +28,8 @@ export const ownHostOf = (count: number): string => `${OWN_NETWORK}${(count >> 8
 export const isOwnHost = (host: string): boolean => host.startsWith(OWN_NETWORK);
 
 /** Whether the host is one of the many names of this machine. */
-export const isLocal = (host: string): boolean => !isOwnHost(host) && (isLoopback(host) || isAnyAddress(host));
+export const isLocal = (host: string): boolean =>
+  !isOwnHost(host) && (isLoopback(host) || isAnyAddress(host));
 
 /** Parses an address. Throws a `TypeError` or `RangeError` that starts with `name`, and contains no password. */
 export function patternOf(address: TestAddress, name: string): AddressPattern {

@@ -67,8 +67,12 @@ export function routeTo(address: Address): Route | undefined {
 /** Returns the address in the arguments of `connect`, or `undefined` if they name a path or an existing socket. */
 function addressIn(args: readonly unknown[]): Address | undefined {
   const [first, second] = args;
-  const positional = typeof first === 'object' ? {} : { port: first, host: typeof second === 'string' && second };
-  const { host, port, path, socket } = Object.assign(positional, ...args.filter((arg) => typeof arg === 'object'));
+  const positional =
+    typeof first === 'object' ? {} : { port: first, host: typeof second === 'string' && second };
+  const { host, port, path, socket } = Object.assign(
+    positional,
+    ...args.filter((arg) => typeof arg === 'object'),
+  );
   if (path || socket || (host && typeof host !== 'string')) return undefined;
   return { host: (host || 'localhost').toLowerCase(), port: Number(port) };
 }
@@ -77,7 +81,12 @@ function isRedirected(address: Address | undefined): address is Address {
   return address !== undefined && (isOwnHost(address.host) || routeTo(address) !== undefined);
 }
 
-function connect(socket: net.Socket, address: Address, args: readonly unknown[], events: string[]): net.Socket {
+function connect(
+  socket: net.Socket,
+  address: Address,
+  args: readonly unknown[],
+  events: string[],
+): net.Socket {
   const { dialled, onDial } = network();
   const route = routeTo(address);
   if (route !== undefined && net.isIP(address.host) === 0) dialled.set(address.host, route.host);

@@ -120,7 +120,8 @@ export function redirectSocket(
   Reflect.deleteProperty(socket, 'write');
   // The option `timeout` has started a timer of Node.js, which would not notice the traffic.
   const { timeout = 0 } = socket;
-  Object.assign(socket.setTimeout(0), redirection.methods, { connecting: true }).setTimeout(timeout);
+  Object.assign(socket.setTimeout(0), redirection.methods, { connecting: true });
+  socket.setTimeout(timeout);
   // As with a kernel, the result arrives in a later turn. Clients add their listeners only after some promises.
   setImmediate(() => {
     if (socket._destroy !== redirection.methods._destroy || socket.destroyed) return;

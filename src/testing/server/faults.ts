@@ -18,7 +18,17 @@ export type Effect =
   | { readonly kind: 'lostReply'; readonly disconnects: boolean };
 
 /** Clients send these commands by themselves, and ignore some of their errors. So they must not use up a fault for `*`. */
-const OF_CONNECTION = ['HELLO', 'AUTH', 'CLIENT', 'SELECT', 'INFO', 'CLUSTER', 'READONLY', 'SENTINEL', 'QUIT'];
+const OF_CONNECTION = [
+  'HELLO',
+  'AUTH',
+  'CLIENT',
+  'SELECT',
+  'INFO',
+  'CLUSTER',
+  'READONLY',
+  'SENTINEL',
+  'QUIT',
+];
 
 interface Fault {
   /** The name of a command in upper case, or `*`. */

@@ -61,7 +61,12 @@ export class SentinelGroup {
     return {
       ...status,
       name: nameOf(ownPort),
-      shards: status.shards.map((shard) => ({ ...shard, role, leader: nameOf(masterPort), term: this.#failovers })),
+      shards: status.shards.map((shard) => ({
+        ...shard,
+        role,
+        leader: nameOf(masterPort),
+        term: this.#failovers,
+      })),
       // Each further member would be announced as a further sentinel.
       peers: [FIRST_PORT, SECOND_PORT].map((port) => ({
         name: nameOf(port),

@@ -61,7 +61,8 @@ export class TestServer {
       otherThread: undefined,
     });
     const { sentinel } = checked;
-    this.group = sentinel === undefined ? undefined : new SentinelGroup(host, sentinel, () => this.#server.context());
+    this.group =
+      sentinel === undefined ? undefined : new SentinelGroup(host, sentinel, () => this.#server.context());
   }
 
   get hasClients(): boolean {

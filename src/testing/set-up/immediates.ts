@@ -33,7 +33,9 @@ function callerOf(callee: (...args: never[]) => unknown): string {
 
 function withRealForClients(fake: Callable, real: Real): Callable {
   const apply = (_: Callable, self: unknown, args: unknown[]): unknown =>
-    CLIENT_FILE.test(callerOf(apply)) ? real(args[0] as never, args.slice(1)) : Reflect.apply(fake, self, args);
+    CLIENT_FILE.test(callerOf(apply))
+      ? real(args[0] as never, args.slice(1))
+      : Reflect.apply(fake, self, args);
   return new Proxy(fake, { apply });
 }
 
