@@ -126,7 +126,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * Limits for compact encodings and for scripts. The same on every peer, and fixed at the first start of the cluster.
    * Default: those of Redis.
    */
-  limits?: Partial<CollectionLimits>;
+  limits?: Partial<CollectionLimits> | undefined;
   /**
    * Timers of elections and leases, fixed at the first start of the cluster. Only for connections slower than a
    * local network.
