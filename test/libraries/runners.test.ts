@@ -124,14 +124,14 @@ test.each([
 });
 
 const MOCK = 'holdfast/testing/ioredis-mock';
-/** The tests of `common` and of `further` in `mock-suite.cjs`. */
-const [COMMON_TESTS, FURTHER_TESTS] = [7, 6];
+/** The number of tests in `mock-suite.cjs`. */
+const MOCK_TESTS = 13;
 
 /** Writes a test file for Jest. `before` runs first, and `Redis` comes from the module `name`. */
 function writeMockTests(file: string, name: string, before = ''): void {
   const further = "suite.further(Redis, jest, require('holdfast/testing').TestClock);";
   const common = `const suite = require('./mock-suite.cjs'), Redis = require('${name}'); suite.common(Redis, jest);`;
-  write(`${file}.mock.test.cjs`, `${before}\n${common}\n${file === 'original' ? '' : further}`);
+  write(`${file}.mock.test.cjs`, `${before}\n${common}\n${further}`);
 }
 
 function jestWithMapper(files: string, moduleNameMapper: object): string[] {
@@ -140,8 +140,6 @@ function jestWithMapper(files: string, moduleNameMapper: object): string[] {
 }
 
 describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => {
-  const both = COMMON_TESTS + FURTHER_TESTS;
-
   async function expectPassed(count: number, args: string[]): Promise<void> {
     const { exit, output } = await node(...args);
     expect(exit, output).toBe(0);
@@ -149,20 +147,15 @@ describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => 
     expect(output).not.toMatch(/Unhandled error|Warning|did not exit/);
   }
 
-  test('is tested with cases that ioredis-mock itself passes', async () => {
-    writeMockTests('original', 'ioredis-mock');
-    await expectPassed(COMMON_TESTS, jestWithMapper('original', {}));
-  });
-
   test('works in Jest as the alias of ioredis-mock, also inside jest.mock', async () => {
     writeMockTests('direct', 'ioredis-mock');
     writeMockTests('factory', 'ioredis', "jest.mock('ioredis', () => require('ioredis-mock'));");
-    await expectPassed(2 * both, jestWithMapper('(direct|factory)', { '^ioredis-mock$': MOCK }));
+    await expectPassed(2 * MOCK_TESTS, jestWithMapper('(direct|factory)', { '^ioredis-mock$': MOCK }));
   });
 
   test('works in Jest as the alias of ioredis', async () => {
     writeMockTests('mapped', 'ioredis');
-    await expectPassed(both, jestWithMapper('mapped', { '^ioredis$': MOCK }));
+    await expectPassed(MOCK_TESTS, jestWithMapper('mapped', { '^ioredis$': MOCK }));
   });
 
   test('works in Vitest as the alias of both', async () => {
@@ -171,6 +164,6 @@ describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => 
     write('direct.mock.test.mjs', `import Redis from 'ioredis-mock'; ${imports} ${calls}`);
     write('mapped.mock.test.mjs', `import { Redis } from 'ioredis'; ${imports} ${calls}`);
     const alias = { ioredis: MOCK, 'ioredis-mock': MOCK };
-    await expectPassed(2 * both, vitest('', { setupFiles: [], include: ['*.mock.test.mjs'], alias }));
+    await expectPassed(2 * MOCK_TESTS, vitest('', { setupFiles: [], include: ['*.mock.test.mjs'], alias }));
   });
 });

@@ -136,7 +136,8 @@ export function createMock(): RedisMock {
     return server;
   };
   const Client = clientClass({ serverOf, realm });
-  class Cluster extends Client {
+  // A pipeline of ioredis asks for slots if the class of its client has the name `Cluster`.
+  class MockCluster extends Client {
     constructor(_nodes?: unknown, { keyPrefix, lazyConnect, redisOptions }: ClusterOptions = {}) {
       super({ keyPrefix, lazyConnect, ...redisOptions } as MockOptions);
     }
@@ -147,7 +148,7 @@ export function createMock(): RedisMock {
   }
   const { Command, Pipeline, ScanStream, print } = ioredis;
   const properties = {
-    ...{ default: Client, Redis: Client, Cluster, Command, Pipeline, ScanStream, print },
+    ...{ default: Client, Redis: Client, Cluster: MockCluster, Command, Pipeline, ScanStream, print },
     ReplyError: realm?.ReplyError ?? ioredis.ReplyError,
     createClient: (...args: MockArguments) => new Client(...args),
   };

@@ -40,7 +40,6 @@ export class Realm {
       [Object.prototype, global.Object.prototype],
       [Array.prototype, global.Array.prototype],
       [Error.prototype, global.Error.prototype],
-      [ioredis.ReplyError.prototype, this.ReplyError.prototype],
     ]);
   }
 
@@ -69,7 +68,8 @@ export class Realm {
   #adopt<T>(value: T, withErrors: boolean): T {
     if (typeof value !== 'object' || value === null || (!withErrors && isNativeError(value))) return value;
     if (Array.isArray(value)) for (const item of value) this.#adopt(item, withErrors);
-    const prototype = this.#prototypes.get(Object.getPrototypeOf(value));
+    const isReplyError = value instanceof ioredis.ReplyError;
+    const prototype = isReplyError ? this.ReplyError.prototype : this.#prototypes.get(Object.getPrototypeOf(value));
     return prototype === undefined ? value : Object.setPrototypeOf(value, prototype);
   }
 }
