@@ -72,7 +72,7 @@ function vitest(files: string, options: object): string[] {
   return [VITEST, 'run'];
 }
 
-const REGISTER = ['--import', 'holdfast/testing/register', '--require', './further.cjs'];
+const REGISTER = ['--import=holdfast/testing/register', '--require', './further.cjs'];
 const filesOf = (runner: string) => ['a', 'b', 'c'].map((file) => `${file}.${runner}.test.cjs`);
 
 test.each([
@@ -112,12 +112,12 @@ test.each([
   [
     'jest in Node.js',
     () => ['--require', 'holdfast/testing/jest', '-e', '0'],
-    '--import holdfast/testing/register',
+    '--import=holdfast/testing/register',
   ],
   [
     'vitest in Node.js',
     () => ['--import', 'holdfast/testing/vitest', '-e', '0'],
-    '--import holdfast/testing/register',
+    '--import=holdfast/testing/register',
   ],
 ])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
   expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });

@@ -114,6 +114,8 @@ test('a Sentinel client follows each failover, and the old master refuses writes
   const sentinels = [{ host: 'sentinel.invalid', port: 26379 }];
   const client = new Redis({ sentinels, name: 'shop', password: 'secret', retryStrategy: () => 1 });
   onTestFinished(() => client.disconnect());
+  // After the last sentinel of its list, ioredis reports an error and begins again with the first.
+  client.on('error', () => {});
   const listener = clientOf('redis://localhost:26379');
   await listener.subscribe('+switch-master');
   const masterPort = async () => /tcp_port:(\d+)/.exec(await client.info('server'))?.[1];
@@ -122,7 +124,7 @@ test('a Sentinel client follows each failover, and the old master refuses writes
     const oldPort = await masterPort();
     const [[, message]] = await Promise.all([
       once(listener, 'message'),
-      once(client, 'ready'),
+      new Promise((resolve) => client.once('ready', resolve)),
       redis.failover(),
     ]);
     expect(message).toBe(`shop ${redis.host} ${oldPort} ${redis.host} ${await masterPort()}`);

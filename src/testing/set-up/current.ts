@@ -11,7 +11,7 @@ import { keepImmediatesRunning } from './immediates.js';
 export const SET_UP_LINES = {
   jest: "setupFiles: ['holdfast/testing/jest'] in the configuration of Jest",
   vitest: "setupFiles: ['holdfast/testing/vitest'] in the configuration of Vitest",
-  register: '--import holdfast/testing/register for node:test and Mocha',
+  register: '--import=holdfast/testing/register for node:test and Mocha',
 };
 
 /** Returns the error for a set-up file that another test runner has loaded. */
