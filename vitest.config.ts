@@ -49,6 +49,7 @@ const SLOW = [
   'test/resp/{client-limits,message-order,misuse}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/cluster/damage.test.ts',
+  'test/testing/test-redis.test.ts',
 ];
 
 /** Test files that take about a minute or more. */
