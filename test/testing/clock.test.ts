@@ -163,7 +163,7 @@ describe('the Date of the test', () => {
     expect(Date.now() - before.getTime()).toBeGreaterThanOrEqual(7 * DAY_MS);
     clock.freeze(new Date(START_MS));
     class Birthday extends Date {}
-    expect([Date.now(), new Date().getTime(), new Birthday().getTime()]).toEqual([
+    expect([Date.now(), Date.parse(new Date().toISOString()), new Birthday().getTime()]).toEqual([
       START_MS,
       START_MS,
       START_MS,
@@ -297,7 +297,7 @@ describe('the option clock', () => {
     [{ name: 'a', peers: { a: '127.0.0.1:1' } }, 'a log has its own clock'],
     [{ connect: '127.0.0.1:1' }, 'the clock of the other process'],
     [{ redis: 'redis://127.0.0.1:1' }, 'the clock of the other process'],
-    [{ clock: Date }, 'clock must be a TestClock'],
+    [{ clock: Date as never }, 'clock must be a TestClock'],
   ])('is refused with %o', async (options, reason) => {
     await expect(open({ clock: newClock(), ...options })).rejects.toThrow(reason);
   });
