@@ -49,6 +49,11 @@ function checkUrl(url: string): void {
 export function beginTestFile(): void {
   const global = testGlobal();
   const { process } = global;
+  // The tests would write to the store in memory, and their child processes to the one of `holdfast exec`.
+  if (process.env.HOLDFAST_EXEC !== undefined) {
+    const advice = 'remove the set-up file of holdfast/testing, or run the tests without holdfast exec';
+    throw new TypeError(`holdfast exec has already started a store; ${advice}`);
+  }
   process.env.REDIS_URL ||= `redis://127.0.0.1:${REDIS_PORT}`;
   const hasDefault = storeRoutes().some((route) => route.isDefault && route.global === global);
   if (!hasDefault) checkUrl(process.env.REDIS_URL);
