@@ -72,7 +72,7 @@ function vitest(files: string, options: object): string[] {
   return [VITEST, 'run'];
 }
 
-const REGISTER = ['--import', 'holdfast/testing/register', '--require', './further.cjs'];
+const REGISTER = ['--import=holdfast/testing/register', '--require', './further.cjs'];
 const filesOf = (runner: string) => ['a', 'b', 'c'].map((file) => `${file}.${runner}.test.cjs`);
 
 test.each([
@@ -97,6 +97,11 @@ test('require and import return the same copy of the package', async () => {
   expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
 });
 
+test('a set-up file refuses to hide the store of holdfast exec', async () => {
+  const program = "process.env.HOLDFAST_EXEC = '1'; require('holdfast/testing/register')";
+  expect(await node('-e', program)).toEqual({ exit: 1, output: expect.stringContaining('remove the set-up file') });
+});
+
 test('without REDIS_URL, the set-up file sets it to an address of the store', async () => {
   const program = `process.env.REDIS_URL = '';
     require('holdfast/testing/register');
@@ -112,12 +117,12 @@ test.each([
   [
     'jest in Node.js',
     () => ['--require', 'holdfast/testing/jest', '-e', '0'],
-    '--import holdfast/testing/register',
+    '--import=holdfast/testing/register',
   ],
   [
     'vitest in Node.js',
     () => ['--import', 'holdfast/testing/vitest', '-e', '0'],
-    '--import holdfast/testing/register',
+    '--import=holdfast/testing/register',
   ],
 ])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
   expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });
