@@ -69,7 +69,9 @@ export class Realm {
     if (typeof value !== 'object' || value === null || (!withErrors && isNativeError(value))) return value;
     if (Array.isArray(value)) for (const item of value) this.#adopt(item, withErrors);
     const isReplyError = value instanceof ioredis.ReplyError;
-    const prototype = isReplyError ? this.ReplyError.prototype : this.#prototypes.get(Object.getPrototypeOf(value));
+    const prototype = isReplyError
+      ? this.ReplyError.prototype
+      : this.#prototypes.get(Object.getPrototypeOf(value));
     return prototype === undefined ? value : Object.setPrototypeOf(value, prototype);
   }
 }
