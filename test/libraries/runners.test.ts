@@ -99,7 +99,10 @@ test('require and import return the same copy of the package', async () => {
 
 test('a set-up file refuses to hide the store of holdfast exec', async () => {
   const program = "process.env.HOLDFAST_EXEC = '1'; require('holdfast/testing/register')";
-  expect(await node('-e', program)).toEqual({ exit: 1, output: expect.stringContaining('remove the set-up file') });
+  expect(await node('-e', program)).toEqual({
+    exit: 1,
+    output: expect.stringContaining('remove the set-up file'),
+  });
 });
 
 test('without REDIS_URL, the set-up file sets it to an address of the store', async () => {
