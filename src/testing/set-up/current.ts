@@ -70,7 +70,7 @@ export function beginTestFile(): void {
 }
 
 /**
- * Closes the stores of a finished test file. Its forgotten clients receive no further replies, because an error would
+ * Closes the stores of a finished test file. Its forgotten clients receive no further replies. An error would
  * make them log after the end of the file, which fails the run in Jest.
  *
  * A store with an address stays until the next file begins. Otherwise a forgotten timer could reach a real server.

@@ -46,7 +46,7 @@ export function endWithJest(jest: Jest): void {
 let exitTimer: NodeJS.Timeout | undefined;
 
 /**
- * Lets the process end although a client is still subscribed or blocked. Closing the store would not be safe, because
+ * Lets the process end although a client is still subscribed or blocked. Closing the store would not be safe:
  * further hooks can follow, and even further tests after an `await` at the top level of a file.
  */
 function allowExit(): void {
