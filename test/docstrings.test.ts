@@ -9,7 +9,7 @@ const PRELUDE = `
 import { formatPrometheus, Keyspace, type Lock, open, type Store } from 'holdfast';
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { readRdb, writeRdb } from 'holdfast/rdb';
-import { currentRedis, type TestRedis, testRedis } from 'holdfast/testing';
+import { currentRedis, TestClock, type TestRedis, testRedis } from 'holdfast/testing';
 declare const redis: TestRedis;
 declare const store: Store;
 declare const keyspace: Keyspace;

@@ -157,7 +157,7 @@ export class KeyspaceClock implements ClockFollower {
   }
 
   /**
-   * A stub for `Date.now` may count its calls, or return another time for each. Calls at random moments would make its
+   * A stub for the time of `Date` may count its calls, or return another time for each. Calls at random moments would make its
    * test flaky, even if that test uses no store. So only a clock with a pending timeout calls a stub here.
    */
   static #pollAll(): void {

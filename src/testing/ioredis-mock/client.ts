@@ -148,7 +148,13 @@ export function createMock(): RedisMock {
   }
   const { Command, Pipeline, ScanStream, print } = ioredis;
   const properties = {
-    ...{ default: Client, Redis: Client, Cluster: MockCluster, Command, Pipeline, ScanStream, print },
+    default: Client,
+    Redis: Client,
+    Cluster: MockCluster,
+    Command,
+    Pipeline,
+    ScanStream,
+    print,
     ReplyError: realm?.ReplyError ?? ioredis.ReplyError,
     createClient: (...args: MockArguments) => new Client(...args),
   };

@@ -2,7 +2,7 @@
  * Passes values between ioredis and the sandbox of Jest, which has its own `Object`, `Array`, `Map` and `Error`.
  *
  * The replacement loads ioredis outside of the sandbox, where neither the alias nor fake timers reach it. Without this
- * file, `toStrictEqual` would then fail for a reply, and `error instanceof Error` would be false in the application.
+ * file, `toStrictEqual` would then fail for a reply, and the application would not recognize an error as an `Error`.
  */
 import { isMap, isNativeError, isPromise } from 'node:util/types';
 import type { ChainableCommander, Command } from 'ioredis';
