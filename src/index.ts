@@ -161,7 +161,8 @@ export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './n
 export type { CollectionLimits } from './native/collection-limits.js';
 export type { Duration, Size } from './option-checks.js';
 export { optionsFromEnv } from './options/environment.js';
-export type { MemoryOptions, NotificationOptions } from './options/keyspace.js';
+export type { Clock } from './native/keyspace-clock.js';
+export type { ClockOptions, MemoryOptions, NotificationOptions } from './options/keyspace.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';
 export type { RespOptions } from './options/resp.js';
 export type { StatefulSetOptions } from './options/stateful-set.js';

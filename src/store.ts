@@ -28,6 +28,7 @@ import { StoreEmitter } from './monitoring/emitter.js';
 import { healthSourceOf } from './monitoring/health-source.js';
 import { dataMetrics, type StoreMetrics } from './monitoring/metrics.js';
 import { type Bytes, native } from './native/addon.js';
+import { trackConnect } from './native/keyspace-clock.js';
 import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
@@ -416,7 +417,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
   /** @internal Opens a connection for a Redis client of this thread. */
   connectClient(): Promise<Duplex> {
     return this.#unlessClosed(
-      async () => this.#engine.remote?.dial() ?? this.#withEndpoint((endpoint) => endpoint.connect()),
+      async () => this.#engine.remote?.dial() ?? trackConnect(this.#withEndpoint((resp) => resp.connect())),
     );
   }
 
@@ -430,7 +431,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     const { Endpoint } = await import('./resp/server/endpoint.js');
     const { settingsOf } = await import('./resp/commands/config.js');
     if (this.isClosed) throw closed();
-    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.#services(), {
+    this.#resp ??= new Endpoint(this.#parts.data(), this.#engine.cluster, this.services(), {
       startedAtMs: this.#startedAtMs,
       keyspaces: this.#parts.data().keyspaces,
       settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
@@ -440,8 +441,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
     return use(this.#resp);
   }
 
-  /** Returns the functions that commands of Redis clients can call. */
-  #services(): StoreServices {
+  /** @internal Returns the functions that commands of Redis clients can call. */
+  services(): StoreServices {
     return {
       save: async (path) => {
         // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.

@@ -10,6 +10,8 @@ import { formatPrometheus, Health, Keyspace, type Lock, open, openShared, option
 import { createRedis, redisOptions } from 'holdfast/ioredis';
 import { socketOptions } from 'holdfast/node-redis';
 import { readRdb, writeRdb } from 'holdfast/rdb';
+import { currentRedis, TestClock, type TestRedis, testRedis } from 'holdfast/testing';
+declare const redis: TestRedis;
 declare const store: Store;
 declare const keyspace: Keyspace;
 declare const lock: Lock;

@@ -52,6 +52,8 @@ function environmentOf(address: RespAddress): NodeJS.ProcessEnv {
     REDIS_URL: `redis://${formatAddress(address)}`,
     REDIS_HOST: address.host,
     REDIS_PORT: String(address.port),
+    // A set-up file of `holdfast/testing` would hide this store from its process, so it refuses to run.
+    HOLDFAST_EXEC: '1',
     REDIS_USERNAME: undefined,
     REDIS_PASSWORD: undefined,
   };

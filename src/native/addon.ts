@@ -349,6 +349,8 @@ export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, 
    */
   attach(ids: readonly number[], mode: HandleMode, bytes: false): NativeHandle<string>;
   attach(ids: readonly number[], mode: HandleMode, bytes: true): NativeHandle<Buffer>;
+  /** Makes random commands and the order of keys repeatable. The first call must precede the first write. */
+  keyspaceSeed(id: number, seed: number): void;
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */
   keyspaceClose(id: number): void;
   /** Throws `FAULTED` after a panic in a command of this keyspace. */
@@ -455,6 +457,13 @@ export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, 
   boottimeMs(): number;
   /** The wall clock as Unix time in milliseconds, with a fraction. */
   wallMs(): number;
+  /**
+   * Replaces the wall clock of a keyspace without a log, and removes its expired keys. `ms` is the Unix time if the clock
+   * `isFrozen`, and otherwise its lead over the wall clock. Does nothing if the keyspace no longer exists.
+   */
+  setTestTime(id: number, ms: number, isFrozen: boolean): void;
+  /** The time that {@link setTestTime} has selected, in whole Unix milliseconds. `null` if it was never called. */
+  testTimeMs(id: number): number | null;
   /** Whether the kernel reports the wall clock as synchronized. */
   isWallSynchronized(): boolean;
   /**

@@ -557,6 +557,14 @@ export const OPTIONS = {
     help: 'becomes `store.health`, so that probes work while `open()` waits',
     details: 'See [Deploy an application](../operations/applications.md#probes)',
   },
+  clock: {
+    kind: kind.clock,
+    defaultText: 'the clock of the system',
+    stores: DATA_AND_KEYSPACE,
+    flag: false,
+    help: 'lets a test control expiry and timeouts; not with `dir` or `peers`',
+    details: 'See [Time in tests](../guides/testing-time.md)',
+  },
   signal: {
     kind: kind.abortSignal,
     defaultText: 'none',

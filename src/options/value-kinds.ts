@@ -5,6 +5,7 @@ import { EVENTS, type Logger } from '../events.js';
 import { Health } from '../health.js';
 import { limits } from '../limits.js';
 import { type CollectionLimits, checkLimits } from '../native/collection-limits.js';
+import type { Clock } from '../native/keyspace-clock.js';
 import { formatAddress, isAnyAddress, isSocketPath, parseAddress } from '../net/address.js';
 import * as checks from '../option-checks.js';
 import type { StoreListeners } from './open.js';
@@ -265,6 +266,15 @@ export const health: Kind<Health> = {
   check(value, name) {
     if (value instanceof Health) return value;
     throw new TypeError(`${name} must be the result of new Health()`);
+  },
+};
+
+/** A `TestClock`, also of another realm. */
+export const clock: Kind<Clock> = {
+  description: '`TestClock`',
+  check(value, name) {
+    if (typeof (value as Clock | null)?.addFollower === 'function') return value as Clock;
+    throw new TypeError(`${name} must be a TestClock of holdfast/testing`);
   },
 };
 

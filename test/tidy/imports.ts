@@ -26,6 +26,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['store'],
   ['shared-store', 'store-clients'],
   ['index', 'ioredis', 'node-redis', 'cli'],
+  ['testing'],
 ];
 const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [area, layer])));
 
@@ -53,6 +54,10 @@ const ENTRIES = [
   'src/node-redis.ts',
   'src/rdb-tools.ts',
   'src/cli/main.ts',
+  'src/testing/index.ts',
+  'src/testing/ioredis-mock/index.ts',
+  'src/testing/register.ts',
+  'src/testing/vitest.ts',
 ];
 
 const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.ts$/.test(path);

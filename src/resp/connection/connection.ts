@@ -91,6 +91,18 @@ export class Connection implements ClientConnection {
     });
   }
 
+  /** Ends the subscriptions and waits of the client without a message to it. The socket stays open. */
+  abandon(): void {
+    this.#dispatcher.leave();
+  }
+
+  /** Runs the requests that have arrived at once, instead of in a later turn of the event loop. */
+  runReceived(): void {
+    this.#advance();
+    // Each read emits `data`, even while the socket is paused.
+    while (this.#socket.read() !== null);
+  }
+
   get outputBytes(): number {
     return this.#socket.writableLength + this.#output.length + this.#waitingBytes;
   }

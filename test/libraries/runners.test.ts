@@ -1,0 +1,177 @@
+/** The set-up files of `holdfast/testing` in the real test runners, with each version of ioredis and node-redis. */
+import { execFile } from 'node:child_process';
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ROOT } from '../support/markdown.js';
+
+/** A runner that does not exit by itself is killed after this time. */
+const TIMEOUT_MS = 100_000;
+/** The tests of `isolation` in two files, and those of `clients` in one. */
+const [ISOLATION_TESTS, CLIENT_TESTS] = [4, 19];
+const ALL_TESTS = ISOLATION_TESTS + CLIENT_TESTS;
+const JEST = 'node_modules/jest/bin/jest.js';
+const MOCHA = 'node_modules/mocha/bin/mocha.js';
+const VITEST = join(ROOT, 'node_modules/vitest/vitest.mjs');
+
+const project = temporaryDirectory();
+const write = (name: string, text: string) => writeFileSync(join(project.path, name), text);
+
+/** The package is a copy, because runners transform a linked package as if it were code of the user. */
+beforeAll(() => {
+  const [libraries, modules] = [
+    join(import.meta.dirname, 'node_modules'),
+    join(project.path, 'node_modules'),
+  ];
+  cpSync(join(import.meta.dirname, 'fixtures/runners'), project.path, { recursive: true });
+  mkdirSync(modules);
+  for (const name of readdirSync(libraries)) symlinkSync(join(libraries, name), join(modules, name));
+  const filter = (path: string) => !/\.(map|ts)$/.test(path);
+  for (const name of ['package.json', 'dist'])
+    cpSync(join(ROOT, name), join(modules, 'holdfast', name), { recursive: true, filter });
+  symlinkSync(join(ROOT, 'build'), join(modules, 'holdfast/build'));
+  mkdirSync(join(modules, 'holdfast/node_modules'));
+  symlinkSync(join(ROOT, 'node_modules/piscina'), join(modules, 'holdfast/node_modules/piscina'));
+  write('package.json', '{ "private": true }');
+  for (const runner of ['jest', 'vitest', 'mocha', 'node-test']) {
+    for (const [file, part] of Object.entries({ a: 'isolation', b: 'isolation', c: 'clients' }))
+      write(`${file}.${runner}.test.cjs`, `require('./suite.cjs').${part}(require('./${runner}.cjs'));`);
+  }
+});
+afterAll(() => project.remove());
+
+/** Runs Node.js in the project, without the variables of the Vitest that runs this file. */
+function node(...args: string[]): Promise<{ exit: unknown; output: string }> {
+  const env = { PATH: process.env.PATH, NO_COLOR: '1', REDIS_URL: 'redis://cache.invalid:6400' };
+  return new Promise((resolve) => {
+    const options = { cwd: project.path, env, timeout: TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
+    execFile(process.execPath, args, options, (error, stdout, stderr) =>
+      resolve({ exit: error?.signal ?? error?.code ?? 0, output: stdout + stderr }),
+    );
+  });
+}
+
+function jest(setUpFile: string, files: string): string[] {
+  const config = {
+    setupFiles: [setUpFile, './further.cjs'],
+    testRegex: `${files}\\.jest\\.test\\.cjs$`,
+    testTimeout: TIMEOUT_MS,
+    cacheDirectory: join(project.path, '.cache'),
+    // The links in node_modules lead out of the project.
+    transformIgnorePatterns: ['/node_modules/'],
+  };
+  return [JEST, '--runInBand', '--config', JSON.stringify(config)];
+}
+
+function vitest(files: string, options: object): string[] {
+  const setupFiles = ['holdfast/testing/vitest', './further.cjs'];
+  const include = [`${files}.vitest.test.cjs`];
+  const config = { setupFiles, include, globals: true, maxWorkers: 1, testTimeout: TIMEOUT_MS, ...options };
+  write('vitest.config.mjs', `export default ${JSON.stringify({ cacheDir: '.cache', test: config })};`);
+  return [VITEST, 'run'];
+}
+
+const REGISTER = ['--import=holdfast/testing/register', '--require', './further.cjs'];
+const filesOf = (runner: string) => ['a', 'b', 'c'].map((file) => `${file}.${runner}.test.cjs`);
+
+test.each([
+  ['Jest', () => jest('holdfast/testing/jest', '[abc]'), `${ALL_TESTS} passed`],
+  ['Vitest', () => vitest('[abc]', {}), `${ALL_TESTS} passed`],
+  [
+    'Vitest in a thread without isolation',
+    () => vitest('[ab]', { pool: 'threads', isolate: false }),
+    `${ISOLATION_TESTS} passed`,
+  ],
+  ['Mocha', () => [MOCHA, ...REGISTER, '--timeout', '0', ...filesOf('mocha')], `${ALL_TESTS} passing`],
+  ['node:test', () => [...REGISTER, '--test', ...filesOf('node-test')], `pass ${ALL_TESTS}`],
+])('%s passes without Redis, and exits by itself', { timeout: 2 * TIMEOUT_MS }, async (_, args, summary) => {
+  const { exit, output } = await node(...args());
+  expect(exit, output).toBe(0);
+  expect(output).toContain(summary);
+  expect(output).not.toMatch(/Unhandled error|Cannot log after/);
+});
+
+test('require and import return the same copy of the package', async () => {
+  const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
+  expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
+});
+
+test('a set-up file refuses to hide the store of holdfast exec', async () => {
+  const program = "process.env.HOLDFAST_EXEC = '1'; require('holdfast/testing/register')";
+  expect(await node('-e', program)).toEqual({
+    exit: 1,
+    output: expect.stringContaining('remove the set-up file'),
+  });
+});
+
+test('without REDIS_URL, the set-up file sets it to an address of the store', async () => {
+  const program = `process.env.REDIS_URL = '';
+    require('holdfast/testing/register');
+    require('./app.cjs').cache.set('url', process.env.REDIS_URL).then(() => {
+      console.log(require('holdfast/testing').currentRedis().keys.get('url'));
+      process.exit();
+    });`;
+  expect((await node('-e', program)).output).toContain('redis://127.0.0.1:6379');
+});
+
+test.each([
+  ['register in Jest', () => jest('holdfast/testing/register', 'a'), "['holdfast/testing/jest']"],
+  [
+    'jest in Node.js',
+    () => ['--require', 'holdfast/testing/jest', '-e', '0'],
+    '--import=holdfast/testing/register',
+  ],
+  [
+    'vitest in Node.js',
+    () => ['--import', 'holdfast/testing/vitest', '-e', '0'],
+    '--import=holdfast/testing/register',
+  ],
+])('the set-up file %s names the right line', { timeout: 2 * TIMEOUT_MS }, async (_, args, line) => {
+  expect(await node(...args())).toEqual({ exit: 1, output: expect.stringContaining(line) });
+});
+
+const MOCK = 'holdfast/testing/ioredis-mock';
+/** The number of tests in `mock-suite.cjs`. */
+const MOCK_TESTS = 13;
+
+/** Writes a test file for Jest. `before` runs first, and `Redis` comes from the module `name`. */
+function writeMockTests(file: string, name: string, before = ''): void {
+  const further = "suite.further(Redis, jest, require('holdfast/testing').TestClock);";
+  const common = `const suite = require('./mock-suite.cjs'), Redis = require('${name}'); suite.common(Redis, jest);`;
+  write(`${file}.mock.test.cjs`, `${before}\n${common}\n${further}`);
+}
+
+function jestWithMapper(files: string, moduleNameMapper: object): string[] {
+  const config = { moduleNameMapper, transform: {}, testTimeout: TIMEOUT_MS, cacheDirectory: '.cache' };
+  return [JEST, '-i', '--config', JSON.stringify({ ...config, testRegex: `/${files}\\.mock\\.test\\.cjs$` })];
+}
+
+describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => {
+  async function expectPassed(count: number, args: string[]): Promise<void> {
+    const { exit, output } = await node(...args);
+    expect(exit, output).toBe(0);
+    expect(output).toContain(`${count} passed`);
+    expect(output).not.toMatch(/Unhandled error|Warning|did not exit/);
+  }
+
+  test('works in Jest as the alias of ioredis-mock, also inside jest.mock', async () => {
+    writeMockTests('direct', 'ioredis-mock');
+    writeMockTests('factory', 'ioredis', "jest.mock('ioredis', () => require('ioredis-mock'));");
+    await expectPassed(2 * MOCK_TESTS, jestWithMapper('(direct|factory)', { '^ioredis-mock$': MOCK }));
+  });
+
+  test('works in Jest as the alias of ioredis', async () => {
+    writeMockTests('mapped', 'ioredis');
+    await expectPassed(MOCK_TESTS, jestWithMapper('mapped', { '^ioredis$': MOCK }));
+  });
+
+  test('works in Vitest as the alias of both', async () => {
+    const imports = "import { TestClock } from 'holdfast/testing'; import suite from './mock-suite.cjs';";
+    const calls = 'suite.common(Redis, vi); suite.further(Redis, vi, TestClock);';
+    write('direct.mock.test.mjs', `import Redis from 'ioredis-mock'; ${imports} ${calls}`);
+    write('mapped.mock.test.mjs', `import { Redis } from 'ioredis'; ${imports} ${calls}`);
+    const alias = { ioredis: MOCK, 'ioredis-mock': MOCK };
+    await expectPassed(2 * MOCK_TESTS, vitest('', { setupFiles: [], include: ['*.mock.test.mjs'], alias }));
+  });
+});
