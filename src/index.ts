@@ -56,7 +56,7 @@ export type {
   GeosearchstoreOptions,
   GeoUnit,
 } from './commands/families/geo.js';
-export type { FieldValue, HrandfieldOptions, HscanOptions } from './commands/families/hashes.js';
+export type { FieldValue, HrandfieldOptions, HscanOptions, HsetexOptions } from './commands/families/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/families/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/families/lists.js';
 export type { Cursor, ScanOptions } from './commands/families/scan.js';
@@ -103,6 +103,8 @@ export type {
   XreadgroupOptions,
 } from './commands/families/stream-groups.js';
 export type {
+  DeletionPolicy,
+  StreamDeleteOptions,
   StreamEntries,
   StreamEntry,
   StreamInfo,
@@ -114,11 +116,15 @@ export type {
 } from './commands/families/streams.js';
 export type {
   CompareAndSetOptions,
+  ComparisonOptions,
   ExpiryOptions,
   GetexOptions,
+  Incremented,
+  IncrexOptions,
   LcsMatch,
   LcsMatches,
   LcsOptions,
+  MsetexOptions,
   SetOptions,
 } from './commands/families/strings.js';
 export type {

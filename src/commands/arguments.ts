@@ -107,10 +107,10 @@ export function pushAll<T>(
   return argv;
 }
 
-/** Appends the number of keys and the keys. */
-export function pushCounted(argv: Argument[], keys: OneOrMore<Bytes>): Argument[] {
+/** Appends the number of items and the items. */
+export function pushCounted(argv: Argument[], items: OneOrMore<Bytes>, name = 'keys'): Argument[] {
   const at = argv.push(0) - 1;
-  pushAll(argv, keys, 'keys', bytes);
+  pushAll(argv, items, name, bytes);
   argv[at] = argv.length - at - 1;
   return argv;
 }

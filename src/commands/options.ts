@@ -2,7 +2,7 @@
 
 import type { Argument, Bytes } from '../native/addon.js';
 import { abortSignal, trueOrFalse, unknownName, unknownNames } from '../option-checks.js';
-import { bytes, count, instant, integer } from './arguments.js';
+import { argument, bytes, count, finite, instant, integer } from './arguments.js';
 import { optionsAreNoObject } from './redis-style.js';
 
 /** Appends an option to the request. `token` is its name in upper case. */
@@ -24,6 +24,16 @@ export function integerOption(argv: Argument[], value: number | bigint, token: s
 /** An option with an integer that is not negative. */
 export function countOption(argv: Argument[], value: number, token: string, name: string): void {
   argv.push(token, count(value, `option '${name}'`));
+}
+
+/** An option with a finite number that can have a fraction, or with a bigint. */
+export function numberOption(argv: Argument[], value: number | bigint, token: string, name: string): void {
+  argv.push(token, typeof value === 'bigint' ? value : finite(value, `option '${name}'`));
+}
+
+/** An option with a value: bytes, or a number. */
+export function valueOption(argv: Argument[], value: Argument, token: string, name: string): void {
+  argv.push(token, argument(value, `option '${name}'`));
 }
 
 /** An option with bytes. */

@@ -98,6 +98,8 @@ export interface KeyUse {
   readonly index?: number;
   /** Whether the keys follow their number. */
   readonly counted?: boolean;
+  /** With `counted`: the distance between the keys. Default: 1. */
+  readonly step?: number;
   /** The word before the key, such as `STORE`. */
   readonly keyword?: string;
 }

@@ -10,7 +10,7 @@ import { excerpt, nameOf } from '../resp-codec/arguments.js';
 import { encodeCommand } from '../resp-codec/request-encoder.js';
 import { RequestParser } from '../resp-codec/request-parser.js';
 import { REQUEST_BYTES_MAX, type RoutedRequest } from './shards.js';
-import { type Argv, refusal, STAND_INS, translate } from './translate.js';
+import { type Argv, refusal, translate } from './translate.js';
 
 /** Estimated memory of a request in addition to its arguments. */
 const REQUEST_OVERHEAD_BYTES = 128;
@@ -89,8 +89,7 @@ function databaseOf(argv: Argv): number {
 }
 
 function shardOf(argv: Argv, shards: number): number | 'all' {
-  const name = nameOf(argv[0]);
-  const command = factOf(STAND_INS.get(name) ?? name);
+  const command = factOf(nameOf(argv[0]));
   if (command === undefined) throw refusal('NOT_SUPPORTED', argv, 'is not a command of holdfast');
   if (command.keys === 'all') return 'all';
   try {

@@ -1,5 +1,5 @@
 /**
- * Replaces the commands and options of newer servers by those of holdfast with the same effect. A server propagates a
+ * Replaces the commands of a server by requests with the same effect on the shards of a store. A server propagates a
  * command only if its condition was met, so conditions can be dropped. The input is not trusted: each function makes
  * one pass over the arguments, and its output is linear in their size.
  */
@@ -9,20 +9,11 @@ import { excerpt, nameOf } from '../resp-codec/arguments.js';
 /** A command of the stream: its name, and its arguments. */
 export type Argv = readonly Buffer[];
 
-/** Commands that only `HOLDFAST.FOLLOW` runs, each with a command of the table that has its keys at the same places. */
-export const STAND_INS: ReadonlyMap<string, string> = new Map([
-  ['HSETEX', 'HSET'],
-  ['XACKDEL', 'XACK'],
-]);
-
-const [SET, DEL, HDEL, XDEL] = [
-  Buffer.from('SET'),
-  Buffer.from('DEL'),
-  Buffer.from('HDEL'),
-  Buffer.from('XDEL'),
-];
+const SET = Buffer.from('SET');
 /** The conditions of `SET` that have a value. */
 const COMPARISONS = new Set(['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE']);
+/** The options of `XADD` and `XTRIM` that have no value. */
+const TRIMMING_FLAGS = new Set(['NOMKSTREAM', 'KEEPREF', 'DELREF', 'ACKED']);
 /** Enough for `PXAT` and its time. */
 const EXPIRY_BYTES_MAX = 32;
 
@@ -50,8 +41,6 @@ export function translate(name: string, argv: Argv, shards: number): Argv[] {
     case 'DEL':
     case 'UNLINK':
       return shards === 1 ? [argv] : argv.slice(1).map((key) => [...argv.slice(0, 1), key]);
-    case 'DELEX':
-      return [[DEL, ...argv.slice(1, 2)]];
     case 'SET':
       return [withoutComparison(argv)];
     case 'MSET':
@@ -59,19 +48,13 @@ export function translate(name: string, argv: Argv, shards: number): Argv[] {
       return sets(argv.slice(1), []);
     case 'MSETEX':
       return setsWithExpiry(argv);
-    case 'HGETDEL':
-      return [[HDEL, ...argv.slice(1, 2), ...argv.slice(4)]];
     case 'HSETEX':
-      return [withFieldsLast(argv, 2)];
+      return [withoutFieldConditions(withFieldsLast(argv, 2))];
     case 'HPEXPIREAT':
       return [withFieldsLast(argv, 1)];
     case 'XADD':
     case 'XTRIM':
       return [withKnownTrimming(name, argv)];
-    case 'XDELEX':
-      return [[XDEL, ...argv.slice(1, 2), ...idsOf(argv, 2).slice(2)]];
-    case 'XACKDEL':
-      return [[...argv.slice(0, 3), ...idsOf(argv, 3)]];
     default:
       return [argv];
   }
@@ -108,46 +91,32 @@ function withFieldsLast(argv: Argv, width: number): Argv {
 }
 
 /**
- * Removes the options of `XADD` and `XTRIM` that have no effect. A server replaces an approximate threshold by the
- * exact one, but keeps the `LIMIT`, which is then invalid. `KEEPREF` names the default. `DELREF` and `ACKED` change
- * how entries are trimmed, so they matter only together with a threshold.
+ * The server has ignored its expired fields when it checked these conditions. The store still has such a field until
+ * its removal arrives, so it could come to another result.
+ */
+function withoutFieldConditions(argv: Argv): Argv {
+  const start = argv.findIndex((argument, at) => at > 1 && nameOf(argument) === 'FIELDS');
+  return argv.filter((argument, at) => at < 2 || at >= start || !/^F?[NX]X$/.test(nameOf(argument)));
+}
+
+/**
+ * Removes the `LIMIT` of `XADD` and `XTRIM`. A server replaces an approximate threshold by the exact one, but keeps
+ * the `LIMIT`, which is then invalid. An unknown option of `XADD` is refused here, because the store would take it for the id.
  */
 function withKnownTrimming(name: string, argv: Argv): Argv {
   const kept = argv.slice(0, 2);
-  let [at, isTrimming] = [2, false];
-  let strategy: Buffer | undefined;
+  let at = 2;
   // The id of `XADD` ends its options. A server passes it on as the client has written it, for example as `+1`.
   while (at < argv.length && (name !== 'XADD' || /^[A-Z]/.test(nameOf(argv[at])))) {
     const option = nameOf(argv[at]);
     let width = 1;
     if (option === 'MAXLEN' || option === 'MINID') {
       width = /^[=~]$/.test(nameOf(argv[at + 1])) ? 3 : 2;
-      isTrimming = true;
       kept.push(...argv.slice(at, at + width));
-    } else if (option === 'NOMKSTREAM') kept.push(...argv.slice(at, at + width));
+    } else if (TRIMMING_FLAGS.has(option)) kept.push(...argv.slice(at, at + width));
     else if (option === 'LIMIT') width = 2;
-    else if (option === 'DELREF' || option === 'ACKED') strategy = argv[at];
-    else if (option !== 'KEEPREF') throw unknownOption(argv, argv[at]);
+    else throw unknownOption(argv, argv[at]);
     at += width;
   }
-  if (isTrimming && strategy !== undefined) throw unknownOption(argv, strategy);
   return kept.concat(argv.slice(at));
-}
-
-/**
- * Returns `IDS count id...` of `XDELEX` or `XACKDEL`. The options begin at `from`, and can come in any order.
- * `DELREF` and `ACKED` depend on all groups of the stream, which no command of holdfast can express.
- */
-function idsOf(argv: Argv, from: number): Argv {
-  let ids: Argv = [];
-  for (let at = from; at < argv.length; ) {
-    const option = nameOf(argv[at]);
-    const count = Number(argv[at + 1]);
-    if (option === 'KEEPREF') at++;
-    else if (option === 'IDS' && Number.isSafeInteger(count) && count > 0) {
-      ids = argv.slice(at, at + 2 + count);
-      at += ids.length;
-    } else throw unknownOption(argv, argv[at]);
-  }
-  return ids;
 }

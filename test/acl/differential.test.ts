@@ -96,7 +96,7 @@ test.skipIf(!redisVersion()?.startsWith('7.0'))(
           ...TRICKY,
           ...generated.filter(
             (line) =>
-              !/IFEQ|WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(
+              !/ IF(EQ|NE|DEQ|DNE) |WITHSCORE$|^(replicaof|slaveof) .*CE$|^command getkeys\w* .$|STORE .* STOREDIST/.test(
                 line,
               ),
           ),

@@ -31,7 +31,7 @@ async function serverOutput(files: Temporary): Promise<string> {
     ACL SETUSER u >${PW}; ACL SETUSER u <${PW}x; ACL SETUSER u #${PW}; ACL SETUSER u ${PW}; ACL SETUSER u (>${PW});
     ACL SETUSER u "+get >${PW}"; ACL DRYRUN u AUTH ${PW}; ACL LOAD; COMMAND GETKEYS AUTH ${PW};
     CONFIG SET requirepass ${PW}; CONFIG SET requirepass a ${PW} b; CONFIG SET masterauth ${PW};
-    MIGRATE host 1 k 0 1 AUTH ${PW}; REPLICAOF redis://u:${PW}@host x;
+    MIGRATE host 1 k 0 1 AUTH ${PW}; MIGRATE host 1 k 0 1 AUTH2 u ${PW}; REPLICAOF redis://u:${PW}@host x;
     CONFIG GET *; ACL LIST; ACL GETUSER u; ACL LOG; CLIENT LIST; INFO everything; HOLDFAST.STATUS; SLOWLOG GET -1`,
   );
   server.child.kill();

@@ -23,6 +23,7 @@ const UNTYPED: readonly (readonly [commands: string, instead: string])[] = [
   ['getset setex psetex', '`set` with `get`, `ex` or `px`'],
   ['substr', '`getrange`'],
   ['delifeq', '`compareAndDelete`'],
+  ['digest', '`digestOf`'],
   ['hmset', '`hset`'],
   ['rpoplpush', '`lmove`'],
   ['zrangebyscore zrangebylex zrevrange zrevrangebyscore zrevrangebylex', '`zrange` with `by` and `rev`'],

@@ -10,7 +10,7 @@ export const UNKNOWN = /^nosuch$/i;
 const OWN_KEYS = 3;
 
 /** Commands that are told how long a key has to live. */
-const TIMED = /^(P?EXPIRE|P?SETEX|GETEX|SET|RESTORE)$/i;
+const TIMED = /^(P?EXPIRE|P?SETEX|H?GETEX|[HM]SETEX|INCREX|SET|RESTORE)$/i;
 
 /** A life that may end while the two are asked one after the other, if it counts milliseconds, or before the seed is done. */
 function isShortLife(word: string | Buffer): boolean {

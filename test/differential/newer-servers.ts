@@ -1,4 +1,4 @@
-/** Where Redis 8.8 and Valkey 9 differ from holdfast, which has the commands of Redis 7.2 and the field expiry of 7.4. */
+/** Where Redis 8.8 and Valkey 9 differ from holdfast, in which the commands of Redis 7.2 keep the details of that version. */
 import type { ServerKind } from '../support/redis.js';
 import {
   type Comparable,

@@ -34,7 +34,7 @@ export async function compareWithRedis(
 ): Promise<Outcome> {
   await using pair = new Pair(redis);
   await pair.clear();
-  const known = families.filter(({ isAfter70 }) => !isAfter70 || redis.kind !== 'Redis 7.0');
+  const known = families.filter(({ servers }) => servers?.includes(redis.kind) ?? true);
   const comparison = new Comparison(pair, new Generator(new SeededRandom(seed), known));
   while (comparison.differing === undefined && comparison.requests < requests) await comparison.advance();
   const { differing, meant, sent } = comparison;

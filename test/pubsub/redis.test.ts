@@ -3,6 +3,7 @@ import { Keyspace, open } from 'holdfast';
 import { Redis as Client } from 'ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { FAMILIES } from '../differential/families/index.js';
+import { REDIS_8_FAMILIES } from '../differential/families/redis-8.js';
 import { Generator } from '../differential/generate.js';
 import { SeededRandom } from '../support/random.js';
 import { redisVersion, startRedis } from '../support/redis.js';
@@ -66,9 +67,9 @@ const TRACKING = [
 
 /**
  * Redis 7.0 creates no consumer for a read without a result, but 7.2 does. Redis has no event for a failed
- * `BITFIELD` that extends the string.
+ * `BITFIELD` that extends the string. For `MSETEX`, it sends `expire` before `set`, unlike for `SET`.
  */
-const KNOWN_DIFFERENCES = /^XREADGROUP|^X(AUTO)?CLAIM|^BITFIELD .* FAIL/i;
+const KNOWN_DIFFERENCES = /^XREADGROUP|^X(AUTO)?CLAIM|^BITFIELD .* FAIL|^MSETEX .* [EP]X(AT)? /i;
 const REQUESTS = Number(process.env.HOLDFAST_EVENT_REQUESTS ?? 5000);
 
 /** Returns a function that runs a request on Redis and on a keyspace, and the events of both. */
@@ -104,12 +105,19 @@ describe.skipIf(redisVersion() === undefined)('like redis-server', () => {
     const expected = await transcript({ host: '127.0.0.1', port: redis.port }, protocol, steps);
     expect(await transcript(store.respAddress, protocol, steps)).toEqual(expected);
   });
+});
 
-  test('the events of random requests', { timeout: 120_000 }, async () => {
-    await using redis = await startRedis(['--notify-keyspace-events', 'KA']);
+describe.each([
+  { program: 'redis-server', families: FAMILIES },
+  { program: 'redis-server-8', families: REDIS_8_FAMILIES },
+])('like $program', ({ program, families }) => {
+  const options = { timeout: 120_000, skip: redisVersion(program) === undefined };
+
+  test('the events of random requests', options, async () => {
+    await using redis = await startRedis(['--notify-keyspace-events', 'KA'], undefined, program);
     using keyspace = new Keyspace({ notifyKeyspaceEvents: 'KA' });
     const { run, until, theirs, ours } = await listen(redis.port, keyspace);
-    const generator = new Generator(new SeededRandom(1), FAMILIES);
+    const generator = new Generator(new SeededRandom(1), families);
     for (let i = 0; i < REQUESTS; i++) {
       const request = generator.next();
       void run(['PUBLISH', 'request', request.join(' ').slice(0, 200)]);

@@ -3,7 +3,8 @@ import { open } from 'holdfast';
 import { beforeEach, describe } from 'vitest';
 import { describeBlocking } from '../api/suite/blocking.js';
 import { describeCommands } from '../api/suite/index.js';
-import { sharedSubject } from '../api/suite/subject.js';
+import { describeRedis8 } from '../api/suite/redis-8.js';
+import { type Open, sharedSubject } from '../api/suite/subject.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { startRedisCluster } from '../support/redis-cluster.js';
 import { IN_A_CLUSTER, ON_EVERY_SERVER, ON_REDIS_7_0, ON_VALKEY } from './skipped.js';
@@ -24,21 +25,30 @@ const SERVERS = [
   },
 ];
 
+/** Returns a store on a new server. */
+const subjectOn = (start: (typeof SERVERS)[number]['start']): Open =>
+  sharedSubject(async () => {
+    const server = await start();
+    const store = await open({
+      redis: `redis://127.0.0.1:${'ports' in server ? server.ports[1] : server.port}`,
+    });
+    const close = () => store.close().then(() => server[Symbol.asyncDispose]());
+    return { strings: store, buffers: store.bytes, close };
+  });
+
+describe.skipIf(redisVersion('redis-server-8') === undefined)('Redis 8', () => {
+  describeRedis8(subjectOn(() => startRedis([], undefined, 'redis-server-8')));
+});
+
 for (const { name, program, start, skipped } of SERVERS) {
   describe.skipIf(redisVersion(program) === undefined)(name, () => {
     beforeEach(({ task, skip }) => {
       for (const [reason, names] of Object.entries({ ...ON_EVERY_SERVER, ...skipped })) {
-        skip(names.includes(`${task.suite?.name}: ${task.name}`), reason);
+        const suite = task.suite?.name ?? '';
+        skip(names.includes(suite) || names.includes(`${suite}: ${task.name}`), reason);
       }
     });
-    const subject = sharedSubject(async () => {
-      const server = await start();
-      const store = await open({
-        redis: `redis://127.0.0.1:${'ports' in server ? server.ports[1] : server.port}`,
-      });
-      const close = () => store.close().then(() => server[Symbol.asyncDispose]());
-      return { strings: store, buffers: store.bytes, close };
-    });
+    const subject = subjectOn(start);
     describeCommands(subject);
     describeBlocking(subject);
   });

@@ -1,4 +1,4 @@
-/** The tests of the command suites that a server cannot pass, by reason. */
+/** The tests of the command suites that a server cannot pass, by reason. The name of a suite stands for all its tests. */
 type Skipped = Readonly<Record<string, readonly string[]>>;
 
 export const ON_EVERY_SERVER: Skipped = {
@@ -22,7 +22,10 @@ export const ON_EVERY_SERVER: Skipped = {
   ],
 };
 
+const BEFORE_REDIS_8: Skipped = { 'needs Redis 8.8': ['strings of Redis 8', 'collections of Redis 8'] };
+
 export const ON_REDIS_7_0: Skipped = {
+  ...BEFORE_REDIS_8,
   'needs Redis 7.2': [
     'sorted sets: ranks with scores',
     'streams: groups and consumers come and go',
@@ -39,6 +42,7 @@ export const ON_REDIS_7_0: Skipped = {
 };
 
 export const ON_VALKEY: Skipped = {
+  ...BEFORE_REDIS_8,
   'HLEN counts expired fields until they are removed': [
     'hashes: fields expire, and the hash with the last of them',
   ],

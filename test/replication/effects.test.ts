@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
 import type { Family, Request } from '../differential/families/family.js';
 import { FAMILIES } from '../differential/families/index.js';
+import { REDIS_8_FAMILIES, redis8Hashes, trimsWith } from '../differential/families/redis-8.js';
 import { Generator } from '../differential/generate.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { freePeers } from '../support/cluster.js';
@@ -33,6 +34,12 @@ const unpredictable = (fieldLives: readonly string[]): Family => ({
       (w) => ['HINCRBYFLOAT', w.key(), w.pick(...FIELDS), '0.1'],
       (w) => ['HPEXPIRE', w.key(), w.pick(...fieldLives), 'FIELDS', '1', w.pick(...FIELDS)],
       (w) => ['HPERSIST', w.key(), 'FIELDS', '1', w.pick(...FIELDS)],
+      (w) => {
+        const life = w.pick([], ['KEEPTTL'], ['PX', w.pick(...fieldLives)]);
+        return ['HSETEX', w.key(), ...w.maybe('FXX'), ...life, 'FIELDS', '2', w.pick(...FIELDS), '1', 'd', '2'];
+      },
+      (w) => ['HGETEX', w.key(), ...w.pick(['PERSIST'], ['PX', w.pick(...fieldLives)]), 'FIELDS', '2', 'a', 'b'],
+      (w) => ['HGETDEL', w.key(), 'FIELDS', '2', w.pick(...FIELDS), 'd'],
       (w) => ['MOVE', w.key(), w.pick('0', '1')],
       (w) => ['COPY', w.key(), w.key(), 'DB', w.pick('0', '1')],
       (w) =>
@@ -42,6 +49,13 @@ const unpredictable = (fieldLives: readonly string[]): Family => ({
     ] satisfies Family['rows']
   ).map((make) => ({ make, fixed: true })),
 });
+
+/** All families. The hashes of Redis 8 have long expiries, which only some replicas receive. */
+const familiesWith = (fieldLives: readonly string[]): Family[] => [
+  ...FAMILIES,
+  ...REDIS_8_FAMILIES.filter((family) => family !== redis8Hashes),
+  unpredictable(fieldLives),
+];
 
 /** The writes that the random requests lack. Any other write must be among them, or its propagation is untested. */
 const NOT_GENERATED = [
@@ -54,7 +68,7 @@ const NOT_GENERATED = [
 ];
 
 test('the random requests contain each write', () => {
-  const generator = new Generator(new SeededRandom(1), [...FAMILIES, unpredictable(['1'])]);
+  const generator = new Generator(new SeededRandom(1), familiesWith(['1']));
   const sent = new Set(Array.from({ length: 30_000 }, () => String(generator.next()[0]).toLowerCase()));
   const writes = native.commandTable().filter(({ name, write }) => write && !name.startsWith('holdfast.'));
   const missing = writes.map(({ name }) => name).filter((name) => !sent.has(name));
@@ -95,16 +109,35 @@ for (const program of SERVERS) {
       await using replica = await replicaOf(store, program);
       const random = new SeededRandom(shards + 1);
       const lives = ['0', '1', hasFieldExpiries ? '9000000' : '3'];
-      const generator = new Generator(random, [...FAMILIES, unpredictable(lives)]);
+      const generator = new Generator(random, familiesWith(lives));
       const next = (): Request => {
         const request = generator.next();
-        return isRedis8 && setsCounters(request) ? next() : request;
+        // The next test covers trimming with ACKED, after which a replica can have another `max-deleted-entry-id`.
+        return (isRedis8 && setsCounters(request)) || trimsWith(request, /^ACKED$/i) ? next() : request;
       };
       for (let batch = 0; batch < BATCHES; batch++) {
         await sendBatch(replica.source, next, random);
         await replica.expectEqual();
       }
       expect((await infoOf(replica.source)).sync_full).toBe('1');
+    });
+
+    test('has the entries that trimming with ACKED has kept', async () => {
+      await using store = await open(RESP);
+      await using replica = await replicaOf(store, program);
+      await replica.caughtUp();
+      const idsOf = async (client: Redis) => (await client.xrange('s', '-', '+')).map(([id]) => id);
+      for (let ms = 1; ms <= 7; ms++) await store.xadd('s', { f: 'v' }, { id: `${ms}-0` });
+      await store.xgroupCreate('s', 'g', '0');
+      await store.xreadgroup('g', 'ann', { s: '>' }, { count: 6 });
+      await store.xack('s', 'g', ['1-0', '3-0', '5-0', '6-0']);
+      await store.xtrim('s', { minId: '5-0', policy: 'acked' });
+      await replica.caughtUp();
+      expect(await idsOf(replica.target)).toEqual(['2-0', '4-0', '5-0', '6-0', '7-0']);
+      await store.xack('s', 'g', '2-0');
+      await store.xadd('s', { f: 'v' }, { id: '8-0', maxLen: 0, policy: 'acked' });
+      await replica.caughtUp();
+      expect(await idsOf(replica.target)).toEqual(['4-0', '7-0', '8-0']);
     });
 
     test('removes expired hash fields, and has the other expiries or is reported', async () => {

@@ -63,6 +63,10 @@ test('GETKEYSANDFLAGS reports that SET reads its key for IFEQ, as the ACL check 
   expect(await flagsOf('SET k v IFEQ old')).toEqual([['k', ['RW', 'access', 'update']]]);
 });
 
+test('GETKEYS finds the keys of MSETEX between its values', async () => {
+  expect(await ask(ours, 'COMMAND GETKEYS MSETEX 2 a 1 b 2 EX 9')).toEqual(['a', 'b']);
+});
+
 test('each described command exists', async () => {
   const requests = [...CATALOG.values()].filter(({ name }) => !/subscribe|quit|shutdown|monitor/.test(name));
   const checks = requests.map(async ({ name, arity, subcommands }) => {
@@ -178,6 +182,8 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       ...['lcs specs', 'pubsub|help categories'],
       // PFCOUNT only reads, SINTERSTORE overwrites, and the key after STORE has a specification.
       ...['pfcount specs', 'sinterstore specs', 'sort specs', 'sort_ro specs', 'sort_ro flags'],
+      // Redis searches for KEYS from the end, and marks that specification as incomplete.
+      'migrate specs',
       // They have the options REPLACE and FORCE.
       ...['replicaof arity', 'slaveof arity'],
     ];
@@ -198,6 +204,8 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
         'sort a store x store y',
         'georadius a 1 2 3 m store d',
         'memory usage k',
+        'migrate h 1 k 0 0 auth keys',
+        'migrate h 1  0 0 auth keys keys a b',
         'nope k',
         'get a b',
         'echo a',
@@ -247,7 +255,7 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       Object.entries(docs).flatMap(([name, { since, history = [], subcommands }]) => [
         [
           name,
-          new Set([since, ...history.map(([version]) => version).filter((version) => version !== '7.2.0')]),
+          new Set([since, ...history.map(([version]) => version).filter((version) => Number.parseFloat(version ?? '') < 7.2)]),
         ],
         ...versions(subcommands),
       ]);
@@ -261,7 +269,7 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
   test('redis-cli builds its hints from COMMAND DOCS', async () => {
     const help = await cli(store.respAddress?.port, 'help', '@sorted-set');
     expect(help).toContain('key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]');
-    expect(help).toContain('numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX]');
+    expect(help).toContain('numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX|COUNT]');
     expect(help).toContain('Stores the result of ZUNION.');
   });
 });

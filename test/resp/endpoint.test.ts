@@ -150,7 +150,7 @@ describe('commands of the connection', () => {
   test('INFO, ROLE and COMMAND', async () => {
     await exchange(['SET k v', '+OK\r\n'], ['ROLE', '*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n']);
     const info = await client.ask(['INFO']);
-    expect(info).toContain('redis_version:7.2.0\r\n');
+    expect(info).toContain('redis_version:8.8.0\r\n');
     expect(info).toContain('role:master\r\n');
     expect(info).toContain('loading:0\r\n');
     expect(info).toContain('db0:keys=1,expires=0,avg_ttl=0\r\n');

@@ -20,6 +20,9 @@ const LOOPS = `
   setex to 9 v | psetex to 9000 v | mget text text | mset to v | msetnx text v | append text x | lcs word word len
   getrange text 5 9 | substr text -5 -1 | setrange text 1000000 x | setrange to 1000000 x; del to
   incr to | decr to | incrby to 2 | decrby to 2 | incrbyfloat to 1e-4900 | set to 1e4900; incrbyfloat to 1
+  digest text | delex text ifdeq 0000000000000000 | set text x ifdeq 0000000000000000 | msetex 1 to v ex 9
+  increx to ubound 9 ex 9 | increx to byfloat 1e-4900 lbound -1e4900 | set to 1e4900; increx to byfloat 1
+  bitop one to text none none none none | bitop diff1 to none text | bitop one to word word
   setbit text 9 1 | setbit to 8000000 1; del to | getbit text 9 | bitcount text | bitcount text 9 -9 bit
   bitpos zeros 1 | bitop not to text | bitop and to text none none none none | bitfield_ro text get u8 9
   bitfield text incrby u8 9 1 | bitfield to set u8 8000000 1; del to
@@ -36,6 +39,7 @@ const LOOPS = `
   hexpire hash 99 fields 1 1; hpersist hash fields 1 1 | hpexpire timed 99000 fields 1 1
   hexpireat timed 9999999999 fields 1 1 | hpexpireat timed 9999999999999 fields 1 1 | httl timed fields 1 1
   hpttl timed fields 1 1 | hexpiretime timed fields 1 1 | hpexpiretime timed fields 1 1
+  hgetdel hash fields 1 x | hgetex timed ex 99 fields 1 1 | hgetex packed fields 4 x x x x | hsetex timed ex 99 fields 1 1 v
   lpush list x; lpop list | rpush list x; rpop list | lpushx list x; blpop list 0 | rpushx list x; brpop list 0
   lmpop 1 list left | blmpop 0 1 list left | llen list | lrange nodes 25000 25000 | lindex list 25000
   lindex nodes 25000 | lset nodes 25000 x | lrem list 0 none | lrem nodes 1 none | lpush nodes y; lrem nodes 1 y
@@ -57,6 +61,9 @@ const LOOPS = `
   zremrangebyscore zset -9 -1 | zremrangebylex zset (z +
   xadd stream maxlen 50000 * f v | xlen stream | xrange stream 25099 + count 1 | xrevrange stream 25001 - count 1
   xdel stream 25099 25099 25099 | xtrim stream maxlen 99999 | xtrim stream minid 1 | xsetid stream 99999
+  xdelex stream delref ids 2 25099 25099 | xackdel stream g acked ids 1 25099 | xtrim stream maxlen 99999 delref
+  xgroup setid stream many 99999; xtrim stream maxlen 0 acked | xgroup create stream g$i 0; xdelex stream delref ids 1 0-9
+  xgroup setid stream many 99999; xadd stream acked maxlen ~ 0 * f v
   xread count 1 streams stream 25098 | xreadgroup group g c count 1 streams stream 25098 | xack stream g 0-9
   xreadgroup group g c streams stream > | xgroup create stream g$i 0 | xgroup createconsumer stream many 0$i
   xgroup setid stream g 0 | xgroup createconsumer stream g d; xgroup delconsumer stream g d

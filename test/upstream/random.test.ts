@@ -2,15 +2,17 @@
 import { open, type Store } from 'holdfast';
 import { describe, expect, test } from 'vitest';
 import { native } from '../../dist/native/addon.js';
+import { nameOf, type Request } from '../differential/families/family.js';
 import { FAMILIES } from '../differential/families/index.js';
+import { REDIS_8_FAMILIES, trimsWith } from '../differential/families/redis-8.js';
 import { Generator } from '../differential/generate.js';
 import { TestCluster } from '../support/cluster.js';
 import { SeededRandom } from '../support/random.js';
-import { redisVersion, SERVERS } from '../support/redis.js';
+import { kindOf, redisVersion, SERVERS } from '../support/redis.js';
 import { keepWriting, type Primary, startPrimary, until } from './support.js';
 
 const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
-const SPLIT = /^(DEL|UNLINK|MSET|MSETNX)$/i;
+const SPLIT = /^(DEL|UNLINK|MSET|MSETNX|MSETEX)$/i;
 /** The replication stream does not contain these properties of groups and consumers. */
 const NOT_REPLICATED = /^((seen|active)-time|entries-read|lag|radix-tree-\w+)$/;
 /** Redis 8 reports features that a store does not have. */
@@ -24,16 +26,25 @@ function spansSlots(request: readonly (string | Buffer)[]): boolean {
   }
 }
 
+/**
+ * Whether Redis 8.8 can omit an effect of the request from its stream, so that its own replicas differ from it. It
+ * sends a wrong threshold for approximate trimming with a policy, and no `XDELEX` that has only released pending ids.
+ */
+function isMisreported(request: Request): boolean {
+  if (nameOf(request) === 'XDELEX') return request.includes('DELREF');
+  return trimsWith(request, /^(DELREF|ACKED)$/i) && request.includes('~');
+}
+
 /** Returns a function that sends the next 100 requests. */
-function writerOf({ client }: Primary, shards: number): () => Promise<unknown> {
+function writerOf({ client }: Primary, shards: number, program: string): () => Promise<unknown> {
   const random = new SeededRandom(SEED);
-  const generator = new Generator(
-    random,
-    FAMILIES.filter(({ name }) => name !== 'blocking'),
-  );
+  const generator = new Generator(random, [
+    ...FAMILIES.filter(({ name }) => name !== 'blocking'),
+    ...(kindOf(program) === 'Redis 8' ? REDIS_8_FAMILIES : []),
+  ]);
   return () => {
     const requests = Array.from({ length: 100 }, () => generator.next());
-    const sent = requests.filter((request) => shards === 1 || !spansSlots(request));
+    const sent = requests.filter((request) => !isMisreported(request) && (shards === 1 || !spansSlots(request)));
     if (random.once(2)) sent.splice(0, 5, ['MULTI'], ...sent.slice(0, 5), ['EXEC']);
     sent.unshift(['SELECT', String(random.below(3))]);
     return Promise.allSettled(sent.map(async ([name, ...args]) => client.callBuffer(String(name), ...args)));
@@ -91,7 +102,7 @@ for (const program of SERVERS) {
       await until(async () => (await replica.client.info()).includes('master_link_status:up'));
       await using cluster = shards > 1 ? await TestCluster.open({ shards }) : undefined;
       await using store = cluster?.store('a') ?? (await open());
-      const write = writerOf(primary, shards);
+      const write = writerOf(primary, shards, program);
       for (let i = 0; i < 20; i++) await write();
       const stop = keepWriting(write);
       await store.upstream.follow(primary.url).finally(stop);

@@ -58,6 +58,12 @@ test('options after the fields of a hash do not become fields', () => {
   ]);
 });
 
+test('the conditions of HSETEX are not checked again, because the store can still have an expired field', () => {
+  using keyspace = new Keyspace();
+  follow(keyspace, 'HSETEX h PXAT 1 FIELDS 1 FNX old', 'HSETEX h NX FIELDS 1 FNX new FNX');
+  expect(keyspace.hgetall('h')).toEqual({ FNX: 'new' });
+});
+
 /** Decodes and runs commands, which are given as lines of words. */
 function follow(keyspace: Keyspace, ...lines: string[]): void {
   const requests: RoutedRequest[] = [];
@@ -84,6 +90,9 @@ test.each([
   ['XADD x DELREF 5-0 f v', ['XADD x 5-0 f v']],
   ['XADD x KEEPREF +5 f v', ['XADD x 5-0 f v']],
   ['XADD x 1798278428872-18446744073709551615 f v', ['XADD x 1798278428872-18446744073709551615 f v']],
+  ['XDELEX x DELREF IDS 1 1-0', ['XACK x g 1-0', 'XDEL x 1-0']],
+  ['XADD x DELREF MAXLEN = 4 LIMIT 1 5-0 f v', ['XADD x MAXLEN 4 5-0 f v', 'XACK x g 1-0']],
+  ['XTRIM x MAXLEN = 1 LIMIT 9 ACKED', []],
   ['XTRIM x MINID 3-0 KEEPREF', ['XTRIM x MINID 3-0']],
 ])('%s has the effect of %s', (line, equivalent) => {
   using translated = new Keyspace();
@@ -101,14 +110,9 @@ test.each([
 });
 
 test.each([
-  'BITOP DIFF d a b',
-  'ZUNIONSTORE u 1 z AGGREGATE COUNT',
   'GEOSEARCHSTORE d g BYPOLYGON 3 0 0 0 3 3 0',
-  'XADD x DELREF MAXLEN 1 5-0 f v',
   'XADD x IDMP producer id 5-0 f v',
-  'XTRIM x MAXLEN 1 ACKED',
-  'XDELEX x DELREF IDS 1 1-0',
-  'XACKDEL x g IDS 1 1-0 ACKED',
+  'XNACK x g FAIL IDS 1 1-0',
   'SET s c OF-A-LATER-RELEASE',
 ])('an option without an equivalent is not supported: %s', (line) => {
   using keyspace = new Keyspace();

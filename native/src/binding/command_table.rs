@@ -79,6 +79,10 @@ fn key_use(env: napi_env, key_use: &KeyUse) -> Outcome {
         Some(KeyPosition::CountedAt(at)) => {
             properties.extend([(c"index", index(env, at)?), (c"counted", boolean(env, true)?)]);
         }
+        Some(KeyPosition::CountedPairsAt(at)) => {
+            properties.extend([(c"index", index(env, at)?), (c"counted", boolean(env, true)?)]);
+            properties.push((c"step", index(env, 2)?));
+        }
         Some(KeyPosition::After(keyword, at)) => {
             properties.extend([(c"index", index(env, at)?), (c"keyword", text(env, keyword)?)]);
         }

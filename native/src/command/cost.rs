@@ -12,7 +12,8 @@ use crate::keyspace::Db;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cost {
     /// The work is proportional to the arguments and the reply, and the reply contains no part of the data twice.
-    /// The command stores no more than its arguments.
+    /// The command stores no more than its arguments. An option that reads more of the value, such as `IFDEQ` of
+    /// `SET`, reports that work as with [`Cost::Reports`]. It must still be short if the value is small.
     Plain,
     /// As [`Cost::Plain`], with this number of steps for each argument, including the name.
     PerArgument(usize),

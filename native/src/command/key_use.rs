@@ -51,6 +51,8 @@ pub enum KeyPosition {
     At(usize),
     /// After the argument `numkeys`, which has this position.
     CountedAt(usize),
+    /// As [`KeyPosition::CountedAt`], but a value follows each key.
+    CountedPairsAt(usize),
     /// After a keyword such as `STORE`, which cannot appear before this position.
     After(&'static str, usize),
 }
@@ -62,7 +64,7 @@ pub struct KeyUse {
     pub flags: &'static [KeyFlag],
     /// `None` if [`super::Spec::keys`] has the position.
     pub position: Option<KeyPosition>,
-    /// Returns the use for a request, if its options decide: `SET` only reads its key with `GET` or `IFEQ`.
+    /// Returns the use for a request, if its options decide: `SET` only reads its key with `GET` or a comparison.
     pub variable: Option<fn(Args<'_>) -> KeyUse>,
 }
 
@@ -105,6 +107,8 @@ pub const RW_INSERT: KeyUse = KeyUse::of(&[ReadWrite, Insert]);
 pub const RW_UPDATE: KeyUse = KeyUse::of(&[ReadWrite, Update]);
 /// Removes a part of the value, as `HDEL` does.
 pub const RW_DELETE: KeyUse = KeyUse::of(&[ReadWrite, Delete]);
+/// Changes a part of the value and removes another, as `XACKDEL` does.
+pub const RW_UPDATE_DELETE: KeyUse = KeyUse::of(&[ReadWrite, Update, Delete]);
 /// Reads the value and adds to it, as `PFMERGE` does.
 pub const RW_ACCESS_INSERT: KeyUse = KeyUse::of(&[ReadWrite, Access, Insert]);
 /// Changes data and returns the old or the new data, as `HINCRBY` does.

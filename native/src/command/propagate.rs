@@ -164,7 +164,8 @@ pub(super) fn field_expiries(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
     }
 }
 
-fn field_expiry(db: &Db<'_>, key: &[u8], field: &[u8]) {
+/// Sends the expiry of a field, or its removal if it does not exist.
+pub(super) fn field_expiry(db: &Db<'_>, key: &[u8], field: &[u8]) {
     match hash_at(db, key).and_then(|hash| hash.expiry(field)) {
         None => db.propagate(&[b"HDEL", key, field]),
         Some(_) if !db.backlog().has_field_expiries() => {}

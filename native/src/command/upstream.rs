@@ -3,14 +3,13 @@
 //! Without arguments, it returns the position. `HOLDFAST.FOLLOW expected next [REPLACE | RUN requests]` changes the
 //! position from `expected` to `next`, together with the keys. So a repeated or late request has no effect.
 
-use super::args::{self, int, is_option};
+use super::args::{self, is_option};
 use super::row::*;
 use super::{Args, CommandResult, Grows, Locks, families::hyperloglog, resolve, split_database, subcommand};
 use crate::keyspace::{Caller, DATABASES, Db, Scope};
 use crate::reply::Reply;
 use crate::resp::{self, Progress};
 use crate::status::Status;
-use crate::value::HashValue;
 
 /// The family's rows. `FUNCTION LOAD` needs the script engine, so the command locks as a script does.
 #[rustfmt::skip]
@@ -119,11 +118,10 @@ fn run_all(db: &mut Db<'_>, mut requests: &[u8]) -> CommandResult {
 }
 
 fn run(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    match argv {
-        [name, key, rest @ ..] if is_option(name, "HSETEX") => return hsetex(db, key, rest),
-        [name, key, group, rest @ ..] if is_option(name, "XACKDEL") => return xackdel(db, key, group, rest),
-        [name, key] if is_option(name, "PFCOUNT") => return hyperloglog::cache_cardinality(db, key),
-        _ => {}
+    if let [name, key] = argv
+        && is_option(name, "PFCOUNT")
+    {
+        return hyperloglog::cache_cardinality(db, key);
     }
     let spec = resolve(argv, db.version)?;
     if is_wrapper_or_internal(spec) {
@@ -132,64 +130,4 @@ fn run(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         ));
     }
     spec.run(db, argv)
-}
-
-/// `XACKDEL` of Redis 8.2 without options. It deletes only the entries that it acknowledges, but Redis propagates all
-/// ids of the call. So `XACK` and `XDEL` with these ids would also delete entries that the group has not read yet.
-fn xackdel(db: &mut Db<'_>, key: &[u8], group: &[u8], rest: Args<'_>) -> CommandResult {
-    let ids = match rest {
-        [option, count, ids @ ..] if is_option(option, "IDS") && int(count)? == ids.len() as i64 => ids,
-        _ => return Err(Status::Syntax),
-    };
-    for id in ids {
-        if matches!(run(db, &[b"XACK", key, group, id])?, Reply::Int(1)) {
-            run(db, &[b"XDEL", key, id])?;
-        }
-    }
-    Ok(Reply::OK)
-}
-
-/// `HSETEX` as Valkey 9 and Redis 8 propagate it: its conditions were met, and its time is absolute.
-fn hsetex(db: &mut Db<'_>, key: &[u8], mut rest: Args<'_>) -> CommandResult {
-    let (mut expire_at, mut keeps) = (None, false);
-    let pairs = loop {
-        rest = match rest {
-            [option, _, pairs @ ..] if is_option(option, "FIELDS") && pairs.len() % 2 == 0 => break pairs,
-            [option, time, tail @ ..] if is_option(option, "PXAT") => {
-                expire_at = Some(int(time)?);
-                tail
-            }
-            [option, tail @ ..]
-                if ["NX", "XX", "FNX", "FXX", "KEEPTTL"]
-                    .iter()
-                    .any(|name| is_option(option, name)) =>
-            {
-                keeps |= is_option(option, "KEEPTTL");
-                tail
-            }
-            _ => return Err(Status::Syntax),
-        };
-    };
-    for pair in pairs.chunks(2) {
-        let old = db
-            .get::<HashValue>(key)?
-            .and_then(|hash| hash.expiry(pair[0]))
-            .flatten();
-        let kept = old.filter(|_| keeps).map(|at| db.wall_offset().to_wall(at));
-        run(db, &[b"HSET", key, pair[0], pair[1]])?;
-        if let Some(at) = expire_at.or(kept) {
-            run(
-                db,
-                &[
-                    b"HPEXPIREAT",
-                    key,
-                    at.to_string().as_bytes(),
-                    b"FIELDS",
-                    b"1",
-                    pair[0],
-                ],
-            )?;
-        }
-    }
-    Ok(Reply::OK)
 }

@@ -150,7 +150,15 @@ impl Natural {
 }
 
 impl LongDouble {
-    const ZERO: LongDouble = LongDouble {
+    /// The greatest finite number.
+    pub const MAX: LongDouble = LongDouble {
+        negative: false,
+        mantissa: u64::MAX,
+        exponent: EXPONENT_MAX - 64,
+    };
+
+    /// The number 0.
+    pub const ZERO: LongDouble = LongDouble {
         negative: false,
         mantissa: 0,
         exponent: 0,
@@ -248,6 +256,24 @@ impl LongDouble {
         let difference = wide - part - u128::from(lost);
         let negative = large.negative && difference > 0;
         LongDouble::round(negative, difference, exponent, lost)
+    }
+
+    /// The number with the opposite sign.
+    pub const fn negated(self) -> LongDouble {
+        LongDouble {
+            negative: !self.negative,
+            ..self
+        }
+    }
+
+    /// Whether the number is less than `other`. 0 and -0 are equal.
+    pub fn is_below(self, other: LongDouble) -> bool {
+        let is_negative = |number: LongDouble| number.negative && number.mantissa != 0;
+        match (is_negative(self), is_negative(other)) {
+            (false, false) => self.magnitude() < other.magnitude(),
+            (true, true) => self.magnitude() > other.magnitude(),
+            (is_below_zero, _) => is_below_zero,
+        }
     }
 
     /// A key that orders numbers by their absolute value.

@@ -33,4 +33,4 @@ pub use meter::{Limits, NO_SYSTEM_MEMORY, steps_within};
 pub use source::{Flags, Function, Library, Script, Sha, sha_of};
 
 /// The version of Redis that scripts see.
-pub const REDIS_VERSION: &str = "7.2.0";
+pub const REDIS_VERSION: &str = "8.8.0";

@@ -21,12 +21,14 @@ const STRINGS: Commands = &[
         "bitfield",
         "<key> ({GET|SET|INCRBY} {u1|i8|u16|i63|u63|i64} {<bit>|#3} [<int>] [OVERFLOW {WRAP|SAT|FAIL}])+",
     ),
-    ("bitop", "{AND|OR|XOR|NOT} <key> <key>+"),
+    ("bitop", "{AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE} <key> <key>+"),
     ("bitcount", "<key> [<index> <index> [BYTE|BIT]]"),
     ("bitpos", "<key> {0|1} [<index> [<index> [BYTE|BIT]]]"),
     ("decr", "<key>"),
     ("decrby", "<key> <int>"),
+    ("delex", "<key> [IFEQ <int>|IFNE <text>|IFDEQ ab6e5f64077e7d8a|IFDNE ab6e5f64077e7d8a]"),
     ("delifeq", "<key> {<text>|<int>}"),
+    ("digest", "<key>"),
     ("get", "<key>"),
     ("getbit", "<key> <bit>"),
     ("getdel", "<key>"),
@@ -39,14 +41,22 @@ const STRINGS: Commands = &[
     ("incr", "<key>"),
     ("incrby", "<key> <int>"),
     ("incrbyfloat", "<key> <float>"),
+    (
+        "increx",
+        "<key> {BYINT <int>|BYFLOAT <float>} [LBOUND <index>] [UBOUND <many>] [SATURATE] [PERSIST|PX <ms> [ENX]|PXAT <at-ms>]",
+    ),
     ("lcs", "<key> <key> [LEN|IDX]"),
     ("mget", "<any>+"),
     ("mset", "(<key> <text>)+"),
+    (
+        "msetex",
+        "{1|2 <key> <text>} <key> <text> [NX|XX] [PX <ms>|PXAT <at-ms>|KEEPTTL]",
+    ),
     ("msetnx", "(<key> <text>)+"),
     ("psetex", "<key> <ms> <text>"),
     (
         "set",
-        "<key> {<text>|<int>} [NX|XX|IFEQ <int>] [GET] [EX <seconds>|PX <ms>|PXAT <at-ms>|EXAT <at-seconds>|KEEPTTL]",
+        "<key> {<text>|<int>} [NX|XX|IFEQ <int>|IFNE <int>|IFDEQ ab6e5f64077e7d8a|IFDNE ab6e5f64077e7d8a] [GET] [EX <seconds>|PX <ms>|PXAT <at-ms>|EXAT <at-seconds>|KEEPTTL]",
     ),
     ("setbit", "<key> <bit> {0|1}"),
     ("setex", "<key> <seconds> <text>"),
@@ -62,6 +72,8 @@ const HASHES: Commands = &[
     ("hexpiretime", "<key> FIELDS <fields>"),
     ("hget", "<key> <text>"),
     ("hgetall", "<key>"),
+    ("hgetdel", "<key> FIELDS <fields>"),
+    ("hgetex", "<key> [PERSIST|PX <ms>|PXAT <at-ms>] FIELDS <fields>"),
     ("hincrby", "<key> <text> <int>"),
     ("hincrbyfloat", "<key> <text> <float>"),
     ("hlen", "<key>"),
@@ -72,6 +84,10 @@ const HASHES: Commands = &[
     ("hpttl", "<key> FIELDS <fields>"),
     ("hrandfield", "<key> [<index> [WITHVALUES]]"),
     ("hset", "<key> (<text> <text>)+"),
+    (
+        "hsetex",
+        "<key> [FNX|FXX|NX|XX] [KEEPTTL|PX <ms>|PXAT <at-ms>] FIELDS {1|2 <text> <text>} <text> <text>",
+    ),
     ("hsetnx", "<key> <text> <text>"),
 ];
 
@@ -124,7 +140,7 @@ const SORTED_SETS: Commands = &[
     ("zincrby", "<key> <float> <text>"),
     (
         "zinterstore",
-        "<key> 2 <key> <key> [WEIGHTS <float> <float>] [AGGREGATE {SUM|MIN|MAX}]",
+        "<key> 2 <key> <key> [WEIGHTS <float> <float>] [AGGREGATE {SUM|MIN|MAX|COUNT}]",
     ),
     ("zmpop", "<keys> {MIN|MAX} [COUNT <count>]"),
     ("zpopmax", "<key> [<count>]"),
@@ -143,7 +159,7 @@ const SORTED_SETS: Commands = &[
     ("zscore", "<key> <text>"),
     (
         "zunionstore",
-        "<key> 2 {<key>|<any>} <key> [WEIGHTS <float> <float>] [AGGREGATE {SUM|MIN|MAX}]",
+        "<key> 2 {<key>|<any>} <key> [WEIGHTS <float> <float>] [AGGREGATE {SUM|MIN|MAX|COUNT}]",
     ),
 ];
 
@@ -153,8 +169,12 @@ const STREAMS: Commands = &[
         "{stream:0|<key>} <group> (<id> <id> <id> <id> <id> <id> <id> <id>)+",
     ),
     (
+        "xackdel",
+        "{stream:0|<key>} <group> [KEEPREF|DELREF|ACKED] IDS 4 <id> <id> <id> <id>",
+    ),
+    (
         "xadd",
-        "{stream:0|<key>} [NOMKSTREAM] [{MAXLEN|MINID} {<count>|= <count>|~ <count> LIMIT <count>}] {<new-id>|<new-id>|<new-id>|<new-id>|<id>|*} (<text> <text>)+",
+        "{stream:0|<key>} [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [{MAXLEN|MINID} {<count>|= <count>|~ <count> LIMIT <count>}] {<new-id>|<new-id>|<new-id>|<new-id>|<id>|*} (<text> <text>)+",
     ),
     (
         "xautoclaim",
@@ -165,6 +185,7 @@ const STREAMS: Commands = &[
         "<key> <group> <consumer> <count> <id>+ [IDLE <ms>] [RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]",
     ),
     ("xdel", "<key> <id>+"),
+    ("xdelex", "{stream:0|<key>} [KEEPREF|DELREF|ACKED] IDS 3 <id> <id> <id>"),
     (
         "xgroup",
         "{CREATE <key> <group> {0|$|<id>} {MKSTREAM|[ENTRIESREAD <count>]}|CREATE {stream:0|<key>} <group> 0 MKSTREAM|CREATE {stream:0|<key>} <group> 0 MKSTREAM|SETID <key> <group> {0|$|<id>}|CREATECONSUMER <key> <group> <consumer>|DELCONSUMER <key> <group> <consumer>}",
@@ -181,7 +202,7 @@ const STREAMS: Commands = &[
         "GROUP <group> <consumer> [COUNT <count>] {STREAMS|STREAMS|NOACK STREAMS} {{stream:0|<key>} {>|>|>|<id>}|<key> <key> > >}",
     ),
     ("xsetid", "<key> <id> [ENTRIESADDED <count> MAXDELETEDID <id>]"),
-    ("xtrim", "<key> {MAXLEN|MINID} [=|~] <count> [LIMIT <count>]"),
+    ("xtrim", "<key> {MAXLEN|MINID} [=|~] <count> [LIMIT <count>] [KEEPREF|DELREF|ACKED]"),
 ];
 
 const GEO: Commands = &[

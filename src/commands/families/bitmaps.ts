@@ -32,8 +32,14 @@ export interface BitposRange {
   unit?: BitUnit | undefined;
 }
 
-/** A bitwise operation. Shorter strings are padded with zeros. `not` takes a single string. */
-export type BitOperation = 'and' | 'or' | 'xor' | 'not';
+/**
+ * A bitwise operation. Shorter strings are padded with zeros. `not` takes a single string. These are from Redis 8.2:
+ * - `diff`: the bits of the first string that none of the others has
+ * - `diff1`: the bits of the other strings that the first one lacks
+ * - `andor`: the bits of the first string that at least one of the others has
+ * - `one`: the bits that exactly one string has
+ */
+export type BitOperation = 'and' | 'or' | 'xor' | 'not' | 'diff' | 'diff1' | 'andor' | 'one';
 
 /**
  * An integer type: `i1` to `i64` signed, `u1` to `u63` unsigned. TypeScript does not check the range, the
@@ -139,7 +145,7 @@ export interface BitmapWrites<F extends Variant> {
 }
 
 const pushUnit = choice<BitUnit>({ byte: 'BYTE', bit: 'BIT' });
-const pushOperation = choice<BitOperation>({ and: 'AND', or: 'OR', xor: 'XOR', not: 'NOT' });
+const pushOperation = choice<BitOperation>({ and: 'AND', or: 'OR', xor: 'XOR', not: 'NOT', diff: 'DIFF', diff1: 'DIFF1', andor: 'ANDOR', one: 'ONE' });
 const pushOverflow = choice<BitfieldOverflow>({ wrap: 'WRAP', sat: 'SAT', fail: 'FAIL' });
 
 function bit(value: Bit, name: string): Bit {

@@ -19,6 +19,7 @@ import * as shape from '../shapes.js';
 import type { Bulk, Chosen, Fields, OneOrMany, OptionalCount, Reply, Sync, Variant } from '../variants.js';
 import { checkCondition, type ExpireCondition } from './keys.js';
 import { type Cursor, cursorArgument, SCAN_OPTIONS, type ScanOptions } from './scan.js';
+import { EXPIRY_OPTIONS, type ExpiryOptions, type GetexOptions } from './strings.js';
 
 /** A field and its value. */
 export type FieldValue<B extends Bulk> = [field: B, value: B];
@@ -33,6 +34,16 @@ export interface HrandfieldOptions {
 export interface HscanOptions extends ScanOptions {
   /** Return `fields` instead of `entries`, so that large values are not copied. Needs Redis 7.4 on a Redis server. */
   noValues?: boolean | undefined;
+}
+
+/** Options of `hsetex`. Without an expiry or `keepTtl`, the fields lose their expiry. */
+export interface HsetexOptions extends ExpiryOptions {
+  /** Keep the expiry of each field. */
+  keepTtl?: boolean | undefined;
+  /** Only set the fields if none of them exists. */
+  fnx?: boolean | undefined;
+  /** Only set the fields if all of them exist. */
+  fxx?: boolean | undefined;
 }
 
 type HashPage<NoValues, B extends Bulk> = NoValues extends true
@@ -214,6 +225,30 @@ export interface HashWrites<F extends Variant> {
    * Redis: `HPERSIST` (7.4). O(n).
    */
   hpersist(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, number[]>;
+  /**
+   * Deletes fields, and returns their values in order, with `null` for each missing field.
+   *
+   * Redis: `HGETDEL` (8.0). O(n).
+   */
+  hgetdel(key: Bytes, fields: OneOrMore<Bytes>): Reply<F, (F['bulk'] | null)[]>;
+  /**
+   * Returns the values of fields like `hmget`, and changes their expiry. A time that has passed deletes them.
+   *
+   * Redis: `HGETEX` (8.0). O(n).
+   * @throws HoldfastError `ERR` for options that exclude each other, or for a time that `hexpire` refuses.
+   */
+  hgetex(key: Bytes, fields: OneOrMore<Bytes>, options?: GetexOptions): Reply<F, (F['bulk'] | null)[]>;
+  /**
+   * Sets fields together with their expiry. Returns whether they were set, which `fnx` and `fxx` can prevent.
+   *
+   * Redis: `HSETEX` (8.0). O(n).
+   * @throws HoldfastError `ERR` as for `hgetex`.
+   */
+  hsetex<T extends object>(
+    key: Bytes,
+    fields: Pairs<Bytes, Argument, T>,
+    options?: HsetexOptions,
+  ): Reply<F, boolean>;
 }
 
 function pushFields(
@@ -251,6 +286,26 @@ function pushFieldNames(argv: Argument[], fields: OneOrMore<Bytes>): Argument[] 
   const at = argv.push('FIELDS', 0) - 1;
   pushAll(argv, fields, 'fields', bytes);
   argv[at] = argv.length - at - 1;
+  return argv;
+}
+
+const pushHgetexOptions = optionsOf<GetexOptions>('hgetex', { ...EXPIRY_OPTIONS, persist: flag });
+const pushHsetexOptions = optionsOf<HsetexOptions>('hsetex', {
+  ...EXPIRY_OPTIONS,
+  keepTtl: flag,
+  fnx: flag,
+  fxx: flag,
+});
+
+function hsetexArgv(
+  key: Bytes,
+  fields: Pairs<Bytes, Argument, object>,
+  options: HsetexOptions | undefined,
+): Argument[] {
+  const argv = pushHsetexOptions(['HSETEX', bytes(key, 'key')], options);
+  const start = argv.push('FIELDS', 0);
+  pushPairs(argv, fields, 'fields', (field, value, name) => argv.push(field, argument(value, name)));
+  argv[start - 1] = (argv.length - start) / 2;
   return argv;
 }
 
@@ -373,4 +428,14 @@ export const hashWrites = {
     encode: (key, fields) => pushFieldNames(['HPERSIST', bytes(key, 'key')], fields),
     shape: shape.integers,
   },
+  hgetdel: {
+    encode: (key, fields) => pushFieldNames(['HGETDEL', bytes(key, 'key')], fields),
+    shape: shape.arrayOf(shape.bulkOrNull),
+  },
+  hgetex: {
+    encode: (key, fields, options) =>
+      pushFieldNames(pushHgetexOptions(['HGETEX', bytes(key, 'key')], options), fields),
+    shape: shape.arrayOf(shape.bulkOrNull),
+  },
+  hsetex: { encode: hsetexArgv, shape: shape.yes },
 } satisfies Definitions<HashWrites<Sync<Bulk>>>;

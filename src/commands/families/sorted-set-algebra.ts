@@ -14,8 +14,11 @@ import { type Ranged, scoredMembers } from './sorted-sets.js';
 export interface ZunionstoreOptions {
   /** A factor for the scores of each key. Default: 1 for all. */
   weights?: readonly number[] | undefined;
-  /** How the scores of a member are combined. Default: `sum`. */
-  aggregate?: 'sum' | 'min' | 'max' | undefined;
+  /**
+   * How the scores of a member are combined. `count` (Redis 8.8) ignores them, and adds the weights of the keys that
+   * have the member. Default: `sum`.
+   */
+  aggregate?: 'sum' | 'min' | 'max' | 'count' | undefined;
 }
 
 /** Options of `zunion` and `zinter`. */
@@ -98,7 +101,7 @@ const storeOptions: OptionEncoders<ZunionstoreOptions> = {
   },
 };
 
-const pushAggregate = choice({ sum: 'SUM', min: 'MIN', max: 'MAX' });
+const pushAggregate = choice({ sum: 'SUM', min: 'MIN', max: 'MAX', count: 'COUNT' });
 
 type PushOptions<O> = (argv: Argument[], options: O | undefined) => Argument[];
 

@@ -2,9 +2,9 @@
 
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { trueOrFalse } from '../../option-checks.js';
-import { argument, bytes, count, type OneOrMore, type Pairs, pushAll, pushPairs } from '../arguments.js';
+import { argument, bytes, count, type OneOrMore, type Pairs, pushAll, pushCounted, pushPairs } from '../arguments.js';
 import type { Definitions } from '../definition.js';
-import { bytesOption, checkNames, countOption, flag, optionsOf } from '../options.js';
+import { bytesOption, checkNames, choice, countOption, flag, optionsOf } from '../options.js';
 import * as shape from '../shapes.js';
 import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
 import type { FieldValue } from './hashes.js';
@@ -27,8 +27,22 @@ export interface StreamEntries<B extends Bulk = Bulk> {
   entries: StreamEntry<B>[];
 }
 
+/**
+ * What happens to an entry that a consumer group has not read or not acknowledged yet:
+ * - `'keepRef'`: it is deleted, and its id stays pending in the groups that have received it
+ * - `'delRef'`: it is deleted, and no longer pending in any group
+ * - `'acked'`: it stays, so that only entries that all groups have processed are deleted
+ */
+export type DeletionPolicy = 'keepRef' | 'delRef' | 'acked';
+
+/** Options of `xdelex` and `xackdel`. */
+export interface StreamDeleteOptions {
+  /** How consumer groups affect the deletion (Redis 8.2). Default: `'keepRef'`. */
+  policy?: DeletionPolicy | undefined;
+}
+
 /** Which of the oldest entries to delete: `maxLen` or `minId`, not both. */
-export interface StreamTrimOptions {
+export interface StreamTrimOptions extends StreamDeleteOptions {
   /** Keep this number of latest entries. */
   maxLen?: number | undefined;
   /** Keep the entries from this id on. */
@@ -152,6 +166,26 @@ export interface StreamWrites<F extends Variant> {
    * entry.
    */
   xdel(key: Bytes, ids: OneOrMore<string>): Reply<F, number>;
+  /**
+   * Deletes entries with regard to the consumer groups. Returns for each id: 1 if the entry was deleted, -1 if it
+   * does not exist, and 2 if the policy `'acked'` has prevented the deletion.
+   *
+   * Redis: `XDELEX` (8.2). O(log n) for each entry and group.
+   */
+  xdelex(key: Bytes, ids: OneOrMore<string>, options?: StreamDeleteOptions): Reply<F, number[]>;
+  /**
+   * Acknowledges entries in a group, and deletes them. Returns for each id: 1 if it was acknowledged and deleted, and
+   * -1 if it was not pending in the group. 2 means that it was acknowledged, but the policy `'acked'` has kept it
+   * for another group.
+   *
+   * Redis: `XACKDEL` (8.2). O(log n) for each entry and group.
+   */
+  xackdel(
+    key: Bytes,
+    group: Bytes,
+    ids: OneOrMore<string>,
+    options?: StreamDeleteOptions,
+  ): Reply<F, number[]>;
   /** Deletes the oldest entries, and returns their number. Redis: `XTRIM`. O(deleted entries). */
   xtrim(key: Bytes, options: StreamTrimOptions): Reply<F, number>;
   /**
@@ -163,11 +197,21 @@ export interface StreamWrites<F extends Variant> {
   xsetid(key: Bytes, id: string, options?: XsetidOptions): Reply<F, void>;
 }
 
-const TRIM_NAMES = ['maxLen', 'minId', 'approximate', 'limit'] as const;
+const TRIM_NAMES = ['maxLen', 'minId', 'approximate', 'limit', 'policy'] as const;
+
+const pushPolicy = choice<DeletionPolicy>({ keepRef: 'KEEPREF', delRef: 'DELREF', acked: 'ACKED' });
+const pushXdelexOptions = optionsOf<StreamDeleteOptions>('xdelex', { policy: pushPolicy });
+const pushXackdelOptions = optionsOf<StreamDeleteOptions>('xackdel', { policy: pushPolicy });
+
+/** Appends `IDS`, the number of ids, and the ids. */
+function pushIds(argv: Argument[], ids: OneOrMore<string>): Argument[] {
+  argv.push('IDS');
+  return pushCounted(argv, ids, 'ids');
+}
 
 /** Appends the trim options in the order that Redis requires. */
 function pushTrimming(argv: Argument[], options: StreamTrimOptions): Argument[] {
-  const { maxLen, minId, approximate = false, limit } = options;
+  const { maxLen, minId, approximate = false, limit, policy } = options;
   const sign = trueOrFalse(approximate, "option 'approximate'") ? '~' : '=';
   if (maxLen !== undefined) argv.push('MAXLEN', sign, count(maxLen, "option 'maxLen'"));
   if (minId !== undefined) argv.push('MINID', sign, bytes(minId, "option 'minId'"));
@@ -175,6 +219,7 @@ function pushTrimming(argv: Argument[], options: StreamTrimOptions): Argument[] 
     throw new TypeError("option 'approximate' needs maxLen or minId");
   }
   if (limit !== undefined) argv.push('LIMIT', count(limit, "option 'limit'"));
+  if (policy !== undefined) pushPolicy(argv, policy, 'POLICY', 'policy');
   return argv;
 }
 
@@ -286,6 +331,15 @@ export const streamWrites = {
   xdel: {
     encode: (key, ids) => pushAll(['XDEL', bytes(key, 'key')], ids, 'ids', bytes),
     shape: shape.integer,
+  },
+  xdelex: {
+    encode: (key, ids, options) => pushIds(pushXdelexOptions(['XDELEX', bytes(key, 'key')], options), ids),
+    shape: shape.integers,
+  },
+  xackdel: {
+    encode: (key, group, ids, options) =>
+      pushIds(pushXackdelOptions(['XACKDEL', bytes(key, 'key'), bytes(group, 'group')], options), ids),
+    shape: shape.integers,
   },
   xtrim: {
     encode: (key, options) => {

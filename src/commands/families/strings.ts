@@ -12,12 +12,15 @@ import {
 } from '../arguments.js';
 import type { Definitions } from '../definition.js';
 import {
+  bytesOption,
   countOption,
   flag,
   integerOption,
   millisecondsOption,
+  numberOption,
   optionsOf,
   secondsOption,
+  valueOption,
 } from '../options.js';
 import * as shape from '../shapes.js';
 import type { Bulk, Flag, Reply, Sync, Variant } from '../variants.js';
@@ -37,8 +40,23 @@ export interface ExpiryOptions {
   pxAt?: number | Date | undefined;
 }
 
-/** Options of `set`. */
-export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions {
+/**
+ * A condition on the present value: at most one of these. A missing key differs from every value. A condition
+ * that is `undefined` throws a `TypeError`, because ignoring it would make the write unconditional.
+ */
+export interface ComparisonOptions {
+  /** Only if the value equals this one. */
+  ifEq?: Argument;
+  /** Only if the value differs from this one. */
+  ifNe?: Argument;
+  /** Only if the value has this result of `digestOf`. */
+  ifDeq?: string;
+  /** Only if the value does not have this result of `digestOf`. */
+  ifDne?: string;
+}
+
+/** Options of `set`. A comparison excludes `nx` and `xx`. */
+export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions, ComparisonOptions {
   /** Keep the expiry of the key. Default: false, the expiry is removed. */
   keepTtl?: boolean | undefined;
   /** Only set the key if it does not exist. */
@@ -50,9 +68,43 @@ export interface SetOptions<Get extends Flag = Flag> extends ExpiryOptions {
 }
 
 /** Options of `compareAndSet`. */
-export type CompareAndSetOptions = Omit<SetOptions, 'nx' | 'xx' | 'get'>;
+export type CompareAndSetOptions = Omit<SetOptions, 'nx' | 'xx' | 'get' | keyof ComparisonOptions>;
 
-/** Options of `getex`. */
+/** Options of `msetex`. */
+export interface MsetexOptions extends ExpiryOptions {
+  /** Keep the expiry of each key. Default: false, the expiry is removed. */
+  keepTtl?: boolean | undefined;
+  /** Only set the keys if none of them exists. */
+  nx?: boolean | undefined;
+  /** Only set the keys if all of them exist. */
+  xx?: boolean | undefined;
+}
+
+/** Options of `increx`. Without an expiry or `persist`, the key keeps its expiry. */
+export interface IncrexOptions extends GetexOptions {
+  /** The integer to add. Default: 1. */
+  byInt?: number | bigint | undefined;
+  /** The number to add, if the value or the bounds can have a fraction. Not with `byInt`. */
+  byFloat?: number | undefined;
+  /** The lowest allowed result. Default: the lowest 64-bit integer, or with `byFloat` the lowest long double. */
+  lBound?: number | bigint | undefined;
+  /** The highest allowed result. Default: the highest such number. */
+  uBound?: number | bigint | undefined;
+  /** Set the value to the bound that the sum would cross. Default: false, the key stays unchanged. */
+  saturate?: boolean | undefined;
+  /** Only set the expiry if the key has none, so that later calls do not extend the window of a rate limit. */
+  enx?: boolean | undefined;
+}
+
+/** The result of `increx`. Integers above 2^53 are rounded to the nearest number. */
+export interface Incremented {
+  /** The value after the call. */
+  value: number;
+  /** The amount that was really added. It is 0 if a bound has prevented the change. */
+  increment: number;
+}
+
+/** Options of `getex` and `hgetex`. */
 export interface GetexOptions extends ExpiryOptions {
   /** Remove the expiry. */
   persist?: boolean | undefined;
@@ -110,6 +162,14 @@ export interface StringReads<F extends Variant> {
    */
   strlen(key: Bytes): Reply<F, number>;
   /**
+   * Returns the XXH3 hash of a value as 16 hexadecimal digits, or `null` if the key does not exist. The options
+   * `ifDeq` and `ifDne` accept it, so that a comparison need not send a long value. It is no cryptographic hash.
+   *
+   * Redis: `DIGEST` (8.4). O(n).
+   * @throws HoldfastError `WRONGTYPE`.
+   */
+  digestOf(key: Bytes): Reply<F, string | null>;
+  /**
    * Returns the bytes from `start` to `end`, both inclusive. Negative positions count from the end, -1 is the
    * last byte. If the range cuts a UTF-8 character, the string contains replacement characters.
    *
@@ -135,11 +195,11 @@ export interface StringReads<F extends Variant> {
 export interface StringWrites<F extends Variant> {
   /**
    * Sets a key to a string. An existing value of any type is replaced. Returns whether the key was set, which
-   * `nx` and `xx` can prevent. With `get: true`, returns the previous value or `null`.
+   * a condition can prevent. With `get: true`, returns the previous value or `null`.
    *
    * Redis: `SET`. O(1).
    * @throws HoldfastError `ERR` for options that exclude each other or an invalid expiry; `WRONGTYPE` if
-   * `get` finds another type.
+   * `get` or a comparison finds another type.
    */
   set<Get extends Flag = false>(
     key: Bytes,
@@ -166,6 +226,14 @@ export interface StringWrites<F extends Variant> {
    * @throws HoldfastError `WRONGTYPE`.
    */
   compareAndDelete(key: Bytes, expected: Argument): Reply<F, boolean>;
+  /**
+   * Deletes a key if its value meets the condition, and returns whether it was deleted. Without a condition, it
+   * deletes a key of any type.
+   *
+   * Redis: `DELEX` (8.4). O(n) for n compared or hashed bytes.
+   * @throws HoldfastError `ERR` for several conditions, or for a condition on a key that holds no string.
+   */
+  delex(key: Bytes, condition?: ComparisonOptions): Reply<F, boolean>;
   /**
    * Deletes a key and returns its value, or `null` if it does not exist.
    *
@@ -198,6 +266,14 @@ export interface StringWrites<F extends Variant> {
    * Redis: `MSETNX`. O(n).
    */
   msetnx<T extends object>(values: Pairs<Bytes, Argument, T>): Reply<F, boolean>;
+  /**
+   * Sets several keys atomically, all with the same expiry. Returns whether they were set, which `nx` and `xx`
+   * can prevent.
+   *
+   * Redis: `MSETEX` (8.4). O(n).
+   * @throws HoldfastError `ERR` as for `set`.
+   */
+  msetex<T extends object>(values: Pairs<Bytes, Argument, T>, options?: MsetexOptions): Reply<F, boolean>;
   /**
    * Appends to a string, and returns its new length in bytes. A missing key counts as an empty string.
    *
@@ -237,24 +313,66 @@ export interface StringWrites<F extends Variant> {
    * (1.2e4932).
    */
   incrbyfloat(key: Bytes, by: number): Reply<F, number>;
+  /**
+   * Adds to a number within bounds, and changes its expiry in the same step. A missing key counts as 0. If the
+   * sum would cross a bound, neither the value nor the expiry changes, unless `saturate` is set.
+   *
+   * Redis: `INCREX` (8.8). O(1).
+   * @throws HoldfastError `WRONGTYPE`; `ERR` if the value is no such number, or for options that exclude each other.
+   * @example
+   * const { increment } = await store.increx('requests:ann', { uBound: 100, ex: 60, enx: true });
+   * if (increment === 0) console.log('more than 100 requests in this minute');
+   */
+  increx(key: Bytes, options?: IncrexOptions): Reply<F, Incremented>;
 }
 
-const expiry = {
+/** The encoders of {@link ExpiryOptions}. */
+export const EXPIRY_OPTIONS = {
   ex: integerOption,
   px: integerOption,
   exAt: secondsOption,
   pxAt: millisecondsOption,
 };
 
+const comparisons = { ifEq: valueOption, ifNe: valueOption, ifDeq: bytesOption, ifDne: bytesOption };
+
+const COMPARISON_NAMES = Object.keys(comparisons) as (keyof ComparisonOptions)[];
+
 const pushSetOptions = optionsOf<SetOptions>('set', {
-  ...expiry,
+  ...EXPIRY_OPTIONS,
+  ...comparisons,
   keepTtl: flag,
   nx: flag,
   xx: flag,
   get: flag,
 });
-const pushCompareOptions = optionsOf<CompareAndSetOptions>('compareAndSet', { ...expiry, keepTtl: flag });
-const pushGetexOptions = optionsOf<GetexOptions>('getex', { ...expiry, persist: flag });
+const pushCompareOptions = optionsOf<CompareAndSetOptions>('compareAndSet', { ...EXPIRY_OPTIONS, keepTtl: flag });
+const pushGetexOptions = optionsOf<GetexOptions>('getex', { ...EXPIRY_OPTIONS, persist: flag });
+const pushDelexOptions = optionsOf<ComparisonOptions>('delex', comparisons);
+const pushMsetexOptions = optionsOf<MsetexOptions>('msetex', { ...EXPIRY_OPTIONS, keepTtl: flag, nx: flag, xx: flag });
+const pushIncrexOptions = optionsOf<IncrexOptions>('increx', {
+  ...EXPIRY_OPTIONS,
+  persist: flag,
+  byInt: integerOption,
+  byFloat: numberOption,
+  lBound: numberOption,
+  uBound: numberOption,
+  saturate: flag,
+  enx: flag,
+});
+
+/**
+ * An optional comparison that is `undefined` by mistake would turn a conditional write into an unconditional one, as
+ * in `{ ifEq: tokens.get(name) }`. So unlike other options, a comparison must have a value if it is named.
+ */
+function checkComparisons<O extends ComparisonOptions | undefined>(options: O): O {
+  if (typeof options !== 'object' || options === null) return options;
+  for (const name of COMPARISON_NAMES) {
+    if (name in options && options[name] === undefined)
+      throw new TypeError(`option '${name}' must not be undefined; omit it to write without this condition`);
+  }
+  return options;
+}
 
 const pushLcsOptions = optionsOf<LcsOptions>('lcs', {
   len: flag,
@@ -295,6 +413,10 @@ export const stringReads = {
     shape: shape.arrayOf(shape.bulkOrNull),
   },
   strlen: { encode: (key) => ['STRLEN', bytes(key, 'key')], shape: shape.integer },
+  digestOf: {
+    encode: (key) => ['DIGEST', bytes(key, 'key')],
+    shape: (reply) => (reply === null ? null : shape.text(reply)),
+  },
   getrange: {
     encode: (key, start, end) => [
       'GETRANGE',
@@ -318,7 +440,7 @@ export const stringReads = {
 export const stringWrites = {
   set: {
     encode: (key, value, options) =>
-      pushSetOptions(['SET', bytes(key, 'key'), argument(value, 'value')], options),
+      pushSetOptions(['SET', bytes(key, 'key'), argument(value, 'value')], checkComparisons(options)),
     shape: (reply, [, , options]) => (options?.get === true ? shape.bulkOrNull(reply) : reply !== null),
   },
   compareAndSet: {
@@ -330,6 +452,10 @@ export const stringWrites = {
   },
   compareAndDelete: {
     encode: (key, expected) => ['DELIFEQ', bytes(key, 'key'), argument(expected, 'expected')],
+    shape: shape.yes,
+  },
+  delex: {
+    encode: (key, condition) => pushDelexOptions(['DELEX', bytes(key, 'key')], checkComparisons(condition)),
     shape: shape.yes,
   },
   getdel: { encode: (key) => ['GETDEL', bytes(key, 'key')], shape: shape.bulkOrNull },
@@ -346,6 +472,14 @@ export const stringWrites = {
     shape: shape.nothing,
   },
   msetnx: { encode: (values) => pushValues(['MSETNX'], values), shape: shape.yes },
+  msetex: {
+    encode: (values, options) => {
+      const argv = pushValues(['MSETEX', 0], values);
+      argv[1] = (argv.length - 2) / 2;
+      return pushMsetexOptions(argv, options);
+    },
+    shape: shape.yes,
+  },
   append: {
     encode: (key, value) => ['APPEND', bytes(key, 'key'), argument(value, 'value')],
     shape: shape.integer,
@@ -366,5 +500,13 @@ export const stringWrites = {
   incrbyfloat: {
     encode: (key, by) => ['INCRBYFLOAT', bytes(key, 'key'), finite(by, 'by')],
     shape: shape.double,
+  },
+  increx: {
+    encode: (key, options) => pushIncrexOptions(['INCREX', bytes(key, 'key')], options),
+    shape: (reply, [, options]) => {
+      const [value, increment] = shape.entry(reply);
+      const numberOf = options?.byFloat === undefined ? shape.integer : shape.double;
+      return { value: numberOf(value), increment: numberOf(increment) };
+    },
   },
 } satisfies Definitions<StringWrites<Sync<Bulk>>>;

@@ -6,6 +6,7 @@ import { descriptionOf, excerpt, type Family, family, fitsArity, nameOf, SYNTAX_
 import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.js';
 import type { Parameter } from '../reference/syntax.js';
+import { keysOfMigration } from './migrate-request.js';
 
 /** Limits the size of a reply, because `COMMAND INFO` can name a command many times. */
 const NAMES_MAX = 1_024;
@@ -120,6 +121,12 @@ function keyFlagsOf({ flags }: KeySpec, at: number, argv: readonly Buffer[]): re
   return flags.includes('variable_flags') ? (native.keyFlagsOf(argv)[at] ?? flags) : flags;
 }
 
+/** The specifications of `MIGRATE` cannot express that `KEYS` replaces the single key, or that a password is no keyword. */
+function keysOf({ name }: Description, spec: KeySpec, argv: readonly Buffer[]): readonly Buffer[] | undefined {
+  if (name !== 'migrate') return findKeys(spec, argv);
+  return spec.keyword === undefined ? keysOfMigration(argv) : [];
+}
+
 function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client): string {
   const command = descriptionOf(argv);
   if (command === undefined) return error('ERR Invalid command specified');
@@ -130,7 +137,7 @@ function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client):
   const withFlags = nameOf(subcommand) === 'GETKEYSANDFLAGS';
   const found = specs.flatMap((spec, at) => {
     const flags = set(keyFlagsOf(spec, at, argv).map(status), protocol);
-    return findKeys(spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
+    return keysOf(command, spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
   });
   if (found.length > 0 && found.every((key) => key !== undefined)) return array(found);
   return command.flags.includes('no_mandatory_keys')

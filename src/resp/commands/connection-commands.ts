@@ -30,12 +30,13 @@ import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
 import { LATENCY, SLOWLOG } from './latency.js';
 import { MEMORY } from './memory.js';
+import { migrate } from './migrate.js';
 import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
 import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';
 import { resetStatistics } from './statistics.js';
 import { changesPage, SUBSCRIPTION_COMMANDS } from './subscriptions.js';
-import { wait } from './wait.js';
+import { wait, waitAof } from './wait.js';
 
 function ping(argv: readonly Buffer[]): string {
   const [, message] = argv;
@@ -97,6 +98,8 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['SLAVEOF', replicaOf],
   ['MONITOR', monitor],
   ['WAIT', wait],
+  ['WAITAOF', waitAof],
+  ['MIGRATE', migrate],
   ['LOLWUT', lolwut],
   ...Object.entries(PERSISTENCE),
   ...Object.entries(REPLICATION),

@@ -19,8 +19,11 @@ import { persistenceFields } from './persistence.js';
 import { upstreamOf, withUpstream } from './replicaof.js';
 import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
 
-/** The implemented version of Redis. */
-export const REDIS_VERSION = '7.2.0';
+/**
+ * The announced version of Redis, by which clients choose their commands. It is the newest one that has no commands beyond
+ * those of holdfast and the exceptions in `docs/reference/missing-commands.md`.
+ */
+export const REDIS_VERSION = '8.8.0';
 /** The runs of the cron thread in a second. */
 const CRON_HZ = 10;
 

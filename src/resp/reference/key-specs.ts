@@ -62,8 +62,8 @@ export function rowKeySpecs({ keys }: CommandFact, uses: readonly KeyUse[]): Key
   });
 }
 
-function foundKeySpec({ flags, index = 0, counted, keyword }: KeyUse): KeySpec {
-  if (counted) return { ...COUNTED, flags, index };
+function foundKeySpec({ flags, index = 0, counted, step = 1, keyword }: KeyUse): KeySpec {
+  if (counted) return { ...COUNTED, flags, index, step };
   // An id for each key follows the keys of streams.
   return { ...SINGLE, flags, index, keyword, ...(keyword === 'STREAMS' && { last: -1, limit: 2 }) };
 }
@@ -86,7 +86,8 @@ export function findKeys(spec: KeySpec, argv: readonly Buffer[]): Buffer[] | und
   const rest = argv.slice(startOf(spec, argv));
   if (spec.counted) {
     const count = String(rest.shift());
-    return /^\d+$/.test(count) && Number(count) <= rest.length ? rest.slice(0, Number(count)) : undefined;
+    const keys = rest.filter((_, at) => at % spec.step === 0);
+    return /^\d+$/.test(count) && Number(count) <= keys.length ? keys.slice(0, Number(count)) : undefined;
   }
   const length = spec.last === 0 ? 1 : rest.length / (spec.limit || 1) + spec.last + 1;
   return rest.slice(0, length).filter((_, at) => at % spec.step === 0);

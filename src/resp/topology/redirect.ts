@@ -13,8 +13,11 @@ import type { Description } from '../reference/catalog.js';
 import { findKeys } from '../reference/key-specs.js';
 import { type Node, whyNoMaster } from './view.js';
 
-/** Each peer receives the messages of all shards. So a subscription need not move with the leader. */
-const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];
+/**
+ * Each peer receives the messages of all shards. So a subscription need not move with the leader. `MIGRATE` handles
+ * each of its keys on its own, so they need no common shard.
+ */
+const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe', 'migrate'];
 
 /** Returns the node that `client` has to use for a shard, `'down'`, or `undefined` if this peer serves the request. */
 export function redirectionOf(

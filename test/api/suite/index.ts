@@ -6,6 +6,7 @@ import { describeHashes } from './hashes.js';
 import { describeHyperloglogs } from './hyperloglogs.js';
 import { describeKeys } from './keys.js';
 import { describeLists } from './lists.js';
+import { describeRedis8 } from './redis-8.js';
 import { describeScripts } from './scripts.js';
 import { describeSets } from './sets.js';
 import { describeSortedSetAlgebra } from './sorted-set-algebra.js';
@@ -34,5 +35,6 @@ export function describeCommands(openOnce: Open): void {
   describeTransactions(open);
   describeScripts(open);
   describeConditionalWrites(open);
+  describeRedis8(open);
   describeCalls(open);
 }

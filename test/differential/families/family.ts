@@ -54,8 +54,8 @@ export interface Family {
   /** What `--families` calls it. */
   readonly name: string;
   readonly rows: readonly Row[];
-  /** Whether Redis 7.0 lacks these commands. */
-  readonly isAfter70?: boolean;
+  /** The servers that have these commands. Default: all. */
+  readonly servers?: readonly ServerKind[];
   /** How often a request is one of this family's, next to 1. */
   readonly weight?: number;
   /** Keys that this family writes more often than others; some are made from its name by default. */

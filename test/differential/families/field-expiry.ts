@@ -17,7 +17,7 @@ const condition = (w: Vocabulary): string[] => w.maybe(w.pick('NX', 'XX', 'GT', 
  */
 export const fieldExpiry: Family = {
   name: 'field-expiry',
-  isAfter70: true,
+  servers: ['Redis 8', 'Valkey'],
   // The other families would change and read the encoding of these hashes.
   apart: true,
   rows: [

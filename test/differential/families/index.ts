@@ -10,6 +10,7 @@ import { hyperloglogs } from './hyperloglogs.js';
 import { keys } from './keys.js';
 import { lexRanges } from './lex-ranges.js';
 import { lists } from './lists.js';
+import { REDIS_8_FAMILIES } from './redis-8.js';
 import { sets } from './sets.js';
 import { sortedSets } from './sorted-sets.js';
 import { sorting } from './sorting.js';
@@ -35,4 +36,4 @@ export const FAMILIES: readonly Family[] = [
 ];
 
 /** With the families that Redis 7.0 does not have. */
-export const ALL_FAMILIES: readonly Family[] = [...FAMILIES, fieldExpiry];
+export const ALL_FAMILIES: readonly Family[] = [...FAMILIES, fieldExpiry, ...REDIS_8_FAMILIES];

@@ -1,6 +1,6 @@
 //! Bitmap commands. `BITFIELD` is in [`crate::command::families::bitfield`].
 
-use crate::command::args::{int, is_option};
+use crate::command::args::{int, is_option, quoted};
 use crate::command::row::*;
 use crate::command::{Args, CommandResult, families::bitfield};
 use crate::keyspace::{Class, Db, STRING_BYTES_MAX, WRITTEN_BYTES_PER_STEP};
@@ -29,7 +29,7 @@ pub const COMMANDS: &[Spec] = &[
     read("bitcount", -2, ONE, Reports, &[], bitcount),
     read("bitpos", -3, ONE, Reports, &[], bitpos),
     grow("bitop", -4, OPERATION_KEYS, Builds, &[], bitop)
-        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Verbatim),
+        .uses(&[OW_UPDATE, RO_ACCESS]).propagates(Effect(propagate_bitop)),
     grow("bitfield", -2, ONE, Builds, &[], bitfield::bitfield)
         .uses(&[RW_ACCESS_UPDATE.varies(bitfield::key_use)]).propagates(Verbatim),
     read("bitfield_ro", -2, ONE, Plain, &[Fast], bitfield::bitfield_ro),
@@ -150,6 +150,14 @@ enum Operation {
     Or,
     Xor,
     Not,
+    /// The bits of the first source that no other source has.
+    Diff,
+    /// The bits of the other sources that the first one lacks.
+    Diff1,
+    /// The bits of the first source that one of the others has.
+    AndOr,
+    /// The bits that exactly one source has.
+    One,
 }
 
 impl Operation {
@@ -159,35 +167,85 @@ impl Operation {
             _ if is_option(arg, "OR") => Ok(Operation::Or),
             _ if is_option(arg, "XOR") => Ok(Operation::Xor),
             _ if is_option(arg, "NOT") => Ok(Operation::Not),
+            _ if is_option(arg, "DIFF") => Ok(Operation::Diff),
+            _ if is_option(arg, "DIFF1") => Ok(Operation::Diff1),
+            _ if is_option(arg, "ANDOR") => Ok(Operation::AndOr),
+            _ if is_option(arg, "ONE") => Ok(Operation::One),
             _ => Err(Status::Syntax),
         }
     }
 
-    /// Combines `source` into `result`, which must be at least as long. Bytes missing in `source` count as
-    /// zeros.
-    fn join(self, result: &mut [u8], source: &[u8]) {
-        let (both, beyond) = result.split_at_mut(source.len());
-        let pairs = both.iter_mut().zip(source);
+    fn check_sources(self, name: &[u8], count: usize) -> Result<(), Status> {
         match self {
-            Operation::And => {
-                pairs.for_each(|(byte, other)| *byte &= other);
-                beyond.fill(0);
-            }
-            Operation::Or => pairs.for_each(|(byte, other)| *byte |= other),
-            Operation::Xor => pairs.for_each(|(byte, other)| *byte ^= other),
-            Operation::Not => unreachable!("NOT has one source"),
+            Operation::Not if count != 1 => Err(Status::Text(
+                "ERR BITOP NOT must be called with a single source key.",
+            )),
+            Operation::Diff | Operation::Diff1 | Operation::AndOr if count < 2 => Err(Status::Owned(format!(
+                "ERR BITOP {} must be called with at least two source keys.",
+                quoted(name).to_uppercase()
+            ))),
+            _ => Ok(()),
         }
+    }
+
+    /// Combines `others` into `result`, which contains the first source and is at least as long as each of them.
+    /// Bytes missing in a source count as zeros.
+    fn apply(self, result: &mut [u8], others: &[&[u8]]) {
+        match self {
+            Operation::Not => result.iter_mut().for_each(|byte| *byte = !*byte),
+            Operation::And => {
+                for source in others {
+                    join(result, source, |byte, other| byte & other);
+                    result[source.len()..].fill(0);
+                }
+            }
+            Operation::Or => others.iter().for_each(|source| join(result, source, |a, b| a | b)),
+            Operation::Xor => others.iter().for_each(|source| join(result, source, |a, b| a ^ b)),
+            Operation::Diff => others.iter().for_each(|source| join(result, source, |a, b| a & !b)),
+            Operation::Diff1 => join_counted(result, others, |first, any, _| !first & any),
+            Operation::AndOr => join_counted(result, others, |first, any, _| first & any),
+            Operation::One => join_counted(result, others, |first, any, several| (first ^ any) & !several),
+        }
+    }
+}
+
+fn join(result: &mut [u8], source: &[u8], combine: impl Fn(u8, u8) -> u8) {
+    for (byte, other) in result.iter_mut().zip(source) {
+        *byte = combine(*byte, *other);
+    }
+}
+
+/// Replaces each byte of `result` with the result of `combine`. It receives this byte, the bits that any of `others`
+/// has, and the bits that several of them have. Working in blocks avoids two further strings of the full length.
+fn join_counted(result: &mut [u8], others: &[&[u8]], combine: impl Fn(u8, u8, u8) -> u8) {
+    const BLOCK_BYTES: usize = 1024;
+    for (number, block) in result.chunks_mut(BLOCK_BYTES).enumerate() {
+        let (mut any, mut several) = ([0u8; BLOCK_BYTES], [0u8; BLOCK_BYTES]);
+        for source in others {
+            let part = source.get(number * BLOCK_BYTES..).unwrap_or_default();
+            for ((any, several), byte) in any.iter_mut().zip(&mut several).zip(part) {
+                *several |= *any & *byte;
+                *any |= *byte;
+            }
+        }
+        for ((byte, any), several) in block.iter_mut().zip(any).zip(several) {
+            *byte = combine(*byte, any, several);
+        }
+    }
+}
+
+/// Redis 7.0 lacks the operations of Redis 8.2, so a replica receives their result.
+fn propagate_bitop(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    match Operation::parse(argv[1]) {
+        Ok(Operation::And | Operation::Or | Operation::Xor | Operation::Not) => db.propagate(argv),
+        _ => propagate::value(db, argv[2]),
     }
 }
 
 fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let operation = Operation::parse(argv[1])?;
     let (destination, sources) = (argv[2], &argv[3..]);
-    if operation == Operation::Not && sources.len() != 1 {
-        return Err(Status::Text(
-            "ERR BITOP NOT must be called with a single source key.",
-        ));
-    }
+    operation.check_sources(argv[1], sources.len())?;
     let mut len = 0;
     for source in sources {
         len = len.max(db.string(source)?.map_or(0, <[u8]>::len));
@@ -200,12 +258,8 @@ fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     db.reserve(len)?;
     let (first, others) = sources.split_first().ok_or(Status::Syntax)?;
     db.put_changed_copy(first, destination, len, |db, result| {
-        if operation == Operation::Not {
-            result.iter_mut().for_each(|byte| *byte = !*byte);
-        }
-        for source in others {
-            operation.join(result, db.string(source)?.unwrap_or_default());
-        }
+        let others = others.iter().map(|source| Ok(db.string(source)?.unwrap_or_default()));
+        operation.apply(result, &others.collect::<Result<Vec<_>, Status>>()?);
         Ok(())
     })?;
     db.notify(Class::String, "set", destination);

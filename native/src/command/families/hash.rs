@@ -1,5 +1,6 @@
 //! Hash commands.
 
+mod combined;
 pub mod expiry;
 
 use crate::command::args::int;
@@ -29,6 +30,12 @@ pub const COMMANDS: &[Spec] = &[
     read("hvals", 2, ONE, Plain, &[ReturnsValue], hvals).tips(&[RandomOrder]),
     write("hdel", -3, ONE, Plain, &[Fast, Inline], hdel)
         .uses(&[RW_DELETE]).propagates(Verbatim),
+    write("hgetdel", -5, ONE, Plain, &[Fast], combined::hgetdel)
+        .uses(&[RW_ACCESS_DELETE]).propagates(Effect(combined::propagate_hgetdel)),
+    write("hgetex", -5, ONE, Reports, &[Fast], combined::hgetex)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(ByHandler),
+    grow("hsetex", -6, ONE, Plain, &[Fast], combined::hsetex)
+        .uses(&[RW_UPDATE]).propagates(ByHandler),
     read("hexists", 3, ONE, Plain, &[Fast], hexists).uses(&[RO]),
     read("hlen", 2, ONE, Plain, &[Fast], hlen).uses(&[RO]),
     read("hstrlen", 3, ONE, Plain, &[Fast], hstrlen).uses(&[RO]),

@@ -2,7 +2,7 @@
 //!
 //! Reading order: `args` (ids and options), the commands for entries (this file), `read` (`XREAD`,
 //! `XREADGROUP`), `group` (`XGROUP`, `XACK`), `pending` (`XPENDING`), `claim` (`XCLAIM`, `XAUTOCLAIM`),
-//! `info` (`XINFO`).
+//! `info` (`XINFO`), `references` (`XDELEX`, `XACKDEL`, and trimming with regard to the groups).
 
 mod args;
 mod claim;
@@ -11,6 +11,7 @@ mod info;
 mod pending;
 mod propagate;
 mod read;
+mod references;
 #[cfg(test)]
 mod tests;
 
@@ -19,7 +20,6 @@ use crate::command::row::*;
 use crate::command::subcommand::{self, dispatch};
 use crate::command::{Args, CommandResult, Grows};
 use crate::keyspace::{Class, Db};
-use crate::lazy_free::drop_lazily;
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
@@ -27,19 +27,24 @@ use crate::value::stream::StreamId;
 use args::{Options, entry_reply, id_reply, interval_end, interval_start};
 use group::XGROUP;
 use info::XINFO;
+use references::Policy;
 
 /// The family's rows.
 #[rustfmt::skip]
 pub const COMMANDS: &[Spec] = &[
     grow("xadd", -5, ONE, Plain, &[Fast, Inline], xadd)
-        .uses(&[RW_UPDATE]).propagates(Effect(propagate::xadd)).tips(&[RandomOutput]).not_inline(may_trim_much),
+        .uses(&[RW_UPDATE]).propagates(ByHandler).tips(&[RandomOutput]).not_inline(may_trim_much),
     read("xlen", 2, ONE, Plain, &[Fast], xlen).uses(&[RO]),
     read("xrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[2], argv[3], false)),
     read("xrevrange", -4, ONE, Plain, &[], |db, argv| range(db, argv, argv[3], argv[2], true)),
     write("xdel", -3, ONE, PerArgument(32), &[Fast], xdel)
         .uses(&[RW_DELETE]).propagates(Verbatim),
+    write("xdelex", -5, ONE, PerArgument(32), &[Fast], references::xdelex)
+        .uses(&[RW_DELETE]).propagates(ByHandler),
+    write("xackdel", -6, ONE, PerArgument(32), &[Fast], references::xackdel)
+        .uses(&[RW_UPDATE_DELETE]).propagates(ByHandler),
     write("xtrim", -4, ONE, Plain, &[], xtrim)
-        .uses(&[RW_DELETE]).propagates(Effect(propagate::xtrim)).tips(&[RandomOutput]),
+        .uses(&[RW_DELETE]).propagates(ByHandler).tips(&[RandomOutput]),
     grow("xsetid", -3, ONE, Plain, &[Fast], xsetid)
         .uses(&[RW_UPDATE]).propagates(Verbatim),
     read("xread", -4, Keys::Found(read::keys), Reports, &[Blocking], read::xread)
@@ -64,12 +69,13 @@ pub const COMMANDS: &[Spec] = &[
 /// Maximum size of the fields and values of an entry.
 const ENTRY_BYTES_MAX: usize = 1 << 30;
 
-/// Whether `XADD` can delete any number of entries. Only trimming with `~` and the default `LIMIT` has a bound. A field
-/// with the name of an option also counts, which merely costs a change of threads.
+/// Whether `XADD` can delete any number of entries. Only trimming with `~` and the default `LIMIT` has a bound, and
+/// only if it ignores the groups. A field with the name of an option also counts, which merely costs a change of threads.
 fn may_trim_much(argv: Args<'_>) -> bool {
     argv[2..].windows(2).any(|pair| {
         let is = |option| is_option(pair[0], option);
-        is("LIMIT") || ((is("MAXLEN") || is("MINID")) && pair[1] != b"~")
+        let reads_groups = Policy::of_option(pair[0]).is_some_and(|policy| policy != Policy::KeepRef);
+        reads_groups || is("LIMIT") || ((is("MAXLEN") || is("MINID")) && pair[1] != b"~")
     })
 }
 
@@ -104,17 +110,18 @@ fn op_add(db: &mut Db<'_>, key: &[u8], options: &Options<'_>) -> CommandResult {
     let added = db.upsert(key, |stream: &mut StreamValue| {
         let id = options.id.resolve(stream.log(), wall_ms)?;
         stream.log_mut().append(id, &pairs);
-        let freed = options.trimming.map(|trimming| trimming.run(stream));
-        Ok((id, freed))
+        let trimmed = options.trimming.map(|trimming| references::trim(stream, &trimming));
+        Ok((id, trimmed))
     })?;
-    let (id, freed) = added?;
+    let (id, trimmed) = added?;
     db.notify(Class::Stream, "xadd", key);
-    if let Some(freed) = freed {
-        if freed.entries > 0 {
+    if let Some(trimmed) = &trimmed {
+        db.record_steps(trimmed.steps);
+        if trimmed.entries > 0 {
             db.announce(Class::Stream, "xtrim", key);
         }
-        drop_lazily(freed.nodes, freed.bytes);
     }
+    propagate::xadd(db, key, id, options.fields, trimmed.as_ref());
     Ok(id_reply(id))
 }
 
@@ -168,13 +175,14 @@ fn xtrim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let Some(trimming) = args::options(&argv[2..], false)?.trimming else {
         return Err(Status::Syntax);
     };
-    let freed = db.edit(argv[1], |stream: &mut StreamValue| trimming.run(stream))?;
-    let Some(freed) = freed else {
+    let trimmed = db.edit(argv[1], |stream: &mut StreamValue| references::trim(stream, &trimming))?;
+    let Some(trimmed) = trimmed else {
         return Ok(Reply::Int(0));
     };
-    drop_lazily(freed.nodes, freed.bytes);
-    db.notify_removal(Class::Stream, "xtrim", argv[1], freed.entries);
-    Ok(Reply::count(freed.entries))
+    db.record_steps(trimmed.steps);
+    db.notify_removal(Class::Stream, "xtrim", argv[1], trimmed.entries);
+    propagate::xtrim(db, argv[1], &trimmed);
+    Ok(Reply::count(trimmed.entries))
 }
 
 /// The arguments of `XSETID`.

@@ -1,12 +1,16 @@
 //! String commands.
 
+mod comparison;
+mod increx;
+
 use crate::command::args::{has_option, int, is_option};
 use crate::command::row::*;
-use crate::command::{Args, CommandResult, expiry, families::lcs};
+use crate::command::{Args, CommandResult, FoundKeys, expiry, families::lcs};
 use crate::keyspace::{Class, Db, Expiry};
 use crate::number::long_double::{self, Parsed};
 use crate::reply::Reply;
 use crate::status::Status;
+use comparison::Comparison;
 use smallvec::SmallVec;
 
 /// Keys and values alternate, as in `MSET`.
@@ -34,6 +38,9 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[RW_ACCESS_DELETE]).propagates(WholeValue),
     write("delifeq", 3, ONE, Plain, &[Fast], delifeq)
         .uses(&[RM_DELETE]).propagates(WholeValue),
+    write("delex", -2, ONE, Plain, &[Fast], comparison::delex)
+        .uses(&[RW_ACCESS_DELETE.varies(comparison::use_of_delex)]).propagates(WholeValue),
+    read("digest", 2, ONE, Reports, &[Fast], comparison::digest),
     write("getex", -2, ONE, Plain, &[Fast], getex)
         .uses(&[RW_ACCESS_UPDATE]).propagates(Effect(propagate::expiry)),
     read("mget", -2, REST, Reports, &[Fast, ReturnsValue], mget).tips(&[MultiShard]),
@@ -41,6 +48,9 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[OW_UPDATE]).propagates(Verbatim).tips(&[MultiShard, AllSucceeded]),
     grow("msetnx", -3, PAIRS, Plain, &[], msetnx)
         .uses(&[OW_INSERT]).propagates(Verbatim).tips(&[MultiShard, AggMin]),
+    grow("msetex", -4, Keys::Found(keys_of_msetex), Plain, &[], msetex)
+        .uses(&[OW_UPDATE.found(CountedPairsAt(1))]).propagates(Effect(propagate_msetex))
+        .tips(&[MultiShard, AllSucceeded]),
     grow("append", 3, ONE, Plain, &[Fast], append)
         .uses(&[RW_INSERT]).propagates(Verbatim),
     read("strlen", 2, ONE, Plain, &[Fast], strlen).uses(&[RO]),
@@ -59,6 +69,8 @@ pub const COMMANDS: &[Spec] = &[
         .uses(&[RW_ACCESS_UPDATE]).propagates(Verbatim),
     grow("incrbyfloat", 3, ONE, Reports, &[Fast], incrbyfloat)
         .uses(&[RW_ACCESS_UPDATE]).propagates(WholeValue),
+    grow("increx", -2, ONE, Reports, &[Fast, Inline], increx::increx)
+        .uses(&[RW_ACCESS_UPDATE]).propagates(WholeValue).not_inline(increx::has_fractions),
     #[cfg(feature = "next-version")]
     grow("nextset", 3, ONE, Plain, &[], set)
         .uses(&[RW_UPDATE]).propagates(WholeValue).since(2),
@@ -87,16 +99,35 @@ fn get(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     bulk(db, argv[1])
 }
 
-/// The condition of `SET`: `NX`, `XX` or `IFEQ`.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The condition of `SET`: `NX`, `XX`, or a comparison with its operand.
+#[derive(Clone, Copy)]
 enum Condition<'a> {
     Always,
     IfMissing,
     IfPresent,
-    IfEqual(&'a [u8]),
+    If(Comparison, &'a [u8]),
 }
 
-/// The options of `SET` and `GETEX`.
+impl Condition<'_> {
+    fn holds(self, db: &Db<'_>, key: &[u8]) -> Result<bool, Status> {
+        match self {
+            Condition::Always => Ok(true),
+            Condition::IfMissing => Ok(!db.exists(key)),
+            Condition::IfPresent => Ok(db.exists(key)),
+            Condition::If(comparison, operand) => comparison.holds(db, db.string(key)?, operand),
+        }
+    }
+}
+
+/// The commands that have a part of [`SetOptions`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Command {
+    Set,
+    Getex,
+    Msetex,
+}
+
+/// The options of `SET`, `GETEX` and `MSETEX`.
 struct SetOptions<'a> {
     condition: Condition<'a>,
     get: bool,
@@ -106,8 +137,8 @@ struct SetOptions<'a> {
 }
 
 impl<'a> SetOptions<'a> {
-    /// Parses the options of `GETEX` if `reading`, else those of `SET`.
-    fn parse(args: &[&'a [u8]], reading: bool) -> Result<SetOptions<'a>, Status> {
+    fn parse(args: &[&'a [u8]], command: Command) -> Result<SetOptions<'a>, Status> {
+        let reading = command == Command::Getex;
         let mut options = SetOptions {
             condition: Condition::Always,
             get: false,
@@ -126,14 +157,16 @@ impl<'a> SetOptions<'a> {
                 options.persist = true;
             } else if !reading && is_option(arg, "KEEPTTL") && options.expiry.is_none() {
                 options.keep = true;
-            } else if !reading && is_option(arg, "GET") {
+            } else if command == Command::Set && is_option(arg, "GET") {
                 options.get = true;
             } else if !reading && is_option(arg, "NX") {
                 options.require(Condition::IfMissing)?;
             } else if !reading && is_option(arg, "XX") {
                 options.require(Condition::IfPresent)?;
-            } else if !reading && is_option(arg, "IFEQ") {
-                options.require(Condition::IfEqual(rest.next().ok_or(Status::Syntax)?))?;
+            } else if command == Command::Set
+                && let Some(comparison) = Comparison::of_option(arg)
+            {
+                options.require(Condition::If(comparison, rest.next().ok_or(Status::Syntax)?))?;
             } else {
                 return Err(Status::Syntax);
             }
@@ -141,10 +174,14 @@ impl<'a> SetOptions<'a> {
         Ok(options)
     }
 
-    /// Sets the condition. Different conditions exclude each other.
+    /// Sets the condition. Different conditions exclude each other, and a repeated comparison replaces the operand.
     fn require(&mut self, condition: Condition<'a>) -> Result<(), Status> {
-        if ![Condition::Always, condition].contains(&self.condition) {
-            return Err(Status::Syntax);
+        match (self.condition, condition) {
+            (Condition::Always, _)
+            | (Condition::IfMissing, Condition::IfMissing)
+            | (Condition::IfPresent, Condition::IfPresent) => {}
+            (Condition::If(old, _), Condition::If(new, _)) if old == new => {}
+            _ => return Err(Status::Syntax),
         }
         self.condition = condition;
         Ok(())
@@ -156,6 +193,15 @@ impl<'a> SetOptions<'a> {
         };
         expiry::future(int(arg)?, unit, db, command).map(Some)
     }
+
+    /// The expiry of a value that replaces the old one.
+    fn new_expiry(&self, db: &Db<'_>, command: &'static str) -> Result<Expiry, Status> {
+        Ok(match self.expire_at(db, command)? {
+            Some(at) => Expiry::At(at),
+            None if self.keep => Expiry::Keep,
+            None => Expiry::Never,
+        })
+    }
 }
 
 fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -164,19 +210,10 @@ fn set(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         assign(db, key, value, Expiry::Never);
         return Ok(Reply::OK);
     }
-    let options = SetOptions::parse(&argv[3..], false)?;
-    let expiry = match options.expire_at(db, "set")? {
-        Some(at) => Expiry::At(at),
-        None if options.keep => Expiry::Keep,
-        None => Expiry::Never,
-    };
+    let options = SetOptions::parse(&argv[3..], Command::Set)?;
+    let expiry = options.new_expiry(db, "set")?;
     let old = if options.get { Some(bulk(db, key)?) } else { None };
-    let wanted = match options.condition {
-        Condition::Always => true,
-        Condition::IfMissing => !db.exists(key),
-        Condition::IfPresent => db.exists(key),
-        Condition::IfEqual(expected) => db.string(key)? == Some(expected),
-    };
+    let wanted = options.condition.holds(db, key)?;
     if wanted {
         assign(db, key, value, expiry);
     }
@@ -223,7 +260,7 @@ fn delifeq(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn getex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let options = SetOptions::parse(&argv[2..], true)?;
+    let options = SetOptions::parse(&argv[2..], Command::Getex)?;
     let value = bulk(db, argv[1])?;
     if value == Reply::Null {
         return Ok(value);
@@ -276,6 +313,41 @@ fn put_pairs(db: &mut Db<'_>, argv: Args<'_>) {
     for pair in argv[1..].chunks_exact(2) {
         assign(db, pair[0], pair[1], Expiry::Never);
     }
+}
+
+fn msetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let count = numkeys_of(argv).ok_or(Status::Text("ERR invalid numkeys value"))?;
+    let parts = argv[2..].split_at_checked(2 * count);
+    let (pairs, options) = parts.ok_or(Status::Text("ERR wrong number of key-value pairs"))?;
+    let options = SetOptions::parse(options, Command::Msetex)?;
+    let expiry = options.new_expiry(db, "msetex")?;
+    for key in pairs.iter().step_by(2) {
+        if !options.condition.holds(db, key)? {
+            return Ok(Reply::Int(0));
+        }
+    }
+    for pair in pairs.chunks_exact(2) {
+        assign(db, pair[0], pair[1], expiry);
+    }
+    Ok(Reply::Int(1))
+}
+
+/// Parses `numkeys` of `MSETEX`, which Redis limits to 31 bits.
+fn numkeys_of(argv: Args<'_>) -> Option<usize> {
+    let count = i32::try_from(int(argv.get(1)?).ok()?).ok()?;
+    usize::try_from(count).ok().filter(|&count| count > 0)
+}
+
+fn key_positions(argv: Args<'_>) -> impl Iterator<Item = usize> + use<> {
+    (2..argv.len()).step_by(2).take(numkeys_of(argv).unwrap_or(0))
+}
+
+fn keys_of_msetex(argv: Args<'_>) -> FoundKeys {
+    FoundKeys::At(key_positions(argv).collect())
+}
+
+fn propagate_msetex(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
+    key_positions(argv).for_each(|at| propagate::value(db, argv[at]));
 }
 
 fn append(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -367,9 +439,9 @@ fn incrbyfloat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 #[path = "tests/string.rs"]
 mod tests;
 
-/// `SET` reveals the old value only with `GET` or `IFEQ`.
+/// `SET` reveals the old value only with `GET` or a comparison.
 fn reads_old_value(argv: Args<'_>) -> bool {
-    has_option(&argv[3..], &["GET", "IFEQ"])
+    has_option(&argv[3..], &["GET"]) || argv[3..].iter().any(|arg| Comparison::of_option(arg).is_some())
 }
 
 fn use_of_set(argv: Args<'_>) -> KeyUse {

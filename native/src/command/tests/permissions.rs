@@ -77,6 +77,9 @@ fn options_can_change_the_use_of_a_key() {
     assert_eq!(suffices("SET get get"), [false, true]);
     assert_eq!(suffices("SET k v get"), [false, false]);
     assert_eq!(suffices("SET k v IFEQ old"), [false, false]);
+    assert_eq!(suffices("SET k v IFDNE 0123456789abcdef"), [false, false]);
+    assert_eq!(suffices("DELEX k"), [false, true]);
+    assert_eq!(suffices("DELEX k IFNE old"), [false, false]);
     assert_eq!(suffices("BITFIELD set GET u8 0"), [true, false]);
     assert_eq!(suffices("BITFIELD k GET u8 0 incrby u8 0 1"), [false, false]);
 }

@@ -82,6 +82,7 @@ fn the_worker_executes_requests_that_are_short_for_the_present_values() {
         "BRPOP heavy 0",
         "XADD stream MAXLEN ~ 0 * f v",
         "XADD short MAXLEN 0 * f v",
+        "INCREX stock UBOUND 9 EX 9",
         "DECR stock; RPUSH long id",
         "GET small; DEL small",
     ] {
@@ -104,6 +105,10 @@ fn the_worker_leaves_each_request_that_can_take_long() {
         "LTRIM long 0 0",
         "XADD stream MAXLEN 0 * f ~",
         "XADD stream MINID ~ 5 LIMIT 0 * f v",
+        "XADD stream ACKED MAXLEN ~ 0 * f v",
+        "SET large v IFDNE 0000000000000000",
+        "DELEX large IFDEQ 0000000000000000",
+        "INCREX stock BYFLOAT 1e4000",
         "LPOP heavy; LPOP heavy",
         "SET small v; GET large",
         &["GET small"; 17].join(";"),

@@ -33,7 +33,7 @@ const CONSTANTS: &[(&str, u32)] = &[
     ("REPL_SLAVE", 2),
     ("REPL_REPLICA", 2),
     ("REPL_ALL", 3),
-    ("REDIS_VERSION_NUM", 0x07_02_00),
+    ("REDIS_VERSION_NUM", 0x08_08_00),
 ];
 
 /// Steps for a command, in addition to one for each byte of its arguments.

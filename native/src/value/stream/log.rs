@@ -2,7 +2,7 @@
 
 use super::StreamId;
 use super::node::{Fields, Item, Items, Node, Summary};
-use crate::structure::listpack::Listpack;
+use crate::structure::listpack::{Listpack, Position};
 use crate::structure::ordered_map::{OrderedMap, Range};
 use crate::value::LimitsRef;
 
@@ -35,6 +35,17 @@ pub enum Trim {
     Length(u64),
     /// Entries with this id or a greater one.
     From(StreamId),
+}
+
+/// What [`EntryLog::select_oldest`] does with an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// Selects it.
+    Delete,
+    /// Skips it.
+    Keep,
+    /// Skips it and all later entries.
+    Stop,
 }
 
 /// The result of [`EntryLog::trim`].
@@ -278,6 +289,57 @@ impl EntryLog {
         }
     }
 
+    /// Returns the ids of the entries that trimming deletes if it decides for each entry, in ascending order.
+    ///
+    /// The nodes determine where the search ends, exactly as in Redis, because a store that follows Redis must delete
+    /// the same entries. It ends before a node with more entries than the rest of `limit`, unless that is 0. It also
+    /// ends after the first node that [`EntryLog::trim`] would not remove as a whole.
+    pub fn select_oldest(
+        &self,
+        to: Trim,
+        limit: u64,
+        mut decide: impl FnMut(StreamId) -> Verdict,
+    ) -> Vec<StreamId> {
+        let mut selected = Vec::new();
+        for (master, node) in self.nodes.iter() {
+            if limit > 0 && (selected.len() + node.live()) as u64 > limit {
+                break;
+            }
+            let is_last = match to {
+                Trim::Length(length) => ((self.length - selected.len() - node.live()) as u64) < length,
+                Trim::From(id) => !node.is_before(master, id),
+            };
+            for item in node.items(master).filter(|item| !item.deleted) {
+                let is_reached = match to {
+                    Trim::Length(length) => (self.length - selected.len()) as u64 <= length,
+                    Trim::From(id) => item.id >= id,
+                };
+                match if is_reached { Verdict::Stop } else { decide(item.id) } {
+                    Verdict::Delete => selected.push(item.id),
+                    Verdict::Keep => {}
+                    Verdict::Stop => return selected,
+                }
+            }
+            if is_last {
+                break;
+            }
+        }
+        selected
+    }
+
+    /// Deletes the result of [`EntryLog::select_oldest`]. Like all trimming, it keeps [`EntryLog::max_deleted_id`].
+    pub fn trim_selected(&mut self, mut ids: &[StreamId]) {
+        while let Some((master, node)) = ids.first().and_then(|id| self.nodes.floor(id)) {
+            let live = node.items(master).filter(|item| !item.deleted);
+            let selected = live.filter(|item| ids.binary_search(&item.id).is_ok());
+            let removed: Vec<_> = selected.map(|item| item.position()).collect();
+            assert!(!removed.is_empty(), "the selected entries exist");
+            ids = &ids[removed.len()..];
+            self.delete_items(master, &removed);
+        }
+        self.find_first();
+    }
+
     /// Deletes the oldest entries in the first node.
     fn trim_first_node(&mut self, to: Trim) {
         let Some((master, node)) = self.nodes.first() else {
@@ -291,11 +353,16 @@ impl EntryLog {
         let is_removed = |item: &Item<'_>| !matches!(to, Trim::From(id) if item.id >= id);
         let removed = live.take(surplus).take_while(is_removed);
         let removed: Vec<_> = removed.map(|item| item.position()).collect();
+        self.delete_items(master, &removed);
+    }
+
+    /// Deletes live entries of one node, and the node itself if none is left.
+    fn delete_items(&mut self, master: StreamId, removed: &[Position]) {
         let Some(node) = self.nodes.get_mut(&master).filter(|_| !removed.is_empty()) else {
             return;
         };
         self.node_bytes -= node.memory();
-        node.delete(&removed);
+        node.delete(removed);
         self.node_bytes += node.memory();
         self.length -= removed.len();
         if node.live() == 0 {

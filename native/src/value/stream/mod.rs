@@ -11,7 +11,7 @@ mod tests;
 
 pub use group::{Consumer, Group, Pending, RemovedConsumer, Slot};
 pub use id::StreamId;
-pub use log::{Entries, Entry, EntryLog, Trim, Trimmed};
+pub use log::{Entries, Entry, EntryLog, Trim, Trimmed, Verdict};
 pub use node::Fields;
 
 use super::{Collection, LimitsRef, Value};
@@ -88,6 +88,11 @@ impl StreamValue {
         self.groups.binary_search_by(|group| group.name().cmp(name))
     }
 
+    /// Returns the position of a group in [`StreamValue::groups`].
+    pub fn position_of_group(&self, name: &[u8]) -> Option<usize> {
+        self.search(name).ok()
+    }
+
     /// Returns the group with this name.
     pub fn group(&self, name: &[u8]) -> Option<&Group> {
         self.search(name).ok().map(|at| &self.groups[at])
@@ -100,11 +105,16 @@ impl StreamValue {
         change: impl FnOnce(&EntryLog, &mut Group) -> R,
     ) -> Option<R> {
         let at = self.search(name).ok()?;
+        Some(self.edit_group_at(at, change))
+    }
+
+    /// Like [`StreamValue::edit_group`], with the position of the group in [`StreamValue::groups`].
+    pub fn edit_group_at<R>(&mut self, at: usize, change: impl FnOnce(&EntryLog, &mut Group) -> R) -> R {
         let group = &mut self.groups[at];
         let before = group.memory();
         let result = change(&self.log, group);
         self.group_bytes = self.group_bytes - before + group.memory();
-        Some(result)
+        result
     }
 
     /// Adds a group. Returns false if the name exists already.

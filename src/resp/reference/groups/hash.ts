@@ -22,6 +22,12 @@ export const HASH: Entries = {
   },
   'HGET key field': { since: '2.0.0', summary: 'Reads a field.' },
   'HGETALL key': { since: '2.0.0', summary: 'Reads a whole hash.' },
+  'HGETDEL key <FIELDS numfields field...>': { since: '8.0.0', summary: 'Reads fields and removes them.' },
+  [`HGETEX key [EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds|PERSIST]
+    <FIELDS numfields field...>`]: {
+    since: '8.0.0',
+    summary: 'Reads fields and changes their expiry.',
+  },
   'HINCRBY key field amount': { since: '2.0.0', summary: 'Adds an amount to the integer in a field.' },
   'HINCRBYFLOAT key field increment': {
     since: '2.6.0',
@@ -60,6 +66,11 @@ export const HASH: Entries = {
     since: '2.0.0',
     summary: 'Writes fields, and returns how many are new.',
     history: [['4.0.0', 'One call can name several elements.']],
+  },
+  [`HSETEX key [NX|XX] [FNX|FXX] [EX seconds|PX milliseconds|EXAT unix-seconds|PXAT unix-milliseconds|KEEPTTL]
+    <FIELDS numfields <field value>...>`]: {
+    since: '8.0.0',
+    summary: 'Writes fields together with their expiry.',
   },
   'HSETNX key field value': { since: '2.0.0', summary: 'Writes a field if it does not exist.' },
   'HSTRLEN key field': { since: '3.2.0', summary: 'Counts the bytes in a field.' },

@@ -33,17 +33,19 @@ export const SORTED_SET: Entries = {
   },
   'ZDIFFSTORE destination numkeys key...': { since: '6.2.0', summary: 'Stores the result of ZDIFF.' },
   'ZINCRBY key increment member': { since: '1.2.0', summary: 'Adds to a score.' },
-  'ZINTER numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX>] [WITHSCORES]': {
+  'ZINTER numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX|COUNT>] [WITHSCORES]': {
     since: '6.2.0',
     summary: 'Returns the members that all keys have.',
+    history: [['8.8.0', 'New: COUNT.']],
   },
   'ZINTERCARD numkeys key... [LIMIT limit]': {
     since: '7.0.0',
     summary: 'Counts the members that all keys have.',
   },
-  'ZINTERSTORE destination numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX>]': {
+  'ZINTERSTORE destination numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX|COUNT>]': {
     since: '2.0.0',
     summary: 'Stores the result of ZINTER.',
+    history: [['8.8.0', 'New: COUNT.']],
   },
   'ZLEXCOUNT key min max': { since: '2.8.9', summary: 'Counts the members between two strings.' },
   'ZMPOP numkeys key... <MIN|MAX> [COUNT count]': {
@@ -111,12 +113,14 @@ export const SORTED_SET: Entries = {
     summary: 'Returns some members with their scores, and the cursor for the next call.',
   },
   'ZSCORE key member': { since: '1.2.0', summary: 'Reads a score.' },
-  'ZUNION numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX>] [WITHSCORES]': {
+  'ZUNION numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX|COUNT>] [WITHSCORES]': {
     since: '6.2.0',
     summary: 'Returns the members that any of the keys has.',
+    history: [['8.8.0', 'New: COUNT.']],
   },
-  'ZUNIONSTORE destination numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX>]': {
+  'ZUNIONSTORE destination numkeys key... [WEIGHTS weight...] [AGGREGATE <SUM|MIN|MAX|COUNT>]': {
     since: '2.0.0',
     summary: 'Stores the result of ZUNION.',
+    history: [['8.8.0', 'New: COUNT.']],
   },
 };

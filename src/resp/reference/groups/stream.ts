@@ -3,13 +3,19 @@ import type { Entries } from '../entry.js';
 /** The commands on streams. */
 export const STREAM: Entries = {
   'XACK key group id...': { since: '5.0.0', summary: 'Marks pending entries as processed.' },
-  'XADD key [NOMKSTREAM] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]] <*|id> <field value>...': {
+  'XACKDEL key group [KEEPREF|DELREF|ACKED] <IDS numids id...>': {
+    since: '8.2.0',
+    summary: 'Marks pending entries as processed, and removes them.',
+  },
+  [`XADD key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [<MAXLEN|MINID> [=|~] threshold [LIMIT count]]
+    <*|id> <field value>...`]: {
     since: '5.0.0',
     summary: 'Adds an entry, and returns its id.',
     history: [
       ['6.2.0', 'New: NOMKSTREAM.'],
       ['6.2.0', 'New: MINID, LIMIT.'],
       ['7.0.0', 'Can complete an id such as 5-*.'],
+      ['8.2.0', 'New: KEEPREF, DELREF, ACKED.'],
     ],
   },
   'XAUTOCLAIM key group consumer min-idle-ms from [COUNT count] [JUSTID]': {
@@ -23,6 +29,10 @@ export const STREAM: Entries = {
     summary: 'Assigns pending entries to a consumer.',
   },
   'XDEL key id...': { since: '5.0.0', summary: 'Removes entries, and returns how many existed.' },
+  'XDELEX key [KEEPREF|DELREF|ACKED] <IDS numids id...>': {
+    since: '8.2.0',
+    summary: 'Removes entries with regard to the consumer groups.',
+  },
   XGROUP: { since: '5.0.0', summary: 'Manages consumer groups.' },
   'XGROUP|CREATE key group <id|$> [MKSTREAM] [ENTRIESREAD count]': {
     summary: 'Adds a group that reads the entries after an id.',
@@ -80,9 +90,9 @@ export const STREAM: Entries = {
     summary: 'Changes the last id and the counters of a stream.',
     history: [['7.0.0', 'New: ENTRIESADDED, MAXDELETEDID.']],
   },
-  'XTRIM key <MAXLEN|MINID> [=|~] threshold [LIMIT count]': {
+  'XTRIM key <MAXLEN|MINID> [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]': {
     since: '5.0.0',
     summary: 'Removes the oldest entries.',
-    history: [['6.2.0', 'New: MINID, LIMIT.']],
+    history: [['6.2.0', 'New: MINID, LIMIT.'], ['8.2.0', 'New: KEEPREF, DELREF, ACKED.']],
   },
 };

@@ -83,7 +83,7 @@ impl Condition {
 }
 
 /// Converts a time to milliseconds of the keyspace's clock.
-fn instant(number: i64, unit: Unit, db: &Db<'_>, command: &'static str) -> Result<i64, Status> {
+pub(super) fn instant(number: i64, unit: Unit, db: &Db<'_>, command: &'static str) -> Result<i64, Status> {
     if number < 0 {
         return Err(Status::Text("ERR invalid expire time, must be >= 0"));
     }
@@ -95,7 +95,7 @@ fn instant(number: i64, unit: Unit, db: &Db<'_>, command: &'static str) -> Resul
 }
 
 /// Parses `FIELDS numfields field [field ...]` and returns the fields.
-fn fields<'a>(args: &'a [&'a [u8]], wrong_count: &'static str) -> Result<&'a [&'a [u8]], Status> {
+pub(super) fn fields<'a>(args: &'a [&'a [u8]], wrong_count: &'static str) -> Result<&'a [&'a [u8]], Status> {
     let [keyword, count, fields @ ..] = args else {
         return Err(Status::Syntax);
     };
@@ -178,7 +178,7 @@ fn hpexpireat(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     expire(db, argv, Unit::UnixMilliseconds, "hpexpireat")
 }
 
-const WRONG_COUNT: &str = "ERR Number of fields must be a positive integer";
+pub(super) const WRONG_COUNT: &str = "ERR Number of fields must be a positive integer";
 
 fn hpersist(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     db.get::<HashValue>(argv[1])?;

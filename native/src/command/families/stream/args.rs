@@ -1,10 +1,11 @@
 //! Parses stream ids and trimming options, and creates replies for entries.
 
+use super::references::Policy;
 use crate::command::args::{self, int, is_option};
 use crate::keyspace::Db;
 use crate::reply::Reply;
 use crate::status::Status;
-use crate::value::stream::{Entry, EntryLog, StreamId, Trim, Trimmed};
+use crate::value::stream::{Entry, EntryLog, StreamId, Trim};
 use crate::value::{Collection, StreamValue};
 
 const INVALID_ID: Status = Status::Text("ERR Invalid stream ID specified as stream command argument");
@@ -146,22 +147,23 @@ impl NewId {
 pub struct Trimming {
     /// The entries to keep.
     pub to: Trim,
-    /// `~`: delete only whole nodes.
+    /// `~`: delete only whole nodes. With another policy than `KEEPREF`, it only enables the limit.
     pub approximate: bool,
     /// `LIMIT`: maximum number of entries to delete. 0 means no limit, `None` the default.
     pub limit: Option<u64>,
+    /// How the consumer groups affect the deletion.
+    pub policy: Policy,
 }
 
 impl Trimming {
-    /// Deletes the entries.
-    pub fn run(&self, stream: &mut StreamValue) -> Trimmed {
+    /// Returns the maximum number of entries to delete, or 0 if there is no limit.
+    pub fn limit_for(&self, stream: &StreamValue) -> u64 {
         let default = if self.approximate {
             default_limit(stream.limits().stream_node_entries)
         } else {
             0
         };
-        let limit = self.limit.unwrap_or(default);
-        stream.log_mut().trim(self.to, self.approximate, limit)
+        self.limit.unwrap_or(default)
     }
 }
 
@@ -194,6 +196,7 @@ struct Parser {
     to: Option<Trim>,
     approximate: bool,
     limit: Option<u64>,
+    policy: Option<Policy>,
 }
 
 /// Parses the arguments after the key: those of `XADD` if `with_id`, else those of `XTRIM`.
@@ -214,6 +217,8 @@ pub fn options<'a>(args: &'a [&'a [u8]], with_id: bool) -> Result<Options<'a>, S
             let negative = Status::Text("ERR The LIMIT argument must be >= 0.");
             parser.limit = Some(u64::try_from(limit).map_err(|_| negative)?);
             rest = tail;
+        } else if let (None, Some(policy)) = (parser.policy, Policy::of_option(arg)) {
+            parser.policy = Some(policy);
         } else if with_id && is_option(arg, "NOMKSTREAM") {
             parser.no_mkstream = true;
         } else if with_id {
@@ -278,6 +283,7 @@ impl Parser {
             to,
             approximate: self.approximate,
             limit: self.limit,
+            policy: self.policy.unwrap_or_default(),
         }))
     }
 }

@@ -1,5 +1,6 @@
 //! The rules of [`crate::command::propagate`] for streams.
 
+use super::references::Removal;
 use super::{args, read};
 use crate::command::Args;
 use crate::command::propagate::{bulks, items, joined, wall_time};
@@ -19,27 +20,43 @@ fn text(value: impl ToString) -> Vec<u8> {
     value.to_string().into()
 }
 
-/// Approximate trimming depends on the sizes of the nodes, so a replica trims to the resulting length.
-fn length(db: &Db<'_>, key: &[u8]) -> Vec<u8> {
-    text(db.lengths(key).1)
+/// The length to which a replica trims. Approximate trimming depends on the sizes of the nodes, so the replica cannot
+/// use the threshold of the request. It deletes the entries of [`Removal::by_id`] afterwards.
+fn length(db: &Db<'_>, key: &[u8], trimmed: &Removal) -> Vec<u8> {
+    text(db.lengths(key).1 + trimmed.by_id.len())
 }
 
-pub fn xadd(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
-    if let (Reply::Bulk(id), Ok(options)) = (reply, args::options(&argv[2..], true)) {
-        let key = argv[1];
-        match options.trimming {
-            Some(_) => joined(
-                db,
-                &[b"XADD", key, b"MAXLEN", &length(db, key), id],
-                options.fields,
-            ),
-            None => joined(db, &[b"XADD", key, id], options.fields),
-        }
+pub fn xadd(db: &Db<'_>, key: &[u8], id: StreamId, fields: Args<'_>, trimmed: Option<&Removal>) {
+    if !db.backlog().is_active() {
+        return;
+    }
+    let id = text(id);
+    let Some(trimmed) = trimmed else {
+        return joined(db, &[b"XADD", key, &id], fields);
+    };
+    joined(db, &[b"XADD", key, b"MAXLEN", &length(db, key, trimmed), &id], fields);
+    removal(db, key, trimmed);
+}
+
+pub fn xtrim(db: &Db<'_>, key: &[u8], trimmed: &Removal) {
+    if db.backlog().is_active() && trimmed.entries > 0 {
+        db.propagate(&[b"XTRIM", key, b"MAXLEN", &length(db, key, trimmed)]);
+        removal(db, key, trimmed);
     }
 }
 
-pub fn xtrim(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
-    db.propagate(&[b"XTRIM", argv[1], b"MAXLEN", &length(db, argv[1])]);
+/// Sends the pending entries that were released, and the deletions that trimming cannot express.
+pub fn removal(db: &Db<'_>, key: &[u8], removal: &Removal) {
+    if !db.backlog().is_active() {
+        return;
+    }
+    let groups = stream_at(db, key).map_or(&[][..], StreamValue::groups);
+    for &(group, id) in &removal.released {
+        db.propagate(&[b"XACK", key, groups[group].name(), &text(id)]);
+    }
+    for id in &removal.by_id {
+        db.propagate(&[b"XDEL", key, &text(id)]);
+    }
 }
 
 pub fn xreadgroup(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {

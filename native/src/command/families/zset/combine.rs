@@ -27,6 +27,8 @@ enum Aggregate {
     Sum,
     Min,
     Max,
+    /// The sum of the weights of the inputs that have the member.
+    Count,
 }
 
 impl Aggregate {
@@ -35,7 +37,16 @@ impl Aggregate {
             _ if args::is_option(arg, "SUM") => Ok(Aggregate::Sum),
             _ if args::is_option(arg, "MIN") => Ok(Aggregate::Min),
             _ if args::is_option(arg, "MAX") => Ok(Aggregate::Max),
+            _ if args::is_option(arg, "COUNT") => Ok(Aggregate::Count),
             _ => Err(Status::Syntax),
+        }
+    }
+
+    /// The contribution of one input to the score of a member.
+    fn weigh(self, score: f64, weight: f64) -> f64 {
+        match self {
+            Aggregate::Count => weight,
+            _ => score * weight,
         }
     }
 
@@ -43,7 +54,7 @@ impl Aggregate {
     /// is 0.
     fn join(self, score: f64, other: f64) -> f64 {
         match self {
-            Aggregate::Sum => number_or_zero(score + other),
+            Aggregate::Sum | Aggregate::Count => number_or_zero(score + other),
             Aggregate::Min => score.min(other),
             Aggregate::Max => score.max(other),
         }
@@ -129,12 +140,12 @@ impl Inputs<'_, '_> {
         'members: for (member, score) in smallest.iter() {
             self.db.charge(1)?;
             let member = member.as_bytes(&mut buffer);
-            let mut joined = number_or_zero(score * weight);
+            let mut joined = number_or_zero(self.aggregate.weigh(score, *weight));
             for (source, weight) in others {
                 let Some(score) = self.score(*source, member)? else {
                     continue 'members;
                 };
-                joined = self.aggregate.join(joined, score * weight);
+                joined = self.aggregate.join(joined, self.aggregate.weigh(score, *weight));
             }
             if !visit(member, joined)? {
                 break;
@@ -149,7 +160,7 @@ impl Inputs<'_, '_> {
         for (source, weight) in &self.sources {
             for (member, score) in source.iter() {
                 let member = member.as_bytes(&mut buffer);
-                let score = number_or_zero(score * weight);
+                let score = number_or_zero(self.aggregate.weigh(score, *weight));
                 self.db.charge_lookup(member.len())?;
                 match scores.insert_with(member, || Keyed::new(member, score)) {
                     // The member is counted here, so that `scores` does not outgrow the limit either.

@@ -1,0 +1,157 @@
+/**
+ * `MIGRATE`. Redis stops all other clients while it waits for the target. A log entry cannot do that, because every
+ * peer would send the keys, and would send them again after a restart. So the command runs outside of the log: it
+ * watches each key, dumps it, sends it, and deletes it only if it has not changed since.
+ */
+import { keyId } from '../../commands/api/watch.js';
+import { requestOf } from '../../commands/client-api.js';
+import type { EncodedExecutor, Request } from '../../commands/executor.js';
+import { storedStatus } from '../../engine/upstream-status.js';
+import { HoldfastError } from '../../errors.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
+import { RedisConnection } from '../../redis-client/redis-connection.js';
+import * as encode from '../../resp-codec/encode.js';
+import { decodeReply } from '../../resp-codec/reply.js';
+import type { Client, ServerContext } from '../client.js';
+import { excerpt } from '../command.js';
+import { WatchedKeys } from '../connection/watched-keys.js';
+import { type Migration, parseMigration } from './migrate-request.js';
+
+/** The keys that are dumped and sent together. Their payloads are in memory at the same time. */
+const BATCH_KEYS = 128;
+
+function decoded(reply: Encoded): ReplyValue {
+  const value = decodeReply(encode.bytesOf(reply), true);
+  if (value instanceof HoldfastError) throw value;
+  return value;
+}
+
+/** A key on its way to the target. Each has its own watch, so that a change of one key does not keep the others. */
+class MovingKey {
+  readonly #key: Buffer;
+  readonly #database: number;
+  readonly #executor: EncodedExecutor;
+  readonly #watched: WatchedKeys;
+
+  constructor(key: Buffer, database: number, executor: EncodedExecutor) {
+    this.#key = key;
+    this.#database = database;
+    this.#executor = executor;
+    this.#watched = new WatchedKeys(executor);
+  }
+
+  /** Returns the request that creates the key in the target, or `undefined` if the key does not exist. */
+  async dump({ copies, replaces }: Migration): Promise<Argument[] | undefined> {
+    if (!copies) decoded(await this.#watched.add([this.#key], this.#database));
+    const reads = [this.#request('DUMP'), this.#request('PTTL')];
+    const reply = decoded(await this.#executor.transaction(reads, 2, 'quickest'));
+    const [payload, ttlMs] = reply as ReplyValue[];
+    if (payload instanceof HoldfastError) throw payload;
+    if (!Buffer.isBuffer(payload)) return undefined;
+    // `RESTORE` takes 0 for no expiry, so a key in its last millisecond needs 1.
+    const life = ttlMs === -1 ? 0 : (ttlMs as number | bigint) || 1;
+    return ['RESTORE', this.#key, life, payload, ...(replaces ? ['REPLACE'] : [])];
+  }
+
+  /** Deletes the key. Rejects with `CONFLICT` if it has changed since {@link dump}. */
+  async remove(): Promise<void> {
+    const reply = decoded(await this.#watched.exec([this.#request('DEL')], 2, 'log'));
+    if (reply === null) {
+      const text = `the key ${JSON.stringify(excerpt(this.#key))} has changed during MIGRATE and was not deleted`;
+      throw new HoldfastError('CONFLICT', `CONFLICT ${text}; the target has its earlier value`);
+    }
+    const [deleted] = reply as ReplyValue[];
+    if (deleted instanceof HoldfastError) throw deleted;
+  }
+
+  /** Ends the watch, unless {@link remove} has done so. */
+  release(): void {
+    this.#watched.clear();
+  }
+
+  #request(name: string): Request {
+    return { ...requestOf([name, this.#key]), database: this.#database };
+  }
+}
+
+/** Converts a failure of the target or of the connection to the error of Redis, on which tools rely. */
+function targetError(error: unknown): HoldfastError {
+  if (['IO', 'PROTOCOL'].includes(codeOf(error) ?? 'IO'))
+    return new HoldfastError('IOERR', `IOERR error or timeout with the target instance: ${messageOf(error)}`);
+  return new HoldfastError('ERR', `ERR Target instance replied with error: ${messageOf(error)}`);
+}
+
+/** Sends requests to the target, and returns for each its reply or its error. */
+async function send(
+  requests: readonly Argument[][],
+  { target, timeoutMs }: Migration,
+  signal: AbortSignal,
+): Promise<ReplyValue[]> {
+  const connection = await RedisConnection.open(target, { timeoutMs, signal }, timeoutMs).catch((error) => {
+    throw targetError(error);
+  });
+  const close = () => connection.close();
+  signal.addEventListener('abort', close);
+  try {
+    const { replies, failure } = await connection.pipeline(requests);
+    return requests.map((_, at) => (at < replies.length ? replies[at] : failure) ?? null);
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+/** Waits for all promises, so that no work of the command outlives its reply. Rejects with the first error. */
+async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
+  await Promise.allSettled(promises);
+  return Promise.all(promises);
+}
+
+/** Moves or copies keys, and returns how many existed. The keys that the target has accepted move even if others fail. */
+async function moveBatch(keys: readonly MovingKey[], migration: Migration, signal: AbortSignal): Promise<number> {
+  const dumps = await allOf(keys.map((key) => key.dump(migration)));
+  const existing = keys.filter((_, at) => dumps[at] !== undefined);
+  if (existing.length === 0) return 0;
+  const replies = await send(
+    dumps.filter((request) => request !== undefined),
+    migration,
+    signal,
+  );
+  await allOf(
+    existing.map(async (key, at) => {
+      const reply = replies[at];
+      // A server that is not Redis can reply with anything. Only `OK` proves that the key may be deleted here.
+      if (reply instanceof HoldfastError) throw targetError(reply);
+      if (String(reply) !== 'OK') throw targetError(new Error('unexpected reply to RESTORE'));
+      if (!migration.copies) await key.remove();
+    }),
+  );
+  return existing.length;
+}
+
+/** Runs `MIGRATE`. It ends with the first batch in which a key fails, or when `signal` is aborted. */
+export async function migrate(
+  argv: readonly Buffer[],
+  { database }: Client,
+  { executor, keyspaces }: ServerContext,
+  signal = new AbortController().signal,
+): Promise<string> {
+  const migration = parseMigration(argv);
+  if (typeof migration === 'string') return migration;
+  // The deletion would fail, but only after the target has received the keys.
+  if (!migration.copies && storedStatus(keyspaces) !== undefined)
+    return encode.error("READONLY You can't write against a read only replica.");
+  const keys = [...new Map(migration.keys.map((key) => [keyId(key), key])).values()];
+  let found = 0;
+  for (let start = 0; start < keys.length; start += BATCH_KEYS) {
+    if (signal.aborted) return encode.error('IOERR MIGRATE was interrupted before it had moved all keys');
+    const batch = keys.slice(start, start + BATCH_KEYS).map((key) => new MovingKey(key, database, executor));
+    try {
+      found += await moveBatch(batch, migration, signal);
+    } finally {
+      for (const key of batch) key.release();
+    }
+  }
+  return found === 0 ? encode.status('NOKEY') : encode.OK;
+}
