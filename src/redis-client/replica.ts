@@ -118,7 +118,10 @@ export async function connectedTo(address: RedisAddress, options: ReachOptions):
       });
     }
     source.send(['PING']);
-    await statusLine(source);
+    // A user with only the rights for its task, such as `+restore`, has still logged in.
+    await statusLine(source).catch((error) => {
+      if (!(error instanceof HoldfastError) || error.code !== 'NOPERM') throw error;
+    });
     if (db !== 0) {
       source.send(['SELECT', String(db)]);
       await statusLine(source);

@@ -92,7 +92,7 @@ function withFieldsLast(argv: Argv, width: number): Argv {
 
 /**
  * The server has ignored its expired fields when it checked these conditions. The store still has such a field until
- * its removal arrives, so it could come to another result.
+ * its removal arrives, so it could come to another result. The options must stand before `FIELDS`.
  */
 function withoutFieldConditions(argv: Argv): Argv {
   const start = argv.findIndex((argument, at) => at > 1 && nameOf(argument) === 'FIELDS');

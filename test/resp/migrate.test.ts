@@ -4,8 +4,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { type OpenOptions, open } from 'holdfast';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
+import { limits } from '../../dist/limits.js';
 import { TestCluster } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
+import { startPrimary } from '../upstream/support.js';
 import { ask, infoOf } from './ask.js';
 
 const PATIENT = { timeout: 20_000 };
@@ -25,7 +27,7 @@ async function serve(resp: OpenOptions['resp'] = { port: 0 }) {
 }
 
 test.skipIf(redisVersion() === undefined)(
-  'a follower moves keys of several shards to Redis, with their types and expiries',
+  'a peer moves keys of several shards to Redis, with their types and expiries',
   { timeout: 60_000 },
   async () => {
     await using cluster = await TestCluster.open({ resp: { port: 0 }, shards: 2 });
@@ -66,10 +68,63 @@ test('a write during the transfer is not lost, and does not hold back the other 
   const reply = ask(client, `${target.to}  0 60000 KEYS a b`);
   await expect.poll(async () => (await infoOf(operator)).blocked_clients, PATIENT).toBe('1');
   await from.store.set('a', 'new');
+  expect(await ask(clientOf(from.port), `${target.to} a 0 60000 REPLACE`)).toMatch(/^TRYAGAIN/);
   await ask(operator, 'CLIENT UNPAUSE');
   expect(await reply).toMatch(/^CONFLICT the key "a" has changed/);
   expect(await from.store.mget(['a', 'b'])).toEqual(['new', null]);
   expect(await target.store.mget(['a', 'b'])).toEqual(['old', 'old']);
+});
+
+test('a stream stays if one of its groups has changed during the transfer', async () => {
+  const [from, target] = [await serve(), await serve()];
+  const [client, operator] = [clientOf(from.port), clientOf(target.port)];
+  await from.store.xadd('s', { f: 'v' }, { id: '1-0' });
+  await from.store.xgroupCreate('s', 'g', '0');
+  await from.store.xreadgroup('g', 'ann', { s: '>' });
+  await ask(operator, 'CLIENT PAUSE 60000 WRITE');
+  const reply = ask(client, `${target.to} s 0 60000`);
+  await expect.poll(async () => (await infoOf(operator)).blocked_clients, PATIENT).toBe('1');
+  await from.store.xack('s', 'g', '1-0');
+  await ask(operator, 'CLIENT UNPAUSE');
+  expect(await reply).toMatch(/^CONFLICT/);
+  expect(await ask(client, `${target.to} s 0 60000 REPLACE`)).toBe('OK');
+  expect([await from.store.dbsize(), await target.store.xack('s', 'g', '1-0')]).toEqual([0, 0]);
+});
+
+test('large values are sent one after the other, and a pause of writes delays the command', async () => {
+  const [from, target] = [await serve(), await serve()];
+  const [client, operator] = [clientOf(from.port), clientOf(from.port)];
+  for (const key of ['a', 'b']) await from.store.setrange(key, limits.respPendingBytesMax, 'x');
+  await target.store.set('a', 'old');
+  await ask(operator, 'CLIENT PAUSE 60000 WRITE');
+  const reply = ask(client, `${target.to}  0 60000 KEYS a b`);
+  await expect.poll(async () => String(await operator.client('LIST')), PATIENT).toMatch(/flags=b .*cmd=migrate/);
+  await ask(operator, 'CLIENT UNPAUSE');
+  // In a common batch, the second key would move although the first one fails.
+  expect(await reply).toMatch(/BUSYKEY/);
+  expect(await target.store.keys('*')).toEqual(['a']);
+});
+
+test('a server that is not Redis causes no deletion, and its reply stays hidden', async () => {
+  const { store, port } = await serve();
+  await store.set('k', 'v');
+  for (const replies of ['220 secret\r\n', '+PONG\r\n+secret\r\n']) {
+    const other = createServer((socket) => socket.on('error', () => {}).write(replies)).listen(0, '127.0.0.1');
+    onTestFinished(() => void other.close());
+    await once(other, 'listening');
+    const reply = await ask(clientOf(port), `MIGRATE 127.0.0.1 ${(other.address() as AddressInfo).port} k 0 20000`);
+    expect(reply).toMatch(/^IOERR (?!.*secret)/);
+  }
+  expect(await store.get('k')).toBe('v');
+});
+
+test('a store that follows a server only copies its keys', { skip: redisVersion() === undefined }, async () => {
+  await using primary = await startPrimary();
+  const [from, target] = [await serve(), await serve()];
+  await primary.client.set('k', 'v');
+  await from.store.upstream.follow(primary.url);
+  expect(await ask(clientOf(from.port), `${target.to} k 0 20000`)).toMatch(/^READONLY/);
+  expect(await ask(clientOf(from.port), `${target.to} k 0 20000 COPY`)).toBe('OK');
 });
 
 test('a key that is migrated onto itself stays', async () => {
@@ -99,15 +154,15 @@ test('a silent target causes IOERR, and closing the store ends the connection to
   expect(await waiting).not.toBe('OK');
 });
 
-test('a user needs the right to read and to write each key', async () => {
-  const target = await serve();
+test('a user needs the right to read and to write each key, and only that to restore in the target', async () => {
+  const target = await serve({ port: 0, users: { taker: 'on >pw +restore ~*' } });
   const users = { mover: 'on >pw +@all ~own:* %R~read:* %W~write:*' };
   const { store, port } = await serve({ port: 0, users });
   const client = clientOf(port, { username: 'mover', password: 'pw' });
   await store.mset({ 'own:1': 1, 'read:1': 1, 'write:1': 1 });
   for (const rest of ['read:1 0 9', 'write:1 0 9 COPY', ' 0 9 KEYS own:1 read:1', 'write:1 0 9 AUTH KEYS'])
     expect(await ask(client, `${target.to} ${rest}`), rest).toMatch(/^NOPERM/);
-  expect(await ask(client, `${target.to}  0 20000 KEYS own:1`)).toBe('OK');
+  expect(await ask(client, `${target.to}  0 20000 AUTH2 taker pw KEYS own:1`)).toBe('OK');
   expect(await target.store.keys('*')).toEqual(['own:1']);
 });
 

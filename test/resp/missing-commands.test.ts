@@ -12,9 +12,12 @@ import { infoOf } from './ask.js';
 
 const PAGE = `${ROOT}docs/reference/missing-commands.md`;
 
-/** The commands on data that the announced version may have although holdfast lacks them. The page explains each. */
-const EXCEPTIONS = /^(AR[A-Z]+|V[A-Z]+|XNACK|XCFGSET|XIDMPRECORD)$/;
-const GROUPS_WITHOUT_DATA = ['server', 'cluster'];
+/** What the announced version has although holdfast lacks it. The page explains each exception. */
+const EXCEPTIONS = {
+  groups: ['server', 'cluster', 'module', 'array'],
+  commands: ['XCFGSET', 'XIDMPRECORD', 'XNACK'],
+  options: ['XADD IDMPAUTO IDMP', 'XREADGROUP CLAIM'],
+};
 
 interface Command {
   readonly group: string;
@@ -60,10 +63,10 @@ async function compareWith(program: string) {
   const [theirs, ours] = [await describeServer(server.port), await describeServer(store.respAddress?.port)];
   const isListed = (name: string) => !name.includes(' ') || ours.commands.has(name.replace(/ .*/, ''));
   const commands = [...theirs.commands].filter(([name]) => !ours.commands.has(name) && isListed(name));
-  const options = [...theirs.commands].flatMap(([name, { tokens }]) => {
+  const options = [...theirs.commands].flatMap(([name, { group, tokens }]) => {
     const known = ours.commands.get(name)?.tokens ?? tokens;
     const missing = [...new Set(tokens)].filter((token) => !known.includes(token));
-    return missing.length === 0 ? [] : [{ name, missing }];
+    return missing.length === 0 ? [] : [{ name, group, missing }];
   });
   return { commands, options, versions: [theirs.version, ours.version] };
 }
@@ -93,12 +96,22 @@ for (const [program, title] of [
 }
 
 test.skipIf(redisVersion('redis-server-8') === undefined)(
-  'the announced version has no commands on data beyond the listed exceptions',
+  'the announced version has no commands and options on data beyond the listed exceptions',
   async () => {
-    const { commands, versions } = await compareWith('redis-server-8');
+    const { commands, options, versions } = await compareWith('redis-server-8');
     const [theirs, ours] = versions.map((version) => version?.replace(/\.\d+$/, ''));
     expect(ours).toBe(theirs);
-    const onData = commands.filter(([, { group }]) => !GROUPS_WITHOUT_DATA.includes(group));
-    expect(onData.map(([name]) => name).filter((name) => !EXCEPTIONS.test(name))).toEqual([]);
+    const isOnData = (group: string) => !EXCEPTIONS.groups.includes(group);
+    expect(commands.filter(([, { group }]) => isOnData(group)).map(([name]) => name)).toEqual(EXCEPTIONS.commands);
+    expect(
+      options.filter(({ group }) => isOnData(group)).map(({ name, missing }) => [name, ...missing].join(' ')),
+    ).toEqual(EXCEPTIONS.options);
   },
 );
+
+test('scripts see the announced version', async () => {
+  await using store = await open({ resp: { port: 0 } });
+  const { version = '' } = await describeServer(store.respAddress?.port);
+  const number = version.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+  expect(await store.eval('return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}')).toEqual([version, number]);
+});

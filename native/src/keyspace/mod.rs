@@ -43,6 +43,7 @@ mod upstream;
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
 pub use changes::watch::Watch;
+pub use digest::groups_digest;
 pub use db::{Db, Expiry};
 pub use marks::Marks;
 pub use memory::budget::{Budget, MemoryLimit, Policy, Pressure, ROOM_BYTES_MIN};

@@ -233,6 +233,7 @@ const HYPERLOGLOGS: Commands = &[
 ];
 
 const KEYS: Commands = &[
+    ("holdfast.delmoved", "<any> {0|0|1}"),
     ("holdfast.unwatch", "1 <key>"),
     ("holdfast.watch", "1 <key>+"),
     ("copy", "<key> <key> [REPLACE]"),

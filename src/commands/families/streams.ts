@@ -31,7 +31,8 @@ export interface StreamEntries<B extends Bulk = Bulk> {
  * What happens to an entry that a consumer group has not read or not acknowledged yet:
  * - `'keepRef'`: it is deleted, and its id stays pending in the groups that have received it
  * - `'delRef'`: it is deleted, and no longer pending in any group
- * - `'acked'`: it stays, so that only entries that all groups have processed are deleted
+ * - `'acked'`: it stays, so that only entries that all groups have processed are deleted. Trimming visits
+ *   each pending entry that it skips, so a consumer that never acknowledges makes it slow
  */
 export type DeletionPolicy = 'keepRef' | 'delRef' | 'acked';
 
@@ -153,7 +154,7 @@ export interface StreamWrites<F extends Variant> {
   /**
    * Adds an entry, and returns its id. With options, also deletes old entries.
    *
-   * Redis: `XADD`. O(1), and O(n) for n deleted entries.
+   * Redis: `XADD`. O(1), and O(n) for n deleted or skipped entries.
    * @throws HoldfastError `ERR` if the id is not greater than all earlier ones.
    */
   xadd<Nomkstream extends Flag = false, T extends object = never>(
@@ -186,7 +187,7 @@ export interface StreamWrites<F extends Variant> {
     ids: OneOrMore<string>,
     options?: StreamDeleteOptions,
   ): Reply<F, number[]>;
-  /** Deletes the oldest entries, and returns their number. Redis: `XTRIM`. O(deleted entries). */
+  /** Deletes the oldest entries, and returns their number. Redis: `XTRIM`. O(deleted or skipped entries). */
   xtrim(key: Bytes, options: StreamTrimOptions): Reply<F, number>;
   /**
    * Sets the last id of a stream. The next entry must have a greater one.

@@ -164,6 +164,7 @@ export interface StringReads<F extends Variant> {
   /**
    * Returns the XXH3 hash of a value as 16 hexadecimal digits, or `null` if the key does not exist. The options
    * `ifDeq` and `ifDne` accept it, so that a comparison need not send a long value. It is no cryptographic hash.
+   * `Store.digest` is unrelated: it covers all keys.
    *
    * Redis: `DIGEST` (8.4). O(n).
    * @throws HoldfastError `WRONGTYPE`.
@@ -371,7 +372,8 @@ function checkComparisons<O extends ComparisonOptions | undefined>(options: O): 
     if (name in options && options[name] === undefined)
       throw new TypeError(`option '${name}' must not be undefined; omit it to write without this condition`);
   }
-  return options;
+  // A store on Redis 7.0 replaces `IFEQ` by a script, and looks for it before the other options.
+  return 'ifEq' in options ? Object.assign({ ifEq: options.ifEq }, options) : options;
 }
 
 const pushLcsOptions = optionsOf<LcsOptions>('lcs', {

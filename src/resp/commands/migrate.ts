@@ -5,10 +5,11 @@
  */
 import { keyId } from '../../commands/api/watch.js';
 import { requestOf } from '../../commands/client-api.js';
-import type { EncodedExecutor, Request } from '../../commands/executor.js';
+import { addressedArgv, type EncodedExecutor, type Request } from '../../commands/executor.js';
 import { storedStatus } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
+import { limits } from '../../limits.js';
 import type { Argument, Encoded, ReplyValue } from '../../native/addon.js';
 import { RedisConnection } from '../../redis-client/redis-connection.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -18,8 +19,15 @@ import { excerpt } from '../command.js';
 import { WatchedKeys } from '../connection/watched-keys.js';
 import { type Migration, parseMigration } from './migrate-request.js';
 
-/** The keys that are dumped and sent together. Their payloads are in memory at the same time. */
+/** The most keys that are dumped and sent together. */
 const BATCH_KEYS = 128;
+
+/**
+ * The keys that the clients of this thread are moving, for each store. Suppose that two commands with
+ * `REPLACE` overlap, and the key is written between their dumps. The later one could delete the key, and the earlier
+ * one then overwrite the only copy of that write. So the second command is refused.
+ */
+const MOVING = new WeakMap<EncodedExecutor, Set<string>>();
 
 function decoded(reply: Encoded): ReplyValue {
   const value = decodeReply(encode.bytesOf(reply), true);
@@ -33,6 +41,8 @@ class MovingKey {
   readonly #database: number;
   readonly #executor: EncodedExecutor;
   readonly #watched: WatchedKeys;
+  /** A digest of the consumer groups at the time of the dump, because their changes end no watch. */
+  #groupState = '';
 
   constructor(key: Buffer, database: number, executor: EncodedExecutor) {
     this.#key = key;
@@ -41,14 +51,20 @@ class MovingKey {
     this.#watched = new WatchedKeys(executor);
   }
 
+  /** The present size of the value. */
+  get bytes(): number {
+    return this.#executor.handle.expectedBytes(addressedArgv(this.#request('DUMP')));
+  }
+
   /** Returns the request that creates the key in the target, or `undefined` if the key does not exist. */
   async dump({ copies, replaces }: Migration): Promise<Argument[] | undefined> {
     if (!copies) decoded(await this.#watched.add([this.#key], this.#database));
-    const reads = [this.#request('DUMP'), this.#request('PTTL')];
+    const reads = ['DUMP', 'PTTL', 'HOLDFAST.GROUPSTATE'].map((name) => this.#request(name));
     const reply = decoded(await this.#executor.transaction(reads, 2, 'quickest'));
-    const [payload, ttlMs] = reply as ReplyValue[];
+    const [payload, ttlMs, groupState] = reply as ReplyValue[];
     if (payload instanceof HoldfastError) throw payload;
     if (!Buffer.isBuffer(payload)) return undefined;
+    this.#groupState = String(groupState);
     // `RESTORE` takes 0 for no expiry, so a key in its last millisecond needs 1.
     const life = ttlMs === -1 ? 0 : (ttlMs as number | bigint) || 1;
     return ['RESTORE', this.#key, life, payload, ...(replaces ? ['REPLACE'] : [])];
@@ -56,13 +72,12 @@ class MovingKey {
 
   /** Deletes the key. Rejects with `CONFLICT` if it has changed since {@link dump}. */
   async remove(): Promise<void> {
-    const reply = decoded(await this.#watched.exec([this.#request('DEL')], 2, 'log'));
-    if (reply === null) {
-      const text = `the key ${JSON.stringify(excerpt(this.#key))} has changed during MIGRATE and was not deleted`;
-      throw new HoldfastError('CONFLICT', `CONFLICT ${text}; the target has its earlier value`);
-    }
-    const [deleted] = reply as ReplyValue[];
+    const request = this.#request('HOLDFAST.DELMOVED', this.#groupState);
+    const [deleted] = (decoded(await this.#watched.exec([request], 2, 'log')) ?? []) as ReplyValue[];
     if (deleted instanceof HoldfastError) throw deleted;
+    if (deleted === 1) return;
+    const text = `the key ${JSON.stringify(excerpt(this.#key))} has changed, expired or was deleted during MIGRATE`;
+    throw new HoldfastError('CONFLICT', `CONFLICT ${text}; the target has received its earlier value`);
   }
 
   /** Ends the watch, unless {@link remove} has done so. */
@@ -70,15 +85,18 @@ class MovingKey {
     this.#watched.clear();
   }
 
-  #request(name: string): Request {
-    return { ...requestOf([name, this.#key]), database: this.#database };
+  #request(name: string, ...args: Argument[]): Request {
+    return { ...requestOf([name, this.#key, ...args]), database: this.#database };
   }
 }
 
-/** Converts a failure of the target or of the connection to the error of Redis, on which tools rely. */
+/**
+ * Converts a failure of the target or of the connection to the error of Redis, on which tools rely. The text of
+ * `IOERR` is fixed, because a client could otherwise read the replies of any service that this process can reach.
+ */
 function targetError(error: unknown): HoldfastError {
   if (['IO', 'PROTOCOL'].includes(codeOf(error) ?? 'IO'))
-    return new HoldfastError('IOERR', `IOERR error or timeout with the target instance: ${messageOf(error)}`);
+    return new HoldfastError('IOERR', 'IOERR error or timeout connecting to or reading from target instance');
   return new HoldfastError('ERR', `ERR Target instance replied with error: ${messageOf(error)}`);
 }
 
@@ -130,6 +148,20 @@ async function moveBatch(keys: readonly MovingKey[], migration: Migration, signa
   return existing.length;
 }
 
+/** Divides keys into batches. The payloads of a batch are in memory at the same time, so their size has a limit. */
+function* batchesOf(keys: readonly Buffer[], database: number, executor: EncodedExecutor): Generator<MovingKey[]> {
+  let [batch, bytes]: [MovingKey[], number] = [[], 0];
+  for (const name of keys) {
+    const key = new MovingKey(name, database, executor);
+    batch.push(key);
+    bytes += key.bytes;
+    if (batch.length < BATCH_KEYS && bytes < limits.respPendingBytesMax) continue;
+    yield batch;
+    [batch, bytes] = [[], 0];
+  }
+  if (batch.length > 0) yield batch;
+}
+
 /** Runs `MIGRATE`. It ends with the first batch in which a key fails, or when `signal` is aborted. */
 export async function migrate(
   argv: readonly Buffer[],
@@ -142,16 +174,22 @@ export async function migrate(
   // The deletion would fail, but only after the target has received the keys.
   if (!migration.copies && storedStatus(keyspaces) !== undefined)
     return encode.error("READONLY You can't write against a read only replica.");
-  const keys = [...new Map(migration.keys.map((key) => [keyId(key), key])).values()];
-  let found = 0;
-  for (let start = 0; start < keys.length; start += BATCH_KEYS) {
-    if (signal.aborted) return encode.error('IOERR MIGRATE was interrupted before it had moved all keys');
-    const batch = keys.slice(start, start + BATCH_KEYS).map((key) => new MovingKey(key, database, executor));
-    try {
-      found += await moveBatch(batch, migration, signal);
-    } finally {
-      for (const key of batch) key.release();
+  const keys = new Map(migration.keys.map((key) => [`${database} ${keyId(key)}`, key]));
+  const moving = MOVING.get(executor) ?? new Set();
+  MOVING.set(executor, moving);
+  if ([...keys.keys()].some((id) => moving.has(id)))
+    return encode.error('TRYAGAIN another MIGRATE is transferring one of these keys');
+  for (const id of keys.keys()) moving.add(id);
+  try {
+    let found = 0;
+    for (const batch of batchesOf([...keys.values()], database, executor)) {
+      if (signal.aborted) return encode.error('IOERR MIGRATE was interrupted before it had moved all keys');
+      found += await moveBatch(batch, migration, signal).finally(() => {
+        for (const key of batch) key.release();
+      });
     }
+    return found === 0 ? encode.status('NOKEY') : encode.OK;
+  } finally {
+    for (const id of keys.keys()) moving.delete(id);
   }
-  return found === 0 ? encode.status('NOKEY') : encode.OK;
 }

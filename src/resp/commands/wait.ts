@@ -61,6 +61,7 @@ export async function wait(
 /**
  * Runs `WAITAOF`. With `fsync: 'always'`, a majority has synced each acknowledged write, so the local count is 1 at
  * once. In the other modes no peer reports its syncs. A count would then be a guess, so a request that needs one fails.
+ * A peer knows only its own mode, and relies on the other members having the same.
  */
 export async function waitAof(
   argv: readonly Buffer[],
@@ -81,5 +82,5 @@ export async function waitAof(
   if (local + wanted === 0n) return encode.array([encode.integer(0), encode.integer(0)]);
   if (fsync === 'no' && local > 0)
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
-  return encode.error("ERR WAITAOF needs a store with the option dir and with fsync: 'always'");
+  return encode.error("ERR WAITAOF needs a store with the option dir and with fsync: 'always' on all members");
 }

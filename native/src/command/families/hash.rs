@@ -88,8 +88,12 @@ fn hget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 }
 
 fn hmget(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
-    let hash = db.get::<HashValue>(argv[1])?;
-    let found: SmallVec<[_; 16]> = argv[2..].iter().map(|field| hash?.get(field)).collect();
+    values_of(db, db.get::<HashValue>(argv[1])?, &argv[2..])
+}
+
+/// Returns the value of each field, or null. Fields can repeat, so the size of the reply is checked first.
+fn values_of(db: &Db<'_>, hash: Option<&HashValue>, fields: Args<'_>) -> CommandResult {
+    let found: SmallVec<[_; 16]> = fields.iter().map(|field| hash?.get(field)).collect();
     db.check_reply(
         found
             .iter()

@@ -12,6 +12,7 @@ use crate::reply::Reply;
 use crate::status::Status;
 use comparison::Comparison;
 use smallvec::SmallVec;
+use std::collections::BTreeSet;
 
 /// Keys and values alternate, as in `MSET`.
 const PAIRS: Keys = Keys::Range {
@@ -338,16 +339,17 @@ fn numkeys_of(argv: Args<'_>) -> Option<usize> {
     usize::try_from(count).ok().filter(|&count| count > 0)
 }
 
-fn key_positions(argv: Args<'_>) -> impl Iterator<Item = usize> + use<> {
-    (2..argv.len()).step_by(2).take(numkeys_of(argv).unwrap_or(0))
-}
-
 fn keys_of_msetex(argv: Args<'_>) -> FoundKeys {
-    FoundKeys::At(key_positions(argv).collect())
+    let positions = (2..argv.len()).step_by(2);
+    FoundKeys::At(positions.take(numkeys_of(argv).unwrap_or(0)).collect())
 }
 
+/// Sends each key once, because a request could otherwise repeat one long value for each of its keys.
 fn propagate_msetex(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
-    key_positions(argv).for_each(|at| propagate::value(db, argv[at]));
+    let keys = argv[2..].iter().step_by(2).take(numkeys_of(argv).unwrap_or(0));
+    for key in keys.collect::<BTreeSet<_>>() {
+        propagate::value(db, key);
+    }
 }
 
 fn append(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

@@ -1,6 +1,7 @@
 //! `HGETDEL`, `HGETEX` and `HSETEX` of Redis 8: each reads or writes fields, and changes their lifetime in the same step.
 
 use super::expiry::{WRONG_COUNT, fields, instant};
+use super::values_of;
 use crate::command::args::{int, is_option, quoted};
 use crate::command::expiry::Unit;
 use crate::command::{Args, CommandResult, propagate};
@@ -135,16 +136,12 @@ impl<'a> Request<'a> {
     }
 }
 
-fn value_of(hash: &HashValue, field: &[u8]) -> Reply {
-    hash.get(field).map_or(Reply::Null, Reply::from)
-}
-
 /// Removes fields and returns their values. A field that is named twice is missing the second time.
 fn take(db: &mut Db<'_>, key: &[u8], fields: Args<'_>) -> CommandResult {
     let mut removed = 0;
     let values = db.edit(key, |hash: &mut HashValue| {
         let values = fields.iter().map(|field| {
-            let value = value_of(hash, field);
+            let value = hash.get(field).map_or(Reply::Null, Reply::from);
             removed += usize::from(hash.remove(field));
             value
         });
@@ -177,13 +174,13 @@ pub(super) fn hgetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let key = argv[1];
     let hash = db.get::<HashValue>(key)?;
     let Request { fields, lifetime, .. } = Request::parse(db, &argv[2..], &HGETEX)?;
-    let Some(hash) = hash else {
-        return Ok(Reply::Array(vec![Reply::Null; fields.len()]));
-    };
     let (event, expire_at) = match lifetime.unwrap_or(Lifetime::Keep) {
         Lifetime::Over => {
+            let existed = hash.is_some();
             let values = take(db, key, fields)?;
-            propagate_lifetimes(db, key, fields.iter());
+            if existed {
+                propagate_lifetimes(db, key, fields.iter());
+            }
             return Ok(values);
         }
         Lifetime::Keep => return values_of(db, hash, fields),
@@ -203,14 +200,6 @@ pub(super) fn hgetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         propagate_lifetimes(db, key, fields.iter());
     }
     Ok(values)
-}
-
-fn values_of(db: &Db<'_>, hash: &HashValue, fields: Args<'_>) -> CommandResult {
-    let len = |field: &&[u8]| hash.get(field).map_or(0, |value| value.byte_len());
-    db.check_reply(fields.iter().map(len))?;
-    Ok(Reply::Array(
-        fields.iter().map(|field| value_of(hash, field)).collect(),
-    ))
 }
 
 pub(super) fn hsetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {

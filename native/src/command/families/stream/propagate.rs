@@ -51,11 +51,22 @@ pub fn removal(db: &Db<'_>, key: &[u8], removal: &Removal) {
         return;
     }
     let groups = stream_at(db, key).map_or(&[][..], StreamValue::groups);
-    for &(group, id) in &removal.released {
-        db.propagate(&[b"XACK", key, groups[group].name(), &text(id)]);
+    let mut released = removal.released.clone();
+    released.sort_unstable();
+    for of_group in released.chunk_by(|one, next| one.0 == next.0) {
+        let name = groups[of_group[0].0].name();
+        let ids: Vec<_> = of_group.iter().map(|&(_, id)| id).collect();
+        with_ids(db, &[b"XACK", key, name], &ids);
     }
-    for id in &removal.by_id {
-        db.propagate(&[b"XDEL", key, &text(id)]);
+    with_ids(db, &[b"XDEL", key], &removal.by_id);
+}
+
+/// Sends `head` with all ids, in commands of a moderate length. Sends nothing if there are none.
+fn with_ids(db: &Db<'_>, head: Args<'_>, ids: &[StreamId]) {
+    const IDS_MAX: usize = 1024;
+    for chunk in ids.chunks(IDS_MAX) {
+        let texts: Vec<_> = chunk.iter().map(text).collect();
+        joined(db, head, &texts.iter().map(Vec::as_slice).collect::<Vec<_>>());
     }
 }
 

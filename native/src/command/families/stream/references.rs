@@ -137,7 +137,8 @@ impl<'a> PendingCursor<'a> {
 pub fn trim(stream: &mut StreamValue, trimming: &Trimming) -> Removal {
     let limit = trimming.limit_for(stream);
     let mut removal = Removal::default();
-    if trimming.policy == Policy::KeepRef {
+    // Without groups, exact trimming has the same result for each policy, and removing whole nodes is much faster.
+    if trimming.policy == Policy::KeepRef || (stream.groups().is_empty() && !trimming.approximate) {
         let freed = stream.log_mut().trim(trimming.to, trimming.approximate, limit);
         drop_lazily(freed.nodes, freed.bytes);
         removal.entries = freed.entries;
