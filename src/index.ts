@@ -56,7 +56,12 @@ export type {
   GeosearchstoreOptions,
   GeoUnit,
 } from './commands/families/geo.js';
-export type { FieldValue, HrandfieldOptions, HscanOptions, HsetexOptions } from './commands/families/hashes.js';
+export type {
+  FieldValue,
+  HrandfieldOptions,
+  HscanOptions,
+  HsetexOptions,
+} from './commands/families/hashes.js';
 export type { CopyOptions, ExpireCondition, KeyScanOptions, KeyType } from './commands/families/keys.js';
 export type { ListEnd, LmpopOptions, LposOptions, PoppedItems } from './commands/families/lists.js';
 export type { Cursor, ScanOptions } from './commands/families/scan.js';

@@ -16,7 +16,8 @@ function commandOf({ argv, command }: Request): Argv {
   if (command.name === 'set' && args[2] === 'IFEQ') {
     const [key = '', value = '', , expected, ...options] = args;
     const isComparison =
-      expected !== undefined && !options.some((option) => /^(GET|NX|XX|IF(NE|DEQ|DNE))$/i.test(String(option)));
+      expected !== undefined &&
+      !options.some((option) => /^(GET|NX|XX|IF(NE|DEQ|DNE))$/i.test(String(option)));
     if (isComparison) return ['EVAL', SET_IF_EQUAL, 1, key, expected, value, ...options];
   }
   // ioredis converts the arguments and replies of some commands, but only if their names are in lower case.

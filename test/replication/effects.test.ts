@@ -36,9 +36,28 @@ const unpredictable = (fieldLives: readonly string[]): Family => ({
       (w) => ['HPERSIST', w.key(), 'FIELDS', '1', w.pick(...FIELDS)],
       (w) => {
         const life = w.pick([], ['KEEPTTL'], ['PX', w.pick(...fieldLives)]);
-        return ['HSETEX', w.key(), ...w.maybe('FXX'), ...life, 'FIELDS', '2', w.pick(...FIELDS), '1', 'd', '2'];
+        return [
+          'HSETEX',
+          w.key(),
+          ...w.maybe('FXX'),
+          ...life,
+          'FIELDS',
+          '2',
+          w.pick(...FIELDS),
+          '1',
+          'd',
+          '2',
+        ];
       },
-      (w) => ['HGETEX', w.key(), ...w.pick(['PERSIST'], ['PX', w.pick(...fieldLives)]), 'FIELDS', '2', 'a', 'b'],
+      (w) => [
+        'HGETEX',
+        w.key(),
+        ...w.pick(['PERSIST'], ['PX', w.pick(...fieldLives)]),
+        'FIELDS',
+        '2',
+        'a',
+        'b',
+      ],
       (w) => ['HGETDEL', w.key(), 'FIELDS', '2', w.pick(...FIELDS), 'd'],
       (w) => ['MOVE', w.key(), w.pick('0', '1')],
       (w) => ['COPY', w.key(), w.key(), 'DB', w.pick('0', '1')],

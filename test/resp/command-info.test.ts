@@ -255,7 +255,12 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       Object.entries(docs).flatMap(([name, { since, history = [], subcommands }]) => [
         [
           name,
-          new Set([since, ...history.map(([version]) => version).filter((version) => Number.parseFloat(version ?? '') < 7.2)]),
+          new Set([
+            since,
+            ...history
+              .map(([version]) => version)
+              .filter((version) => Number.parseFloat(version ?? '') < 7.2),
+          ]),
         ],
         ...versions(subcommands),
       ]);
@@ -269,7 +274,9 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
   test('redis-cli builds its hints from COMMAND DOCS', async () => {
     const help = await cli(store.respAddress?.port, 'help', '@sorted-set');
     expect(help).toContain('key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]');
-    expect(help).toContain('numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX|COUNT]');
+    expect(help).toContain(
+      'numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX|COUNT]',
+    );
     expect(help).toContain('Stores the result of ZUNION.');
   });
 });

@@ -33,7 +33,10 @@ test.skipIf(redisVersion() === undefined)(
     await using cluster = await TestCluster.open({ resp: { port: 0 }, shards: 2 });
     await using server = await startRedis(['--requirepass', 'secret']);
     const store = cluster.store('c');
-    const [source, target] = [clientOf(store.respAddress?.port), clientOf(server.port, { password: 'secret' })];
+    const [source, target] = [
+      clientOf(store.respAddress?.port),
+      clientOf(server.port, { password: 'secret' }),
+    ];
     const keys = Array.from({ length: 300 }, (_, i) => `key:${i}`);
     await Promise.all(keys.map((key) => store.rpush(key, ['a', key])));
     await store.pexpire('key:7', 9_000_000);
@@ -98,7 +101,9 @@ test('large values are sent one after the other, and a pause of writes delays th
   await target.store.set('a', 'old');
   await ask(operator, 'CLIENT PAUSE 60000 WRITE');
   const reply = ask(client, `${target.to}  0 60000 KEYS a b`);
-  await expect.poll(async () => String(await operator.client('LIST')), PATIENT).toMatch(/flags=b .*cmd=migrate/);
+  await expect
+    .poll(async () => String(await operator.client('LIST')), PATIENT)
+    .toMatch(/flags=b .*cmd=migrate/);
   await ask(operator, 'CLIENT UNPAUSE');
   // In a common batch, the second key would move although the first one fails.
   expect(await reply).toMatch(/BUSYKEY/);
@@ -109,16 +114,24 @@ test('a server that is not Redis causes no deletion, and its reply stays hidden'
   const { store, port } = await serve();
   await store.set('k', 'v');
   for (const replies of ['220 secret\r\n', '+PONG\r\n+secret\r\n']) {
-    const other = createServer((socket) => socket.on('error', () => {}).write(replies)).listen(0, '127.0.0.1');
+    const other = createServer((socket) => socket.on('error', () => {}).write(replies)).listen(
+      0,
+      '127.0.0.1',
+    );
     onTestFinished(() => void other.close());
     await once(other, 'listening');
-    const reply = await ask(clientOf(port), `MIGRATE 127.0.0.1 ${(other.address() as AddressInfo).port} k 0 20000`);
+    const reply = await ask(
+      clientOf(port),
+      `MIGRATE 127.0.0.1 ${(other.address() as AddressInfo).port} k 0 20000`,
+    );
     expect(reply).toMatch(/^IOERR (?!.*secret)/);
   }
   expect(await store.get('k')).toBe('v');
 });
 
-test('a store that follows a server only copies its keys', { skip: redisVersion() === undefined }, async () => {
+test('a store that follows a server only copies its keys', {
+  skip: redisVersion() === undefined,
+}, async () => {
   await using primary = await startPrimary();
   const [from, target] = [await serve(), await serve()];
   await primary.client.set('k', 'v');
@@ -171,7 +184,9 @@ test('transactions, scripts and invalid options are refused', async () => {
   const client = clientOf(port);
   expect(await ask(client, `${to} k 0 9 KEYS a`)).toMatch(/must be set to the empty string/);
   expect(await ask(client, `${to} k 0 9 AUTH2 user`)).toBe('ERR syntax error');
-  await expect(client.eval("redis.call('MIGRATE', 'h', 1, 'k', 0, 9)", 0)).rejects.toThrow(/not allowed from script/);
+  await expect(client.eval("redis.call('MIGRATE', 'h', 1, 'k', 0, 9)", 0)).rejects.toThrow(
+    /not allowed from script/,
+  );
   await ask(client, 'MULTI');
   expect(await ask(client, `${to} k 0 9`)).toMatch(/not allowed inside a transaction/);
 });

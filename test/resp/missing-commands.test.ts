@@ -77,22 +77,29 @@ for (const [program, title] of [
   ['redis-server-8', 'Redis 8.8'],
   ['valkey-server', 'Valkey 9.1'],
 ] as const) {
-  test.skipIf(redisVersion(program) === undefined)(`the documentation lists what only ${title} has`, async () => {
-    const { commands, options } = await compareWith(program);
-    const groups = [...new Set(commands.map(([, { group }]) => group))].sort();
-    const namesOf = (group: string) => commands.filter(([, each]) => each.group === group).map(([name]) => name);
-    const section = [
-      `## ${title}\n`,
-      '| Group | Missing commands |\n|---|---|',
-      ...groups.map((group) => `| ${group} | ${code(namesOf(group))} |`),
-      '\n| Command | Missing options |\n|---|---|',
-      ...options.map(({ name, missing }) => `| ${code([name])} | ${code(missing)} |`),
-    ].join('\n');
-    const sections = readFileSync(PAGE, 'utf8').trimEnd().split(/\n\n(?=## )/);
-    const at = sections.findIndex((text) => text.startsWith(`## ${title}`));
-    if (process.env.HOLDFAST_WRITE_DOCS === '1') writeFileSync(PAGE, `${sections.with(at, section).join('\n\n')}\n`);
-    else expect(sections[at], 'run this test with HOLDFAST_WRITE_DOCS=1').toBe(section);
-  });
+  test.skipIf(redisVersion(program) === undefined)(
+    `the documentation lists what only ${title} has`,
+    async () => {
+      const { commands, options } = await compareWith(program);
+      const groups = [...new Set(commands.map(([, { group }]) => group))].sort();
+      const namesOf = (group: string) =>
+        commands.filter(([, each]) => each.group === group).map(([name]) => name);
+      const section = [
+        `## ${title}\n`,
+        '| Group | Missing commands |\n|---|---|',
+        ...groups.map((group) => `| ${group} | ${code(namesOf(group))} |`),
+        '\n| Command | Missing options |\n|---|---|',
+        ...options.map(({ name, missing }) => `| ${code([name])} | ${code(missing)} |`),
+      ].join('\n');
+      const sections = readFileSync(PAGE, 'utf8')
+        .trimEnd()
+        .split(/\n\n(?=## )/);
+      const at = sections.findIndex((text) => text.startsWith(`## ${title}`));
+      if (process.env.HOLDFAST_WRITE_DOCS === '1')
+        writeFileSync(PAGE, `${sections.with(at, section).join('\n\n')}\n`);
+      else expect(sections[at], 'run this test with HOLDFAST_WRITE_DOCS=1').toBe(section);
+    },
+  );
 }
 
 test.skipIf(redisVersion('redis-server-8') === undefined)(
@@ -102,7 +109,9 @@ test.skipIf(redisVersion('redis-server-8') === undefined)(
     const [theirs, ours] = versions.map((version) => version?.replace(/\.\d+$/, ''));
     expect(ours).toBe(theirs);
     const isOnData = (group: string) => !EXCEPTIONS.groups.includes(group);
-    expect(commands.filter(([, { group }]) => isOnData(group)).map(([name]) => name)).toEqual(EXCEPTIONS.commands);
+    expect(commands.filter(([, { group }]) => isOnData(group)).map(([name]) => name)).toEqual(
+      EXCEPTIONS.commands,
+    );
     expect(
       options.filter(({ group }) => isOnData(group)).map(({ name, missing }) => [name, ...missing].join(' ')),
     ).toEqual(EXCEPTIONS.options);
@@ -113,5 +122,8 @@ test('scripts see the announced version', async () => {
   await using store = await open({ resp: { port: 0 } });
   const { version = '' } = await describeServer(store.respAddress?.port);
   const number = version.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
-  expect(await store.eval('return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}')).toEqual([version, number]);
+  expect(await store.eval('return {redis.REDIS_VERSION, redis.REDIS_VERSION_NUM}')).toEqual([
+    version,
+    number,
+  ]);
 });

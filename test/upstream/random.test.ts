@@ -44,7 +44,9 @@ function writerOf({ client }: Primary, shards: number, program: string): () => P
   ]);
   return () => {
     const requests = Array.from({ length: 100 }, () => generator.next());
-    const sent = requests.filter((request) => !isMisreported(request) && (shards === 1 || !spansSlots(request)));
+    const sent = requests.filter(
+      (request) => !isMisreported(request) && (shards === 1 || !spansSlots(request)),
+    );
     if (random.once(2)) sent.splice(0, 5, ['MULTI'], ...sent.slice(0, 5), ['EXEC']);
     sent.unshift(['SELECT', String(random.below(3))]);
     return Promise.allSettled(sent.map(async ([name, ...args]) => client.callBuffer(String(name), ...args)));

@@ -55,7 +55,10 @@ fn unwatch(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 /// Returns a digest of the parts of a stream that a watch ignores, or `0` if the key holds no stream.
 fn group_state(db: &Db<'_>, key: &[u8]) -> Vec<u8> {
     let digest = db.get::<StreamValue>(key).ok().flatten().map_or(0, |stream| {
-        let sizes = stream.groups().iter().map(|group| group.pending_count() + group.consumer_count());
+        let sizes = stream
+            .groups()
+            .iter()
+            .map(|group| group.pending_count() + group.consumer_count());
         db.record_steps(sizes.sum::<usize>() * ELEMENT_STEPS);
         groups_digest(stream)
     });
@@ -66,5 +69,7 @@ fn group_state(db: &Db<'_>, key: &[u8]) -> Vec<u8> {
 fn delete_moved(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     // Internal commands may run while the keyspace follows a server, but this one changes a key.
     upstream::check_write(db, known("del"), argv)?;
-    Ok(Reply::flag(group_state(db, argv[1]) == argv[2] && db.delete(argv[1])))
+    Ok(Reply::flag(
+        group_state(db, argv[1]) == argv[2] && db.delete(argv[1]),
+    ))
 }

@@ -26,7 +26,10 @@ const STRINGS: Commands = &[
     ("bitpos", "<key> {0|1} [<index> [<index> [BYTE|BIT]]]"),
     ("decr", "<key>"),
     ("decrby", "<key> <int>"),
-    ("delex", "<key> [IFEQ <int>|IFNE <text>|IFDEQ ab6e5f64077e7d8a|IFDNE ab6e5f64077e7d8a]"),
+    (
+        "delex",
+        "<key> [IFEQ <int>|IFNE <text>|IFDEQ ab6e5f64077e7d8a|IFDNE ab6e5f64077e7d8a]",
+    ),
     ("delifeq", "<key> {<text>|<int>}"),
     ("digest", "<key>"),
     ("get", "<key>"),
@@ -185,7 +188,10 @@ const STREAMS: Commands = &[
         "<key> <group> <consumer> <count> <id>+ [IDLE <ms>] [RETRYCOUNT <count>] [FORCE] [JUSTID] [LASTID <id>]",
     ),
     ("xdel", "<key> <id>+"),
-    ("xdelex", "{stream:0|<key>} [KEEPREF|DELREF|ACKED] IDS 3 <id> <id> <id>"),
+    (
+        "xdelex",
+        "{stream:0|<key>} [KEEPREF|DELREF|ACKED] IDS 3 <id> <id> <id>",
+    ),
     (
         "xgroup",
         "{CREATE <key> <group> {0|$|<id>} {MKSTREAM|[ENTRIESREAD <count>]}|CREATE {stream:0|<key>} <group> 0 MKSTREAM|CREATE {stream:0|<key>} <group> 0 MKSTREAM|SETID <key> <group> {0|$|<id>}|CREATECONSUMER <key> <group> <consumer>|DELCONSUMER <key> <group> <consumer>}",
@@ -202,7 +208,10 @@ const STREAMS: Commands = &[
         "GROUP <group> <consumer> [COUNT <count>] {STREAMS|STREAMS|NOACK STREAMS} {{stream:0|<key>} {>|>|>|<id>}|<key> <key> > >}",
     ),
     ("xsetid", "<key> <id> [ENTRIESADDED <count> MAXDELETEDID <id>]"),
-    ("xtrim", "<key> {MAXLEN|MINID} [=|~] <count> [LIMIT <count>] [KEEPREF|DELREF|ACKED]"),
+    (
+        "xtrim",
+        "<key> {MAXLEN|MINID} [=|~] <count> [LIMIT <count>] [KEEPREF|DELREF|ACKED]",
+    ),
 ];
 
 const GEO: Commands = &[

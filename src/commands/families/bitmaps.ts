@@ -145,7 +145,16 @@ export interface BitmapWrites<F extends Variant> {
 }
 
 const pushUnit = choice<BitUnit>({ byte: 'BYTE', bit: 'BIT' });
-const pushOperation = choice<BitOperation>({ and: 'AND', or: 'OR', xor: 'XOR', not: 'NOT', diff: 'DIFF', diff1: 'DIFF1', andor: 'ANDOR', one: 'ONE' });
+const pushOperation = choice<BitOperation>({
+  and: 'AND',
+  or: 'OR',
+  xor: 'XOR',
+  not: 'NOT',
+  diff: 'DIFF',
+  diff1: 'DIFF1',
+  andor: 'ANDOR',
+  one: 'ONE',
+});
 const pushOverflow = choice<BitfieldOverflow>({ wrap: 'WRAP', sat: 'SAT', fail: 'FAIL' });
 
 function bit(value: Bit, name: string): Bit {

@@ -2,7 +2,16 @@
 
 import type { Argument, Bytes, ReplyValue } from '../../native/addon.js';
 import { trueOrFalse } from '../../option-checks.js';
-import { argument, bytes, count, type OneOrMore, type Pairs, pushAll, pushCounted, pushPairs } from '../arguments.js';
+import {
+  argument,
+  bytes,
+  count,
+  type OneOrMore,
+  type Pairs,
+  pushAll,
+  pushCounted,
+  pushPairs,
+} from '../arguments.js';
 import type { Definitions } from '../definition.js';
 import { bytesOption, checkNames, choice, countOption, flag, optionsOf } from '../options.js';
 import * as shape from '../shapes.js';

@@ -347,10 +347,18 @@ const pushSetOptions = optionsOf<SetOptions>('set', {
   xx: flag,
   get: flag,
 });
-const pushCompareOptions = optionsOf<CompareAndSetOptions>('compareAndSet', { ...EXPIRY_OPTIONS, keepTtl: flag });
+const pushCompareOptions = optionsOf<CompareAndSetOptions>('compareAndSet', {
+  ...EXPIRY_OPTIONS,
+  keepTtl: flag,
+});
 const pushGetexOptions = optionsOf<GetexOptions>('getex', { ...EXPIRY_OPTIONS, persist: flag });
 const pushDelexOptions = optionsOf<ComparisonOptions>('delex', comparisons);
-const pushMsetexOptions = optionsOf<MsetexOptions>('msetex', { ...EXPIRY_OPTIONS, keepTtl: flag, nx: flag, xx: flag });
+const pushMsetexOptions = optionsOf<MsetexOptions>('msetex', {
+  ...EXPIRY_OPTIONS,
+  keepTtl: flag,
+  nx: flag,
+  xx: flag,
+});
 const pushIncrexOptions = optionsOf<IncrexOptions>('increx', {
   ...EXPIRY_OPTIONS,
   persist: flag,

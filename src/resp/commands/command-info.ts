@@ -122,7 +122,11 @@ function keyFlagsOf({ flags }: KeySpec, at: number, argv: readonly Buffer[]): re
 }
 
 /** The specifications of `MIGRATE` cannot express that `KEYS` replaces the single key, or that a password is no keyword. */
-function keysOf({ name }: Description, spec: KeySpec, argv: readonly Buffer[]): readonly Buffer[] | undefined {
+function keysOf(
+  { name }: Description,
+  spec: KeySpec,
+  argv: readonly Buffer[],
+): readonly Buffer[] | undefined {
   if (name !== 'migrate') return findKeys(spec, argv);
   return spec.keyword === undefined ? keysOfMigration(argv) : [];
 }

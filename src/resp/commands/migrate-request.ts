@@ -30,10 +30,13 @@ function optionsOf(argv: readonly Buffer[]): Options | string {
     if (option === 'COPY') copies = true;
     else if (option === 'REPLACE') replaces = true;
     else if (option === 'AUTH' && following >= 1) password = String(argv[++at]);
-    else if (option === 'AUTH2' && following >= 2) [user, password] = [String(argv[++at]), String(argv[++at])];
+    else if (option === 'AUTH2' && following >= 2)
+      [user, password] = [String(argv[++at]), String(argv[++at])];
     else if (option !== 'KEYS') return SYNTAX_ERROR;
     else if (argv[3]?.length !== 0)
-      return encode.error('ERR When using MIGRATE KEYS option, the key argument must be set to the empty string');
+      return encode.error(
+        'ERR When using MIGRATE KEYS option, the key argument must be set to the empty string',
+      );
     else {
       keys = argv.slice(at + 1);
       break;

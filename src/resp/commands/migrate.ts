@@ -127,7 +127,11 @@ async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
 }
 
 /** Moves or copies keys, and returns how many existed. The keys that the target has accepted move even if others fail. */
-async function moveBatch(keys: readonly MovingKey[], migration: Migration, signal: AbortSignal): Promise<number> {
+async function moveBatch(
+  keys: readonly MovingKey[],
+  migration: Migration,
+  signal: AbortSignal,
+): Promise<number> {
   const dumps = await allOf(keys.map((key) => key.dump(migration)));
   const existing = keys.filter((_, at) => dumps[at] !== undefined);
   if (existing.length === 0) return 0;
@@ -149,7 +153,11 @@ async function moveBatch(keys: readonly MovingKey[], migration: Migration, signa
 }
 
 /** Divides keys into batches. The payloads of a batch are in memory at the same time, so their size has a limit. */
-function* batchesOf(keys: readonly Buffer[], database: number, executor: EncodedExecutor): Generator<MovingKey[]> {
+function* batchesOf(
+  keys: readonly Buffer[],
+  database: number,
+  executor: EncodedExecutor,
+): Generator<MovingKey[]> {
   let [batch, bytes]: [MovingKey[], number] = [[], 0];
   for (const name of keys) {
     const key = new MovingKey(name, database, executor);

@@ -82,5 +82,7 @@ export async function waitAof(
   if (local + wanted === 0n) return encode.array([encode.integer(0), encode.integer(0)]);
   if (fsync === 'no' && local > 0)
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
-  return encode.error("ERR WAITAOF needs a store with the option dir and with fsync: 'always' on all members");
+  return encode.error(
+    "ERR WAITAOF needs a store with the option dir and with fsync: 'always' on all members",
+  );
 }

@@ -13,7 +13,10 @@ function describeStrings(open: Open): void {
     expect(digest).toBe('78af5f94892f3950');
     expect(await on.db.set('k', 1, { ifDne: digest })).toBe(false);
     expect(await on.db.set('k', 1, { ifDeq: digest, get: true })).toBe('abc');
-    expect([await on.db.delex('k', { ifDeq: digest }), await on.db.delex('k', { ifNe: 1 })]).toEqual([false, false]);
+    expect([await on.db.delex('k', { ifDeq: digest }), await on.db.delex('k', { ifNe: 1 })]).toEqual([
+      false,
+      false,
+    ]);
     expect([await on.db.delex('k', { ifEq: 1 }), await on.db.delex('k')]).toEqual([true, false]);
   });
 
@@ -32,7 +35,10 @@ function describeStrings(open: Open): void {
 
   test('increx stays within its bounds, and keeps the first expiry with enx', async () => {
     expect(await on.db.increx('n', { ex: 100, enx: true })).toEqual({ value: 1, increment: 1 });
-    expect(await on.db.increx('n', { byInt: 9, uBound: 5, persist: true })).toEqual({ value: 1, increment: 0 });
+    expect(await on.db.increx('n', { byInt: 9, uBound: 5, persist: true })).toEqual({
+      value: 1,
+      increment: 0,
+    });
     const saturated = await on.db.increx('n', { byInt: 9n, uBound: 5, saturate: true, ex: 900, enx: true });
     expect(saturated).toEqual({ value: 5, increment: 4 });
     expect(about(await on.db.ttl('n'))).toBe(100);
@@ -42,7 +48,11 @@ function describeStrings(open: Open): void {
   });
 
   test('bitop has operations for differences', async () => {
-    await on.db.mset({ '{k}x': Buffer.of(0b11110000), '{k}y': Buffer.of(0b11001100, 1), '{k}z': Buffer.of(0b10101010) });
+    await on.db.mset({
+      '{k}x': Buffer.of(0b11110000),
+      '{k}y': Buffer.of(0b11001100, 1),
+      '{k}z': Buffer.of(0b10101010),
+    });
     const results = { diff: [0b10000, 0], diff1: [0b1110, 1], andor: [0b11100000, 0], one: [0b10110, 1] };
     for (const operation of ['diff', 'diff1', 'andor', 'one'] as const) {
       await on.db.bitop(operation, '{k}to', ['{k}x', '{k}y', '{k}z']);

@@ -13,7 +13,8 @@ const comparison = (w: Vocabulary): string[] =>
 /** No time ends during a test. */
 const life = (w: Vocabulary): string[] =>
   w.pick(['EX', '1000000'], ['PX', '900000000'], ['EXAT', '4102444800'], ['pxat', '4102444800500']);
-const lifeOrNone = (w: Vocabulary): string[] => w.pick(['PXAT', '1'], ['EX', '0'], ['PX', '-1'], life(w), life(w));
+const lifeOrNone = (w: Vocabulary): string[] =>
+  w.pick(['PXAT', '1'], ['EX', '0'], ['PX', '-1'], life(w), life(w));
 
 function bounds(w: Vocabulary, bound: () => string): string[] {
   const saturate = w.random.once(2) ? ['SATURATE'] : [];
@@ -49,7 +50,13 @@ const strings: Family = {
     },
     {
       weight: 3,
-      make: (w) => ['INCREX', w.key(), ...w.maybe('BYINT', w.number()), ...bounds(w, w.number), ...counterLife(w)],
+      make: (w) => [
+        'INCREX',
+        w.key(),
+        ...w.maybe('BYINT', w.number()),
+        ...bounds(w, w.number),
+        ...counterLife(w),
+      ],
     },
     (w) => {
       // Redis also accepts two equal infinite bounds, which no number meets.
@@ -80,7 +87,11 @@ const sortedSets: Family = {
 /** Returns `FIELDS` and the options in either order. */
 function fields(w: Vocabulary, options: string[], hasValues = false): Request {
   const names = w.random.some(1, 3, () => w.pick('a', 'b', 'c', '1'));
-  const block = ['FIELDS', String(names.length), ...names.flatMap((name) => (hasValues ? [name, w.word()] : name))];
+  const block = [
+    'FIELDS',
+    String(names.length),
+    ...names.flatMap((name) => (hasValues ? [name, w.word()] : name)),
+  ];
   return w.random.once(4) ? [...block, ...options] : [...options, ...block];
 }
 
@@ -137,7 +148,10 @@ const streams: Family = {
     },
     { weight: 2, fixed: true, make: (w) => ['XACK', w.key(), group(w), id(w), id(w), id(w), id(w)] },
     { weight: 2, fixed: true, make: (w) => ['XPENDING', w.key(), group(w), '-', '+', '100'] },
-    { fixed: true, make: (w) => (w.random.once(2) ? ['DEL', w.key()] : ['XINFO', 'STREAM', w.key(), 'FULL']) },
+    {
+      fixed: true,
+      make: (w) => (w.random.once(2) ? ['DEL', w.key()] : ['XINFO', 'STREAM', w.key(), 'FULL']),
+    },
     { weight: 2, make: (w) => ['XDELEX', w.key(), ...idsAndPolicy(w)] },
     { weight: 3, make: (w) => ['XACKDEL', w.key(), group(w), ...idsAndPolicy(w)] },
     (w) => ['XTRIM', w.key(), ...trimming(w), policy(w)],

@@ -180,10 +180,12 @@ impl Operation {
             Operation::Not if count != 1 => Err(Status::Text(
                 "ERR BITOP NOT must be called with a single source key.",
             )),
-            Operation::Diff | Operation::Diff1 | Operation::AndOr if count < 2 => Err(Status::Owned(format!(
-                "ERR BITOP {} must be called with at least two source keys.",
-                quoted(name).to_uppercase()
-            ))),
+            Operation::Diff | Operation::Diff1 | Operation::AndOr if count < 2 => {
+                Err(Status::Owned(format!(
+                    "ERR BITOP {} must be called with at least two source keys.",
+                    quoted(name).to_uppercase()
+                )))
+            }
             _ => Ok(()),
         }
     }
@@ -199,9 +201,15 @@ impl Operation {
                     result[source.len()..].fill(0);
                 }
             }
-            Operation::Or => others.iter().for_each(|source| join(result, source, |a, b| a | b)),
-            Operation::Xor => others.iter().for_each(|source| join(result, source, |a, b| a ^ b)),
-            Operation::Diff => others.iter().for_each(|source| join(result, source, |a, b| a & !b)),
+            Operation::Or => others
+                .iter()
+                .for_each(|source| join(result, source, |a, b| a | b)),
+            Operation::Xor => others
+                .iter()
+                .for_each(|source| join(result, source, |a, b| a ^ b)),
+            Operation::Diff => others
+                .iter()
+                .for_each(|source| join(result, source, |a, b| a & !b)),
             Operation::Diff1 => join_counted(result, others, |first, any, _| !first & any),
             Operation::AndOr => join_counted(result, others, |first, any, _| first & any),
             Operation::One => join_counted(result, others, |first, any, several| (first ^ any) & !several),
@@ -258,7 +266,9 @@ fn bitop(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     db.reserve(len)?;
     let (first, others) = sources.split_first().ok_or(Status::Syntax)?;
     db.put_changed_copy(first, destination, len, |db, result| {
-        let others = others.iter().map(|source| Ok(db.string(source)?.unwrap_or_default()));
+        let others = others
+            .iter()
+            .map(|source| Ok(db.string(source)?.unwrap_or_default()));
         operation.apply(result, &others.collect::<Result<Vec<_>, Status>>()?);
         Ok(())
     })?;

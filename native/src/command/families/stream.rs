@@ -110,7 +110,9 @@ fn op_add(db: &mut Db<'_>, key: &[u8], options: &Options<'_>) -> CommandResult {
     let added = db.upsert(key, |stream: &mut StreamValue| {
         let id = options.id.resolve(stream.log(), wall_ms)?;
         stream.log_mut().append(id, &pairs);
-        let trimmed = options.trimming.map(|trimming| references::trim(stream, &trimming));
+        let trimmed = options
+            .trimming
+            .map(|trimming| references::trim(stream, &trimming));
         Ok((id, trimmed))
     })?;
     let (id, trimmed) = added?;
@@ -175,7 +177,9 @@ fn xtrim(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let Some(trimming) = args::options(&argv[2..], false)?.trimming else {
         return Err(Status::Syntax);
     };
-    let trimmed = db.edit(argv[1], |stream: &mut StreamValue| references::trim(stream, &trimming))?;
+    let trimmed = db.edit(argv[1], |stream: &mut StreamValue| {
+        references::trim(stream, &trimming)
+    })?;
     let Some(trimmed) = trimmed else {
         return Ok(Reply::Int(0));
     };

@@ -314,7 +314,11 @@ impl EntryLog {
                     Trim::Length(length) => (self.length - selected.len()) as u64 <= length,
                     Trim::From(id) => item.id >= id,
                 };
-                match if is_reached { Verdict::Stop } else { decide(item.id) } {
+                match if is_reached {
+                    Verdict::Stop
+                } else {
+                    decide(item.id)
+                } {
                     Verdict::Delete => selected.push(item.id),
                     Verdict::Keep => {}
                     Verdict::Stop => return selected,

@@ -16,7 +16,10 @@ export const BITMAP: Entries = {
     since: '6.0.0',
     summary: 'Reads integers of any width inside a string.',
   },
-  'BITOP <AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE> destination key...': { since: '2.6.0', summary: 'Combines strings bit by bit.' },
+  'BITOP <AND|OR|XOR|NOT|DIFF|DIFF1|ANDOR|ONE> destination key...': {
+    since: '2.6.0',
+    summary: 'Combines strings bit by bit.',
+  },
   'BITPOS key bit [start [stop [BYTE|BIT]]]': {
     since: '2.8.7',
     summary: 'Returns the position of the first 0 or 1.',

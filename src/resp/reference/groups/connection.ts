@@ -122,7 +122,8 @@ export const CONNECTION: Entries = {
   },
   'WAITAOF numlocal numreplicas milliseconds': {
     since: '7.2.0',
-    summary: 'Waits until the earlier writes are synced to the disks of the store and of a number of followers.',
+    summary:
+      'Waits until the earlier writes are synced to the disks of the store and of a number of followers.',
     flags: ['noscript'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     dispatch: ['ordered', 'waits'],

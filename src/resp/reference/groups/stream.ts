@@ -93,6 +93,9 @@ export const STREAM: Entries = {
   'XTRIM key <MAXLEN|MINID> [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]': {
     since: '5.0.0',
     summary: 'Removes the oldest entries.',
-    history: [['6.2.0', 'New: MINID, LIMIT.'], ['8.2.0', 'New: KEEPREF, DELREF, ACKED.']],
+    history: [
+      ['6.2.0', 'New: MINID, LIMIT.'],
+      ['8.2.0', 'New: KEEPREF, DELREF, ACKED.'],
+    ],
   },
 };

@@ -107,7 +107,9 @@ impl<'a> Request<'a> {
             self.lifetime = Some(opposite);
             return Ok(args);
         };
-        let (time, rest) = args.split_first().ok_or(Status::Text("ERR missing expire time"))?;
+        let (time, rest) = args
+            .split_first()
+            .ok_or(Status::Text("ERR missing expire time"))?;
         self.lifetime = Some(match instant(int(time)?, unit, db, grammar.command)? {
             at if at <= db.now_ms() => Lifetime::Over,
             at => Lifetime::Until(at),
@@ -210,7 +212,8 @@ pub(super) fn hsetex(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     let hash = db.get::<HashValue>(key)?;
     let exists = |field: &[u8]| hash.is_some_and(|hash| hash.get(field).is_some());
     let fits_key = request.wants_key.is_none_or(|wanted| wanted == hash.is_some());
-    let fits_fields = (request.wants_fields).is_none_or(|wanted| names().all(|field| exists(field) == wanted));
+    let fits_fields =
+        (request.wants_fields).is_none_or(|wanted| names().all(|field| exists(field) == wanted));
     if !(fits_key && fits_fields) {
         return Ok(Reply::Int(0));
     }

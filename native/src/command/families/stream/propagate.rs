@@ -34,7 +34,11 @@ pub fn xadd(db: &Db<'_>, key: &[u8], id: StreamId, fields: Args<'_>, trimmed: Op
     let Some(trimmed) = trimmed else {
         return joined(db, &[b"XADD", key, &id], fields);
     };
-    joined(db, &[b"XADD", key, b"MAXLEN", &length(db, key, trimmed), &id], fields);
+    joined(
+        db,
+        &[b"XADD", key, b"MAXLEN", &length(db, key, trimmed), &id],
+        fields,
+    );
     removal(db, key, trimmed);
 }
 

@@ -228,7 +228,9 @@ pub(super) fn increx(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
 fn add<N: Number>(db: &mut Db<'_>, key: &[u8], by: N, options: &Options<'_>) -> CommandResult {
     let (lower, upper) = options.bounds::<N>(db)?;
     let expiry = options.new_expiry(db, key)?;
-    let old = db.string(key)?.map_or(Ok(N::ZERO), |text| N::of_value(db, text))?;
+    let old = db
+        .string(key)?
+        .map_or(Ok(N::ZERO), |text| N::of_value(db, text))?;
     let new = match old.sum(by) {
         Some(sum) if !sum.is_less(lower) && !upper.is_less(sum) => sum,
         // A refused increment neither creates the key nor changes its expiry.
