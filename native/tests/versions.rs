@@ -346,8 +346,18 @@ fn a_new_row_without_since_is_found() {
 /// A command that does not call `Db::notify` would let a transaction overwrite its change.
 #[test]
 fn every_change_of_a_key_ends_its_watches() {
-    // As in Redis, consumer groups and the last id of a stream do not count.
-    const EXEMPT: &[&str] = &["xack", "xautoclaim", "xclaim", "xgroup", "xreadgroup", "xsetid"];
+    // As in Redis, consumer groups and the last id of a stream do not count. `XACKDEL` and `XDELEX` can change
+    // a group without deleting an entry.
+    const EXEMPT: &[&str] = &[
+        "xack",
+        "xautoclaim",
+        "xackdel",
+        "xclaim",
+        "xdelex",
+        "xgroup",
+        "xreadgroup",
+        "xsetid",
+    ];
     let commands = read(NEWEST);
     for spec in table(NEWEST).filter(|spec| spec.write && !EXEMPT.contains(&spec.name)) {
         let keyspace = prepared(NEWEST);

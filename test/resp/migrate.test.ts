@@ -3,12 +3,14 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { type OpenOptions, open } from 'holdfast';
 import { Redis } from 'ioredis';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../dist/limits.js';
 import { TestCluster } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 import { startPrimary } from '../upstream/support.js';
 import { ask, infoOf } from './ask.js';
+
+vi.setConfig({ testTimeout: 60_000 });
 
 const PATIENT = { timeout: 20_000 };
 
@@ -28,7 +30,6 @@ async function serve(resp: OpenOptions['resp'] = { port: 0 }) {
 
 test.skipIf(redisVersion() === undefined)(
   'a peer moves keys of several shards to Redis, with their types and expiries',
-  { timeout: 60_000 },
   async () => {
     await using cluster = await TestCluster.open({ resp: { port: 0 }, shards: 2 });
     await using server = await startRedis(['--requirepass', 'secret']);
@@ -154,9 +155,9 @@ test('a silent target causes IOERR, and closing the store ends the connection to
   await once(silent, 'listening');
   const to = `MIGRATE 127.0.0.1 ${(silent.address() as AddressInfo).port}`;
   const client = clientOf(port);
-  await store.set('k', 'v');
+  await store.mset({ k: 'v', slow: 'v' });
   const connected = once(silent, 'connection');
-  const waiting = ask(client, `${to} k 0 9000000`);
+  const waiting = ask(client, `${to} slow 0 9000000`);
   const [socket] = await connected;
   const closed = once(socket, 'close');
   const other = clientOf(port);

@@ -175,7 +175,7 @@ export async function migrate(
   argv: readonly Buffer[],
   { database }: Client,
   { executor, keyspaces }: ServerContext,
-  signal = new AbortController().signal,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<string> {
   const migration = parseMigration(argv);
   if (typeof migration === 'string') return migration;

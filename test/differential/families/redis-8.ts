@@ -1,6 +1,6 @@
 /** The commands and options that Redis has added from 8.0 to 8.8. */
 import type { Vocabulary } from '../vocabulary.js';
-import { type Family, nameOf, type Request, sameDoubles } from './family.js';
+import { type Comparable, type Family, nameOf, type Request, sameDoubles } from './family.js';
 
 const servers = ['Redis 8'] as const;
 
@@ -131,6 +131,10 @@ function trimming(w: Vocabulary): string[] {
     : [name, threshold];
 }
 
+/** Returns a reply of `XINFO` as text, without the counters from which the lag of a group is estimated. */
+const withoutLag = (reply: Comparable): string =>
+  JSON.stringify(reply).replaceAll(/"(entries-read|lag)",("-?\d+"|null)/g, '');
+
 /** Streams of their own with few ids, so that most requests meet pending entries. */
 const streams: Family = {
   name: 'redis-8-streams',
@@ -156,6 +160,16 @@ const streams: Family = {
     { weight: 3, make: (w) => ['XACKDEL', w.key(), group(w), ...idsAndPolicy(w)] },
     (w) => ['XTRIM', w.key(), ...trimming(w), policy(w)],
     (w) => ['XADD', w.key(), policy(w), ...trimming(w), '2-*', 'f', 'v'],
+  ],
+  meant: [
+    {
+      servers,
+      reason: 'after unread entries were trimmed, the lag of a group still counts them here, as in 7.2',
+      applies: (request, theirs, ours) =>
+        nameOf(request) === 'XINFO' &&
+        String(request[2]).startsWith('redis-8-streams:') &&
+        withoutLag(theirs) === withoutLag(ours),
+    },
   ],
 };
 

@@ -26,8 +26,8 @@ export const CONNECTION: Entries = {
   'CLIENT|ID': { since: '5.0.0', summary: 'Returns the id of this client.' },
   'CLIENT|INFO': { since: '6.2.0', summary: 'Describes this client.', tips: ['nondeterministic_output'] },
   [`CLIENT|KILL
-    <address|ID client-id|TYPE type|USER user|ADDR address|LADDR address|MAXAGE seconds|SKIPME
-    <YES|NO>>...`]: {
+    <address|ID client-id|TYPE <NORMAL|MASTER|SLAVE|REPLICA|PUBSUB>|USER user|ADDR address|LADDR address|
+    MAXAGE seconds|SKIPME <YES|NO>>...`]: {
     summary: 'Disconnects the clients that match all filters.',
     flags: ['admin'],
     history: [

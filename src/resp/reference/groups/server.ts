@@ -234,7 +234,7 @@ export const SERVER: Entries = {
     flags: ['admin', 'noscript', 'loading', 'stale', 'allow_busy'],
     dispatch: ['neverQueued', 'fromReplicas'],
   },
-  'REPLICAOF host port [REPLACE|FORCE]': {
+  'REPLICAOF <host|NO> <port|ONE> [REPLACE|FORCE]': {
     since: '5.0.0',
     summary: 'Follows a Redis server, or takes over from it with NO ONE.',
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
@@ -258,7 +258,7 @@ export const SERVER: Entries = {
     dispatch: ['ordered'],
     history: [['7.0.0', 'New: NOW, FORCE, ABORT.']],
   },
-  'SLAVEOF host port [REPLACE|FORCE]': {
+  'SLAVEOF <host|NO> <port|ONE> [REPLACE|FORCE]': {
     since: '1.0.0',
     summary: 'The older name of REPLICAOF.',
     flags: ['admin', 'noscript', 'stale', 'no_async_loading'],
