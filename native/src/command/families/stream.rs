@@ -2,7 +2,7 @@
 //!
 //! Reading order: `args` (ids and options), the commands for entries (this file), `read` (`XREAD`,
 //! `XREADGROUP`), `group` (`XGROUP`, `XACK`), `pending` (`XPENDING`), `claim` (`XCLAIM`, `XAUTOCLAIM`),
-//! `info` (`XINFO`), `references` (`XDELEX`, `XACKDEL`, and trimming with regard to the groups).
+//! `info` (`XINFO`). `references` has `XDELEX`, `XACKDEL`, and trimming with regard to the groups.
 
 mod args;
 mod claim;
