@@ -26,8 +26,8 @@ export const CONNECTION: Entries = {
   'CLIENT|ID': { since: '5.0.0', summary: 'Returns the id of this client.' },
   'CLIENT|INFO': { since: '6.2.0', summary: 'Describes this client.', tips: ['nondeterministic_output'] },
   [`CLIENT|KILL
-    <address|ID client-id|TYPE type|USER user|ADDR address|LADDR address|MAXAGE seconds|SKIPME
-    <YES|NO>>...`]: {
+    <address|ID client-id|TYPE <NORMAL|MASTER|SLAVE|REPLICA|PUBSUB>|USER user|ADDR address|LADDR address|
+    MAXAGE seconds|SKIPME <YES|NO>>...`]: {
     summary: 'Disconnects the clients that match all filters.',
     flags: ['admin'],
     history: [
@@ -116,6 +116,14 @@ export const CONNECTION: Entries = {
   'WAIT replicas milliseconds': {
     since: '3.0.0',
     summary: 'Waits until a number of followers have the earlier writes.',
+    flags: ['noscript'],
+    tips: ['request_policy:all_shards', 'response_policy:agg_min'],
+    dispatch: ['ordered', 'waits'],
+  },
+  'WAITAOF numlocal numreplicas milliseconds': {
+    since: '7.2.0',
+    summary:
+      'Waits until the earlier writes are synced to the disks of the store and of a number of followers.',
     flags: ['noscript'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     dispatch: ['ordered', 'waits'],

@@ -1,5 +1,6 @@
 //! The rules of [`crate::command::propagate`] for streams.
 
+use super::references::Removal;
 use super::{args, read};
 use crate::command::Args;
 use crate::command::propagate::{bulks, items, joined, wall_time};
@@ -19,27 +20,58 @@ fn text(value: impl ToString) -> Vec<u8> {
     value.to_string().into()
 }
 
-/// Approximate trimming depends on the sizes of the nodes, so a replica trims to the resulting length.
-fn length(db: &Db<'_>, key: &[u8]) -> Vec<u8> {
-    text(db.lengths(key).1)
+/// The length to which a replica trims. Approximate trimming depends on the sizes of the nodes, so the replica cannot
+/// use the threshold of the request. It deletes the entries of [`Removal::by_id`] afterwards.
+fn length(db: &Db<'_>, key: &[u8], trimmed: &Removal) -> Vec<u8> {
+    text(db.lengths(key).1 + trimmed.by_id.len())
 }
 
-pub fn xadd(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
-    if let (Reply::Bulk(id), Ok(options)) = (reply, args::options(&argv[2..], true)) {
-        let key = argv[1];
-        match options.trimming {
-            Some(_) => joined(
-                db,
-                &[b"XADD", key, b"MAXLEN", &length(db, key), id],
-                options.fields,
-            ),
-            None => joined(db, &[b"XADD", key, id], options.fields),
-        }
+pub fn xadd(db: &Db<'_>, key: &[u8], id: StreamId, fields: Args<'_>, trimmed: Option<&Removal>) {
+    if !db.backlog().is_active() {
+        return;
+    }
+    let id = text(id);
+    let Some(trimmed) = trimmed else {
+        return joined(db, &[b"XADD", key, &id], fields);
+    };
+    joined(
+        db,
+        &[b"XADD", key, b"MAXLEN", &length(db, key, trimmed), &id],
+        fields,
+    );
+    removal(db, key, trimmed);
+}
+
+pub fn xtrim(db: &Db<'_>, key: &[u8], trimmed: &Removal) {
+    if db.backlog().is_active() && trimmed.entries > 0 {
+        db.propagate(&[b"XTRIM", key, b"MAXLEN", &length(db, key, trimmed)]);
+        removal(db, key, trimmed);
     }
 }
 
-pub fn xtrim(db: &Db<'_>, argv: Args<'_>, _: &Reply) {
-    db.propagate(&[b"XTRIM", argv[1], b"MAXLEN", &length(db, argv[1])]);
+/// Sends the pending entries that were released, and the deletions that trimming cannot express.
+pub fn removal(db: &Db<'_>, key: &[u8], removal: &Removal) {
+    if !db.backlog().is_active() {
+        return;
+    }
+    let groups = stream_at(db, key).map_or(&[][..], StreamValue::groups);
+    let mut released = removal.released.clone();
+    released.sort_unstable();
+    for of_group in released.chunk_by(|one, next| one.0 == next.0) {
+        let name = groups[of_group[0].0].name();
+        let ids: Vec<_> = of_group.iter().map(|&(_, id)| id).collect();
+        with_ids(db, &[b"XACK", key, name], &ids);
+    }
+    with_ids(db, &[b"XDEL", key], &removal.by_id);
+}
+
+/// Sends `head` with all ids, in commands of a moderate length. Sends nothing if there are none.
+fn with_ids(db: &Db<'_>, head: Args<'_>, ids: &[StreamId]) {
+    const IDS_MAX: usize = 1024;
+    for chunk in ids.chunks(IDS_MAX) {
+        let texts: Vec<_> = chunk.iter().map(text).collect();
+        joined(db, head, &texts.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    }
 }
 
 pub fn xreadgroup(db: &Db<'_>, argv: Args<'_>, reply: &Reply) {
