@@ -11,7 +11,7 @@ exports.isSandboxed = main !== globalThis;
 
 /** Returns the exports of the ES module at `path`, which is relative to the file `from`. */
 exports.requireOutside = (from, path) => {
-  // `src/testing/test-global.ts` reads this. A strong reference would keep a finished test file in memory.
+  // `src/test-global.ts` reads this. A strong reference would keep a finished test file in memory.
   main[Symbol.for('holdfast.testGlobal')] = new main.WeakRef(globalThis);
   const loaded = main.process.getBuiltinModule('node:module').createRequire(from)(path);
   // `jest.spyOn` cannot change a namespace, and a change must not reach the next test file.

@@ -170,9 +170,9 @@ export type {
 export { formatPrometheus } from './monitoring/prometheus.js';
 export type { Argument, Bytes, MaxMemoryPolicy, ReplyMap, ReplyValue } from './native/addon.js';
 export type { CollectionLimits } from './native/collection-limits.js';
+export type { Clock } from './native/keyspace-clock.js';
 export type { Duration, Size } from './option-checks.js';
 export { optionsFromEnv } from './options/environment.js';
-export type { Clock } from './native/keyspace-clock.js';
 export type { ClockOptions, MemoryOptions, NotificationOptions } from './options/keyspace.js';
 export type { OpenOptions, StoreListeners } from './options/open.js';
 export type { RespOptions } from './options/resp.js';

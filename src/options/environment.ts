@@ -1,8 +1,10 @@
 /** Reads options from the environment variables that the table of options defines. `holdfast serve` uses the same code. */
+
 import { readFileSync } from 'node:fs';
 import { HoldfastError, withoutCredentials } from '../errors.js';
 import { messageOf } from '../kinds.js';
 import { object } from '../option-checks.js';
+import { testGlobal } from '../test-global.js';
 import { FLAGS, type Flag, optionsOf } from './flags.js';
 import type { OpenOptions } from './open.js';
 import { yesOrNo } from './syntax.js';
@@ -27,7 +29,10 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * @example
  * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
  */
-export function optionsFromEnv(defaults: OpenOptions = {}, env: Environment = process.env): OpenOptions {
+export function optionsFromEnv(
+  defaults: OpenOptions = {},
+  env: Environment = testGlobal().process.env,
+): OpenOptions {
   object(defaults, 'defaults');
   object(env, 'env');
   const options = optionsWithSecrets(

@@ -7,6 +7,7 @@ import { native } from '../native/addon.js';
 import { trueOrFalse } from '../option-checks.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Store } from '../store.js';
+import { testGlobal } from '../test-global.js';
 import { durationMs } from './clock/duration.js';
 import { TestClock } from './clock/index.js';
 import { contentOf, replaceContent, type Write } from './data.js';
@@ -17,7 +18,6 @@ import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from
 import { commandNameOf, type FaultOptions } from './server/faults.js';
 import { TestServer } from './server/server.js';
 import { keepImmediatesRunning } from './set-up/immediates.js';
-import { testGlobal } from './test-global.js';
 
 const CLOSED =
   'this test store is closed; close the client first, or call reset() instead of close() between tests';

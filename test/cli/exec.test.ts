@@ -45,14 +45,14 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
       const { REDIS_URL, REDIS_HOST, REDIS_PORT, HOLDFAST_RESP_PORT } = process.env;
       const redis = new Redis(REDIS_URL);
       console.log(JSON.stringify([await redis.incr('n'), REDIS_URL, REDIS_HOST, REDIS_PORT, HOLDFAST_RESP_PORT]));
-      console.error(...process.argv.slice(1), process.env.REDIS_PASSWORD);
+      console.error(...process.argv.slice(1), process.env.REDIS_PASSWORD, process.env.HOLDFAST_EXEC);
       process.exit(3);`;
     const env = { REDIS_URL: 'redis://production', REDIS_PASSWORD: 'secret', HOLDFAST_RESP_PORT: '1' };
     const { exitCode, stdout, stderr } = await run(
       ['exec', '--', ...node(program), '--', '--help', '$HOME'],
       env,
     );
-    expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: '--help $HOME undefined\n' });
+    expect({ exitCode, stderr }).toEqual({ exitCode: 3, stderr: '--help $HOME undefined 1\n' });
     const [n, url, host, port, own] = JSON.parse(stdout);
     expect([n, url, host, own]).toEqual([1, `redis://127.0.0.1:${port}`, '127.0.0.1', '1']);
     expect(port).not.toBe('1');

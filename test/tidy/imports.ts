@@ -7,7 +7,7 @@ import type { SourceFile } from './tree.js';
  * listed without their ending.
  */
 const LAYERS: readonly (readonly string[])[] = [
-  ['timers', 'system-error'],
+  ['timers', 'system-error', 'test-global'],
   ['raft', 'backoff', 'errors', 'limits', 'kinds', 'histogram', 'digest'],
   ['option-checks'],
   ['native', 'shortage', 'private-files', 'temporary-files'],

@@ -54,6 +54,10 @@ export class MemorySocket extends Duplex {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     // After a regular end, the other side may still have bytes to read.
     if (!this.writableFinished || !this.readableEnded) this.#other.destroy();
+    // A write that waits for capacity must end, because a stream that wraps this one would queue all later writes after it.
+    const waiting = this.#onCapacity;
+    this.#onCapacity = undefined;
+    waiting?.();
     done(error);
   }
 

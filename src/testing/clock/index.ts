@@ -6,8 +6,8 @@ import {
   type ClockSetting,
   untilConnected,
 } from '../../native/keyspace-clock.js';
+import { testGlobal } from '../../test-global.js';
 import { nextTurn } from '../../timers.js';
-import { testGlobal } from '../test-global.js';
 import { durationMs } from './duration.js';
 import { nowOf, setterOf, timeOf } from './fakes.js';
 import { ShiftedDate, type TestGlobal } from './shifted-date.js';

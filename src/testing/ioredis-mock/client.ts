@@ -8,7 +8,7 @@ import type {
   Redis,
   RedisOptions,
 } from 'ioredis';
-import { testGlobal } from '../test-global.js';
+import { testGlobal } from '../../test-global.js';
 import { ioredis } from './installed.js';
 import { Realm } from './realm.js';
 import { type MockData, MockServer } from './server.js';

@@ -5,7 +5,7 @@ const { isSandboxed, requireOutside } = require('../../commonjs.cjs');
 if (isSandboxed) {
   // Jest runs this file again for each test file, but the ES modules only once. So it needs a class with new stores.
   module.exports = requireOutside(__filename, './client.js').createMock();
-  if (typeof jest !== 'undefined') requireOutside(__filename, '../set-up/runners.js').endWithJest(jest);
+  requireOutside(__filename, '../set-up/runners.js').endWithJest(require('@jest/globals').jest);
 } else {
   module.exports = require('./index.js').Redis;
 }

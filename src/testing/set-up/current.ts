@@ -1,9 +1,9 @@
 /** The store of a test file, for port 6379 and `REDIS_URL`. */
 import { messageOf } from '../../kinds.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
+import { testGlobal } from '../../test-global.js';
 import { type AddressPattern, patternOf, type TestAddress } from '../network/addresses.js';
 import { routeTo } from '../network/redirect.js';
-import { testGlobal } from '../test-global.js';
 import { type StoreRoute, storeRoutes, TestRedis } from '../test-redis.js';
 import { keepImmediatesRunning } from './immediates.js';
 

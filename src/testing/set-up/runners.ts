@@ -3,9 +3,9 @@ import { AsyncResource } from 'node:async_hooks';
 import { realpathSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import { testGlobal } from '../../test-global.js';
 import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../timers.js';
 import { network } from '../network/redirect.js';
-import { testGlobal } from '../test-global.js';
 import { storeRoutes } from '../test-redis.js';
 import { beginTestFile, endTestFile, wrongRunner } from './current.js';
 
