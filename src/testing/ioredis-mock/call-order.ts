@@ -8,7 +8,7 @@ import type { Redis } from 'ioredis';
 import { setImmediate } from '../../timers.js';
 
 /** The events of ioredis that end a handshake. */
-const HANDSHAKE_ENDS = ['ready', 'close', 'end'];
+export const HANDSHAKE_ENDS: readonly (string | symbol)[] = ['ready', 'close', 'end'];
 
 const isConnecting = ({ status }: Redis): boolean => status === 'connecting' || status === 'connect';
 
@@ -17,11 +17,20 @@ export class CallOrder {
   readonly #waiting: { readonly client: Redis; readonly send: () => void }[] = [];
   /** The client that has written in this turn of the event loop. Its connection passes all these commands together. */
   #writer: Redis | undefined;
+  /** The client of the oldest call, while its handshake runs. */
+  #awaited: Redis | undefined;
 
   /** Calls `send` as soon as `client` has connected and the earlier calls of other clients have reached the store. */
   add(client: Redis, send: () => void): void {
     // If there are earlier calls, a handshake or the end of the turn is already awaited.
     if (this.#waiting.push({ client, send }) === 1) this.#sendNext();
+  }
+
+  /** Continues with the waiting calls, if they have waited for the handshake of `client`. */
+  handshakeEnded(client: Redis): void {
+    if (this.#awaited !== client) return;
+    this.#awaited = undefined;
+    this.#sendNext();
   }
 
   /** Sends the oldest calls, up to the first one of another client. */
@@ -30,11 +39,7 @@ export class CallOrder {
     if (first === undefined || (this.#writer ?? first.client) !== first.client) return;
     const { client } = first;
     if (isConnecting(client)) {
-      const resume = (): void => {
-        for (const event of HANDSHAKE_ENDS) client.off(event, resume);
-        this.#sendNext();
-      };
-      for (const event of HANDSHAKE_ENDS) client.on(event, resume);
+      this.#awaited = client;
       return;
     }
     const isFirstWrite = this.#writer === undefined;

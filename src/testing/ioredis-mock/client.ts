@@ -9,6 +9,7 @@ import type {
   RedisOptions,
 } from 'ioredis';
 import { testGlobal } from '../../test-global.js';
+import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
 import { Realm } from './realm.js';
 import { type MockData, MockServer } from './server.js';
@@ -97,6 +98,15 @@ function clientClass(context: Context) {
       if (this.status === 'wait' && this.options.enableOfflineQueue) this.connect().catch(() => {});
       context.serverOf(this.options).order.add(this, () => super.sendCommand(command, stream));
       return command.promise;
+    }
+
+    /** A listener would not do: after a test's `removeAllListeners()`, all clients of the address would wait forever. */
+    override emit(event: string | symbol, ...args: unknown[]): boolean {
+      try {
+        return super.emit(event, ...args);
+      } finally {
+        if (HANDSHAKE_ENDS.includes(event)) context.serverOf(this.options).order.handshakeEnded(this);
+      }
     }
 
     /** Earlier commands still run, as in ioredis-mock. ioredis itself sets `reconnect`, also during a handshake. */
