@@ -1,14 +1,6 @@
 /** Durations such as `'7d'` or `'1h30m'`. */
+import { parseDuration } from '../../option-checks.js';
 
-const MS_PER_UNIT: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-};
-const PART = /(\d+(?:\.\d+)?)(ms|[smhdw]) ?/g;
 const EXPECTED = "milliseconds or a text such as '90s', '1h30m' or '7d' (ms, s, m, h, d, w)";
 
 /** Returns whole milliseconds. Throws a `TypeError` or `RangeError` for anything but a duration of at least 0. */
@@ -22,8 +14,8 @@ export function durationMs(duration: number | string): number {
 }
 
 function parse(text: string): number {
-  if (text === '' || text.replace(PART, '') !== '')
-    throw new TypeError(`the duration must be ${EXPECTED}, not ${JSON.stringify(text)}`);
-  const parts = [...text.matchAll(PART)];
-  return parts.reduce((sum, [, count, unit = '']) => sum + Number(count) * (MS_PER_UNIT[unit] ?? 0), 0);
+  // Options accept digits alone, because variables are text. In a test, such a text has lost its unit.
+  const ms = /^\d+$/.test(text) ? undefined : parseDuration(text);
+  if (ms === undefined) throw new TypeError(`the duration must be ${EXPECTED}, not ${JSON.stringify(text)}`);
+  return ms;
 }
