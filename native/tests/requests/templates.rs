@@ -173,7 +173,9 @@ const STREAMS: Commands = &[
     ),
     (
         "xackdel",
-        "{stream:0|<key>} <group> [KEEPREF|DELREF|ACKED] IDS 4 <id> <id> <id> <id>",
+        "{stream:0|<key>} <group> [KEEPREF|DELREF|ACKED] IDS {2 <id> <id>|24 \
+         <id> <id> <id> <id> <id> <id> <id> <id> <id> <id> <id> <id> \
+         <id> <id> <id> <id> <id> <id> <id> <id> <id> <id> <id> <id>}",
     ),
     (
         "xadd",
