@@ -72,10 +72,11 @@ function* argumentLists(name: string): Generator<unknown[]> {
   }
 }
 
-/** Iterators and transactions do their work in a second call. */
+/** Iterators, transactions and `json()` do their work in a second call. */
 async function complete(result: unknown): Promise<void> {
   const value = Object(await result);
   if (typeof value.exec === 'function') await value.get('k').exec();
+  else if (typeof value.getOrCompute === 'function') await value.getOrCompute('k', () => 1);
   else if (Symbol.asyncIterator in value) await value[Symbol.asyncIterator]().next();
   else if (typeof value.next === 'function') value.next();
 }

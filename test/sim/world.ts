@@ -379,7 +379,7 @@ export class World {
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
-      for (const other of this.peers) this.#checkLease(peer, other, shard, current);
+      for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];
       if (this.swarm.readers !== undefined && handle !== undefined) truth.state.record(handle);
       for (const other of this.peers) this.checkReadLease(other, shard);
@@ -421,6 +421,16 @@ export class World {
       () => `${leader.id} commits in term ${term} while ${other.id} has a lease of term ${leased}`,
     );
   }
+}
+
+/**
+ * Returns the term of the newest entry that `peer` knows to be committed. A leader commits only with an entry of its own
+ * term, so this is the term of its commit. The current term can be later: a leader commits an entry, applies it slowly,
+ * and votes for another peer meanwhile. The read leases that it has granted still run, and their holders have the entry.
+ */
+function commitTermOf(peer: Peer, shard: number): number {
+  const raft = peer.host(shard)?.raft;
+  return raft?.termAt(raft.status().commit) ?? 0;
 }
 
 function isJoint({ outgoing }: Configuration): boolean {
