@@ -1,6 +1,6 @@
 /** The option `statefulSet` of `open`: its interface, and the options that follow from it. `table.ts` has its rows. */
 import { hostname } from 'node:os';
-import { isAnyAddress, parseAddress } from '../net/address.js';
+import { formatAddress, isAnyAddress, parseAddress } from '../net/address.js';
 import type { OpenOptions } from './open.js';
 import { OPTIONS } from './table.js';
 
@@ -35,7 +35,9 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
     throw new TypeError('statefulSet needs name (--stateful-set-name) and service (--stateful-set-service)');
   const set = OPTIONS.statefulSet.kind.check(statefulSet, 'statefulSet', 'data');
   const members = Array.from({ length: set.members }, (_, ordinal) => `${set.name}-${ordinal}`);
-  const peers = Object.fromEntries(members.map((pod) => [pod, `${pod}.${set.service}:${set.port}`]));
+  const peers = Object.fromEntries(
+    members.map((pod) => [pod, formatAddress({ host: `${pod}.${set.service}`, port: set.port })]),
+  );
 
   // With `setHostnameAsFQDN`, the domain follows the name of the pod. A replica uses this name too, because with a random
   // one it could not open its directory again after a restart of its container.

@@ -1,9 +1,11 @@
 /** A store for one test or one test file, which Redis clients reach by an address. */
+
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../errors.js';
 import type { Keyspace } from '../keyspace.js';
 import { native } from '../native/addon.js';
+import { formatAddress } from '../net/address.js';
 import { trueOrFalse } from '../option-checks.js';
 import * as encode from '../resp-codec/encode.js';
 import type { Store } from '../store.js';
@@ -85,7 +87,7 @@ export class TestRedis implements AsyncDisposable {
     );
     const credentials = checked.password === undefined ? '' : `:${encodeURIComponent(checked.password)}@`;
     this.host = newHost();
-    this.url = `redis://${credentials}${this.host}:${this.port}`;
+    this.url = `redis://${credentials}${formatAddress(this)}`;
     this.client = memory.store;
     this.keys = memory.keys;
     this.#options = checked;

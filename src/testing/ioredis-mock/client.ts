@@ -140,7 +140,7 @@ export function createMock(): RedisMock {
   const servers = new Map<string, MockServer>();
   const realm = global === globalThis ? undefined : new Realm(global);
   const serverOf = ({ host, port, path }: RedisOptions): MockServer => {
-    const address = path || `${host}:${port}`;
+    const address = path || JSON.stringify([host, String(port)]);
     const server = servers.get(address) ?? new MockServer();
     servers.set(address, server);
     return server;

@@ -1,8 +1,10 @@
 /** Turns a `net.Socket` into the end of a connection in memory. The client keeps the object that it has created. */
+
 import type { Socket } from 'node:net';
 import { constants } from 'node:os';
 import type { Duplex } from 'node:stream';
 import type { Address } from '../../net/address.js';
+import { formatAddress } from '../../net/address.js';
 import { clearTimeout, nextTick, setImmediate, setTimeout } from '../../timers.js';
 
 type Done = (error?: Error | null) => void;
@@ -10,7 +12,10 @@ type Done = (error?: Error | null) => void;
 /** Returns the error of Node.js for a port on which no server listens. */
 function refused({ host, port }: Address): Error {
   const facts = { errno: -constants.errno.ECONNREFUSED, code: 'ECONNREFUSED', syscall: 'connect' };
-  return Object.assign(new Error(`connect ECONNREFUSED ${host}:${port}`), facts, { address: host, port });
+  return Object.assign(new Error(`connect ECONNREFUSED ${formatAddress({ host, port })}`), facts, {
+    address: host,
+    port,
+  });
 }
 
 /** The state of one connection attempt of a socket. */

@@ -1,5 +1,7 @@
 /** The store of a test file, for port 6379 and `REDIS_URL`. */
+
 import { messageOf } from '../../kinds.js';
+import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
 import { testGlobal } from '../../test-global.js';
 import { type AddressPattern, patternOf, type TestAddress } from '../network/addresses.js';
@@ -98,6 +100,6 @@ export function currentRedis(address: TestAddress = REDIS_PORT): TestRedis {
   const advice =
     port === REDIS_PORT
       ? `add ${Object.values(SET_UP_LINES).join(', or ')}`
-      : `call testRedis({ addresses: ['${host}:${port}'] }) first`;
-  throw new TypeError(`no test store has the address ${host}:${port}; ${advice}`);
+      : `call testRedis({ addresses: ['${formatAddress({ host, port })}'] }) first`;
+  throw new TypeError(`no test store has the address ${formatAddress({ host, port })}; ${advice}`);
 }
