@@ -325,6 +325,25 @@ describe('a host', () => {
     expect(sizes()).toEqual([5, 0, 0, 5, 0, 0, 0, 0]);
   });
 
+  it('sends its requests once for a series of refusals, and pauses longer each time (X3)', () => {
+    const { host, sent, tick } = follow();
+    const copies = () => sent.filter(({ kind }) => kind === FrameKind.propose).length;
+    host.requests(1, request('SET', 'k', 'v'));
+    for (let refusal = 0; refusal < 5; refusal++) {
+      host.refused(2);
+      tick(10);
+    }
+    expect(copies()).toBe(1);
+    tick(10);
+    expect(copies()).toBe(2);
+
+    host.refused(2);
+    tick(30);
+    expect(copies()).toBe(2);
+    tick(10);
+    expect(copies()).toBe(3);
+  });
+
   it('neither stores nor skips an entry of a later cluster version (V3)', () => {
     const { host, log, envelope, now } = follow();
     const data = encodePayload(native.clusterVersions.newest + 1, TIME, [0, 0], []);

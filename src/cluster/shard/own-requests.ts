@@ -9,6 +9,8 @@ import type { ShardHostDeps } from './shard-host.js';
 const READ_STALL_MS = 1_000;
 /** How often an idle session reports that it is in use, so that it does not expire. */
 const TOUCH_EVERY_MS = 120_000;
+/** The pause after the leader has refused requests. It doubles with each repetition, until a request has an outcome. */
+const REFUSAL_PAUSE_MS = { first: 20, max: 2_000 } as const;
 
 /**
  * The writes and read barriers of this process in one shard: sends them to the leader, repeats and ends them.
@@ -21,6 +23,9 @@ export class OwnRequests {
   readonly #barriers: Barriers;
   readonly #inquiries = new Inquiries();
   #requestedAtMs = 0;
+  /** The length of the latest pause after a refusal, or 0, and its end. */
+  #pauseMs = 0;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   /** @param proposals - Receives the session runs while this peer is the leader. */
   constructor(deps: ShardHostDeps, proposals: Proposals) {
@@ -68,10 +73,27 @@ export class OwnRequests {
   resend(): void {
     const now = this.#deps.clock.now();
     this.#deps.session.resend();
+    this.#pauseMs = 0;
+    this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
     this.#inquiries.restart(now);
     this.#sendRequests(now);
     this.#barriers.reset();
     this.#requestBarrier();
+  }
+
+  /**
+   * The leader has refused a run, so all requests are sent again after a pause (rule X3).
+   *
+   * A leader with a full queue refuses each run that is under way. Without the pause, each of these refusals would send
+   * all requests once more. The copies would keep the queue full, and delay this peer's acknowledgements on the same
+   * connection. Further refusals extend the pause, so that it ends only after all earlier copies have arrived.
+   */
+  refused(): void {
+    const now = this.#deps.clock.now();
+    const { first, max } = REFUSAL_PAUSE_MS;
+    if (now >= this.#pausedUntilMs) this.#pauseMs = Math.min(Math.max(first, 2 * this.#pauseMs), max);
+    this.#pausedUntilMs = now + this.#pauseMs;
+    this.#deps.session.resend();
   }
 
   /** With `failFast`, rejects all calls of an isolated peer. Returns whether it did. */
@@ -135,7 +157,10 @@ export class OwnRequests {
       if (session.id !== id) break;
       for (const requests of session.settle(outcome)) abandoned.push(requests);
     }
-    if (session.pending < pending) this.#inquiries.restart(this.#deps.clock.now());
+    if (session.pending < pending) {
+      this.#inquiries.restart(this.#deps.clock.now());
+      this.#pauseMs = Math.min(this.#pauseMs, REFUSAL_PAUSE_MS.first);
+    }
     post({ type: 'outcomes', shard: this.#deps.shard, base, outcomes }, decoded);
     this.#abandoned(abandoned);
     if (session.unsent) this.#sendRequests(this.#deps.clock.now());
@@ -149,7 +174,7 @@ export class OwnRequests {
     const { session, transport } = this.#deps;
     const { role, leader, id } = this.#deps.raft.status();
     session.renew(now);
-    if (role !== 'leader' && (leader === 0 || !transport.isUp(leader))) return;
+    if (role !== 'leader' && (leader === 0 || !transport.isUp(leader) || now < this.#pausedUntilMs)) return;
     while (session.unsent) {
       const hasCapacity = role === 'leader' ? !this.#proposals.full : transport.hasCapacity(leader);
       if (!hasCapacity) break;

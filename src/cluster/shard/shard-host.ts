@@ -220,9 +220,9 @@ export class ShardHost {
     this.#flushNew();
   }
 
-  /** A leader refused the runs of this process. They are sent again at the next tick. */
+  /** A leader refused the runs of this process. They are sent again after a pause. */
   refused(from: MemberId): void {
-    if (from === this.raft.status().leader) this.#deps.session.resend();
+    if (from === this.raft.status().leader) this.#own.refused();
     this.#setAlarm();
   }
 
