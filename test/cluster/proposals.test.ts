@@ -43,3 +43,9 @@ describe('proposals', () => {
     expect(proposals.add(1, [run(1)])).toBe(true);
   });
 });
+
+it('a full queue refuses only the senders that have runs in it', () => {
+  const proposals = new Proposals();
+  proposals.add(1, [new Uint8Array(33 * 1024 * 1024)]);
+  expect([1, 2, 2].map((from) => proposals.add(from, [new Uint8Array(1)]))).toEqual([false, true, false]);
+});

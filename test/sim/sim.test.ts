@@ -34,6 +34,10 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 15))).toBe('nothing');
   });
 
+  it('let a deposed leader apply its commits while its read leases run', { timeout: 120_000 }, async () => {
+    expect(explain(await search(221_419_916, 1))).toBe('nothing');
+  });
+
   it('keep every promise in schedules with new seeds', { timeout: 120_000 }, async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);

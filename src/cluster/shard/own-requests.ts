@@ -158,8 +158,11 @@ export class OwnRequests {
       for (const requests of session.settle(outcome)) abandoned.push(requests);
     }
     if (session.pending < pending) {
-      this.#inquiries.restart(this.#deps.clock.now());
+      const now = this.#deps.clock.now();
+      this.#inquiries.restart(now);
+      // The leader makes progress again, so a long pause would leave it idle.
       this.#pauseMs = Math.min(this.#pauseMs, REFUSAL_PAUSE_MS.first);
+      this.#pausedUntilMs = Math.min(this.#pausedUntilMs, now + this.#pauseMs);
     }
     post({ type: 'outcomes', shard: this.#deps.shard, base, outcomes }, decoded);
     this.#abandoned(abandoned);

@@ -30,14 +30,17 @@ export class Proposals {
     return this.#runs.keys();
   }
 
-  /** Whether further runs are refused. */
+  /** Whether further runs of the waiting senders are refused. */
   get full(): boolean {
     return this.#bytes > GATHERED_BYTES_MAX;
   }
 
-  /** Adds runs. Returns false if it is {@link full}, without adding any. */
+  /**
+   * Adds runs. Returns false if it is {@link full}, without adding any. A sender without waiting runs is never refused,
+   * because it would then pause while the senders that have filled the queue fill it again.
+   */
   add(from: MemberId, runs: readonly Uint8Array[]): boolean {
-    if (this.full) return false;
+    if (this.full && this.#runs.has(from)) return false;
     const waiting = this.#runs.get(from) ?? [];
     for (const run of runs) {
       waiting.push(run);
