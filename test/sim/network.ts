@@ -1,8 +1,12 @@
+import { limits } from '../../src/limits.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import type { MemberId } from '../../src/raft/types.js';
 import type { Random } from './random.js';
 import type { Scheduler } from './scheduler.js';
 import type { Swarm } from './swarm.js';
+
+/** The longest time for which a real link keeps a silent connection. */
+const SILENCE_MS_MAX = limits.linkSilenceMs + limits.linkPingMs;
 
 /** The processes at the ends of the links. */
 export interface Ends {
@@ -45,6 +49,8 @@ export class Network {
   readonly #cut = new Set<number>();
   readonly #links = new Map<number, Link>();
   readonly #lanes = new Map<string, Lane>();
+  /** For each connection to an ended process that the other end has not noticed yet, the function that closes it. */
+  readonly #unnoticed = new Set<() => void>();
 
   constructor(scheduler: Scheduler, random: Random, swarm: Swarm['network'], ends: Ends) {
     this.#scheduler = scheduler;
@@ -63,10 +69,16 @@ export class Network {
     return link;
   }
 
-  /** From now on the network loses, repeats and reorders nothing. Cut connections stay cut. */
+  /**
+   * From now on the network loses, repeats and reorders nothing. Cut connections stay cut.
+   *
+   * Connections to ended processes close no later than a real link would. The delay that {@link ended} draws has no bound,
+   * and a leader replaces a member only after its connection has closed (rule C4). So the check of liveness could wait in vain.
+   */
   calm(noticeMs: number): void {
     const well = { loss: 0, duplication: 0, reorder: false, delayMs: 0.2, reconnectMs: 1, noticeMs };
     this.#swarm = { ...this.#swarm, ...well };
+    for (const close of this.#unnoticed) this.#scheduler.after(SILENCE_MS_MAX, close);
   }
 
   /** Whether the sender believes that it is connected. */
@@ -180,9 +192,12 @@ export class Network {
       this.#drop(link, id, peer);
       const { epoch } = link;
       const delay = resets ? this.#random.between(0, 2) : this.#random.around(noticeMs);
-      this.#scheduler.after(delay, () => {
+      const close = () => {
+        this.#unnoticed.delete(close);
         if (link.epoch === epoch) this.#close(id, peer);
-      });
+      };
+      this.#unnoticed.add(close);
+      this.#scheduler.after(delay, close);
     }
   }
 

@@ -38,6 +38,10 @@ describe('simulated clusters', () => {
     expect(explain(await search(221_419_916, 1))).toBe('nothing');
   });
 
+  it('replace a member after its silent connection has closed', { timeout: 120_000 }, async () => {
+    expect(explain(await search(50_009_109, 1))).toBe('nothing');
+  });
+
   it('keep every promise in schedules with new seeds', { timeout: 120_000 }, async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
