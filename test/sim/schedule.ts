@@ -183,7 +183,11 @@ async function checkLists(world: World, healthy: readonly Peer[]): Promise<void>
   const reader = healthy.find(({ role }) => role !== 'witness');
   for (const [name, list] of world.lists) {
     const [shard = '', key = ''] = name.split('/');
-    const client = (reader ?? world.leader(Number(shard)))?.process?.clients[Number(shard)];
+    const peer = reader ?? world.leader(Number(shard));
+    // A short schedule can be settled before the connections are back. Until then, `failFast` rightly rejects the read.
+    const isConnected = () => peer?.host(Number(shard))?.raft.isolated === false;
+    await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
+    const client = peer?.process?.clients[Number(shard)];
     let elements: unknown;
     const settled = (outcome: unknown) => {
       elements = outcome;

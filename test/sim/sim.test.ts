@@ -42,6 +42,10 @@ describe('simulated clusters', () => {
     expect(explain(await search(50_009_109, 1))).toBe('nothing');
   });
 
+  it('serve calls with failFast as soon as they are connected again', async () => {
+    expect(explain(await search(61_003_948, 1))).toBe('nothing');
+  });
+
   it('keep every promise in schedules with new seeds', { timeout: 120_000 }, async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
