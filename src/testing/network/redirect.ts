@@ -3,7 +3,8 @@
  * and `node:dns`, so it works with each Redis client and each copy of it. All other addresses reach the network.
  */
 import dns from 'node:dns';
-import { syncBuiltinESMExports } from 'node:module';
+// Deno lacks `syncBuiltinESMExports`. An import by name would fail before holdfast can report that Deno is not supported.
+import modules from 'node:module';
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import tls from 'node:tls';
@@ -44,7 +45,7 @@ export function network(): Network {
     redirectTcp();
     redirectTls();
     redirectLookups();
-    syncBuiltinESMExports();
+    modules.syncBuiltinESMExports();
   }
   return Reflect.get(net, NETWORK);
 }
