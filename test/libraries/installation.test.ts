@@ -3,7 +3,7 @@
  * Its dependencies come from the registry.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -72,6 +72,8 @@ describe('the installed package', { timeout: TIMEOUT_MS }, () => {
     const project = await projectOf('npm', ...NPM_INSTALL);
     path = project.path;
     copyFileSync(join(import.meta.dirname, SUITE), join(path, SUITE));
+    for (const client of ['ioredis', 'redis'])
+      symlinkSync(join(import.meta.dirname, 'node_modules', client), join(path, 'node_modules', client));
     return () => project.remove();
   }, TIMEOUT_MS);
 

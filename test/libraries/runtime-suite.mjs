@@ -8,6 +8,11 @@ import { mkdtempSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { Keyspace, open } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { socketOptions } from 'holdfast/node-redis';
+import { testRedis } from 'holdfast/testing';
+import { Redis } from 'ioredis';
+import { createClient } from 'redis';
 
 const directory = mkdtempSync('suite-');
 
@@ -27,6 +32,23 @@ async function exchange({ host, port }, requests) {
   let replies = '';
   for await (const piece of socket) replies += piece;
   return replies;
+}
+
+/** Sends a value that is longer than the buffers of a stream, and receives a message on a second connection. */
+async function useNodeRedis(options) {
+  const client = await createClient(options).connect();
+  const subscriber = await client.duplicate().connect();
+  const long = 'x'.repeat(1_000_000);
+  const [, read] = await Promise.all([client.set('long', long), client.get('long')]);
+  assertEqual(read === long, true);
+  let receive;
+  const received = new Promise((resolve) => {
+    receive = resolve;
+  });
+  await subscriber.subscribe('news', receive);
+  await client.publish('news', 'hello');
+  assertEqual(await received, 'hello');
+  await Promise.all([client.close(), subscriber.close()]);
 }
 
 const CHECKS = {
@@ -75,6 +97,32 @@ const CHECKS = {
     const replies = await exchange(store.respAddress, 'PING\r\nGET long\r\nINCR n\r\n');
     assertEqual(replies.replace(long, '...'), '+PONG\r\n$8000000\r\n...\r\n:1\r\n+OK\r\n');
     await store.close();
+  },
+
+  async 'ioredis in the process'() {
+    const store = await open();
+    assertEqual(await createRedis(store).incr('n'), 1);
+    assertEqual(await store.get('n'), '1');
+    await store.close();
+  },
+
+  // This check and the next one depend on how the runtime implements `net.Socket`.
+  async 'node-redis in the process'() {
+    const store = await open();
+    await useNodeRedis({ socket: socketOptions(store) });
+    assertEqual(await store.strlen('long'), 1_000_000);
+    await store.close();
+  },
+
+  async 'a test store'() {
+    const redis = await testRedis();
+    await useNodeRedis({ url: redis.url });
+    const client = new Redis(redis.url);
+    await client.expire('long', 60);
+    await redis.advance('1m');
+    assertEqual(await client.exists('long'), 0);
+    await client.quit();
+    await redis.close();
   },
 
   async 'a cluster'() {
