@@ -82,6 +82,7 @@ export function copyPages(commandPages) {
       const linked = prose.replaceAll(RELATIVE_LINK, follow);
       return path === 'docs/reference/commands.md' ? linkCommands(linked, commandPages) : linked;
     });
-    writePage(placeOf(path), markdown);
+    // The syntax highlighter does not know these two names for JavaScript.
+    writePage(placeOf(path), markdown.replaceAll(/^```[cm]js$/gm, '```js'));
   }
 }

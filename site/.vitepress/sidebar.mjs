@@ -25,6 +25,8 @@ function apiGroups() {
     groupOf('holdfast/rdb', itemsIn(`${API}/holdfast/rdb/classes`)),
     groupOf('holdfast/ioredis', []),
     groupOf('holdfast/node-redis', []),
+    groupOf('holdfast/testing', itemsIn(`${API}/holdfast/testing/classes`)),
+    groupOf('holdfast/testing/ioredis-mock', []),
   ];
 }
 

@@ -11,6 +11,8 @@ const ENTRIES = {
   'rdb-tools': 'holdfast/rdb',
   ioredis: 'holdfast/ioredis',
   'node-redis': 'holdfast/node-redis',
+  'testing/index': 'holdfast/testing',
+  'testing/ioredis-mock/index': 'holdfast/testing/ioredis-mock',
 };
 
 const OPTIONS = {
@@ -47,8 +49,11 @@ const OPTIONS = {
 export async function writeEntries() {
   const app = await Application.bootstrapWithPlugins(OPTIONS);
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, (context) => {
-    for (const entry of context.project.children) entry.name = ENTRIES[entry.name];
+    // typedoc names an `index.ts` in a folder after that folder.
+    for (const entry of context.project.children)
+      entry.name = ENTRIES[entry.name] ?? ENTRIES[`${entry.name}/index`];
     removeCommands(context);
+    removeForeignExports(context);
     restoreClasses(context);
   });
   const project = await app.convert();
@@ -69,6 +74,13 @@ function removeCommands(context) {
   const text =
     '\n\nThe methods for Redis commands have their own pages: see [Commands](/reference/commands.md).';
   for (const owner of owners) owner.comment?.summary.push({ kind: 'text', text });
+}
+
+/** Removes the names that the replacement for ioredis-mock only passes on from ioredis. They have no docstring. */
+function removeForeignExports({ project }) {
+  for (const variable of project.getReflectionsByKind(ReflectionKind.Variable)) {
+    if (variable.comment === undefined) project.removeReflection(variable);
+  }
 }
 
 /**
