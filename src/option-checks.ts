@@ -93,9 +93,9 @@ type SizeUnit = 'b' | 'k' | 'kb' | 'm' | 'mb' | 'g' | 'gb';
 
 /**
  * A number of bytes, or a text with an integer and a unit, such as `'512mb'`. As in `redis.conf`, `k`, `m` and `g` are
- * powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024.
+ * powers of 1,000, and `kb`, `mb` and `gb` are powers of 1,024. So are `Ki`, `Mi` and `Gi`, as in Kubernetes.
  */
-export type Size = number | `${number}${'' | SizeUnit | Uppercase<SizeUnit>}`;
+export type Size = number | `${number}${'' | SizeUnit | Uppercase<SizeUnit> | 'Ki' | 'Mi' | 'Gi'}`;
 
 /** The bytes of each unit of a {@link Size}. */
 const SIZE_UNITS: Readonly<Record<string, number>> = {
@@ -107,6 +107,9 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   mb: 1_024 ** 2,
   g: 1_000 ** 3,
   gb: 1_024 ** 3,
+  ki: 1_024,
+  mi: 1_024 ** 2,
+  gi: 1_024 ** 3,
 };
 
 /** Returns the bytes of a size such as `512mb`, or `undefined` if `size` is none. Very large sizes are rounded. */

@@ -1,6 +1,6 @@
 import type { HoldfastError } from '../errors.js';
 import { formatAddress } from '../net/address.js';
-import { optionsWithSecrets, withoutUnusedParts } from '../options/environment.js';
+import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../options/environment.js';
 import type { Flag } from '../options/flags.js';
 import type { OpenOptions } from '../options/open.js';
 import { expandStatefulSet } from '../options/stateful-set.js';
@@ -22,6 +22,7 @@ export async function serveCommand(
   values: ReadonlyMap<Flag, unknown>,
   monitoringOptions: MonitoringOptions,
 ): Promise<number> {
+  await asUsage(() => checkSpelling(process.env));
   const given = await asFileUse(() => optionsWithSecrets(values, process.env));
   // The log and the notifications contain the name, which can come from the host name.
   const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));

@@ -24,7 +24,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * so the port can be here and its password in the environment.
  * @param env - The variables. Default: `process.env`.
  * @throws TypeError or RangeError for an invalid value, with the name of its variable. TypeError if a password, users or
- * TLS are set for Redis clients, but neither a port nor a path.
+ * TLS are set for Redis clients, but neither a port nor a path. TypeError for a misspelled variable, and for a name and a
+ * secret without peers.
  * @throws HoldfastError `IO` if the file with a secret cannot be read, or is empty.
  * @example
  * const store = await open(optionsFromEnv({ maxMemory: '512mb', logger: console }));
@@ -35,6 +36,7 @@ export function optionsFromEnv(
 ): OpenOptions {
   object(defaults, 'defaults');
   object(env, 'env');
+  checkSpelling(env);
   const options = optionsWithSecrets(
     new Map(FLAGS.map((flag) => [flag, parseVariable(flag, env)])),
     env,
@@ -47,7 +49,39 @@ export function optionsFromEnv(
       'a password, users or TLS are set for Redis clients, but no address; set HOLDFAST_RESP_PORT, or call optionsFromEnv({ resp: { port } })',
     );
   }
+  // Each process would open a store of its own and report that it is ready, and each would have a part of the writes.
+  const isAlone = (options.peers ?? options.statefulSet ?? options.listen) === undefined;
+  if (isAlone && options.name !== defaults.name && options.secret !== defaults.secret) {
+    throw new TypeError(
+      'the variables set the name and the secret of a peer, but no other peers; set HOLDFAST_PEERS, or call optionsFromEnv({ peers })',
+    );
+  }
   return withoutUnusedParts(options);
+}
+
+/**
+ * Throws a `TypeError` for a variable that is one typing error away from a known one. Without `HOLDFAST_PEERS` or
+ * `HOLDFAST_DIR`, a store would open and seem to work. Other unknown names are allowed, because platforms set them.
+ */
+export function checkSpelling(env: Environment): void {
+  const known = FLAGS.flatMap(({ variable, secretVariable }) =>
+    [variable ?? [], secretVariable ?? []].flat(),
+  );
+  for (const [name, text] of Object.entries(env)) {
+    if (text === undefined || known.includes(name) || isServiceLink(name, text)) continue;
+    const meant = known.find((variable) => isTypo(name, variable));
+    if (meant !== undefined)
+      throw new TypeError(`unknown variable ${name}; rename it to ${meant}, or remove it`);
+  }
+}
+
+/** Whether one character is missing, added or replaced in `given`, or two neighbours are swapped. */
+function isTypo(given: string, meant: string): boolean {
+  let at = 0;
+  while (at < meant.length && given[at] === meant[at]) at++;
+  const [a, b] = [given.slice(at), meant.slice(at)];
+  const isSwap = a[0] === b[1] && a[1] === b[0] && a.slice(2) === b.slice(2);
+  return isSwap || a.slice(1) === b || a === b.slice(1) || a.slice(1) === b.slice(1);
 }
 
 /** Returns the value of the variable of a flag, or `undefined` if it is not set. Throws if its text is invalid. */

@@ -32,7 +32,9 @@ export function expandStatefulSet(given: OpenOptions): OpenOptions {
   const { statefulSet, ...options } = given;
   if (options.peers !== undefined) throw new TypeError('set either peers or statefulSet');
   if (!statefulSet?.name || !statefulSet.service)
-    throw new TypeError('statefulSet needs name (--stateful-set-name) and service (--stateful-set-service)');
+    throw new TypeError(
+      'statefulSet needs name (--stateful-set-name) and service (--stateful-set-service), or HOLDFAST_STATEFUL_SET_NAME and HOLDFAST_STATEFUL_SET_SERVICE',
+    );
   const set = OPTIONS.statefulSet.kind.check(statefulSet, 'statefulSet', 'data');
   const members = Array.from({ length: set.members }, (_, ordinal) => `${set.name}-${ordinal}`);
   const peers = Object.fromEntries(

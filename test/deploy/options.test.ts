@@ -43,6 +43,28 @@ describe('optionsFromEnv', () => {
     },
   );
 
+  test.each(['PEER', 'PEERSS', 'PERES', 'DIT', 'MAXMEMORY'])('refuses the misspelled HOLDFAST_%s', (name) => {
+    expect(() => optionsFromEnv({}, { [`HOLDFAST_${name}`]: 'x' })).toThrow(
+      /rename it to HOLDFAST_(PEERS|DIR|MAX_M)/,
+    );
+  });
+
+  test('holdfast serve refuses a misspelled variable, too', LONG, async () => {
+    const { stderr } = await run(['serve'], { HOLDFAST_PEER: 'a=127.0.0.1:1' });
+    expect(stderr).toContain('rename it to HOLDFAST_PEERS');
+  });
+
+  test('refuses a peer for which the other peers were forgotten', () => {
+    const env = { HOLDFAST_NAME: 'a', HOLDFAST_SECRET: 'secret' };
+    expect(() => optionsFromEnv({}, env)).toThrow(/set HOLDFAST_PEERS/);
+    expect(optionsFromEnv({ peers: { a: 'h:1' } }, env)).toMatchObject({ name: 'a' });
+  });
+
+  test('accepts the units of Kubernetes, and ignores the variables of its services', () => {
+    const env = { HOLDFAST_MAX_MEMORY: '512Mi', HOLDFAST_REST_PORT: 'tcp://h:1', HOLDFAST_SERVICE_HOST: 'h' };
+    expect(optionsFromEnv({}, env)).toEqual({ maxMemory: 512 * 1024 ** 2 });
+  });
+
   test('prefers the file of a secret to its variable, and never continues without the file', () => {
     using dir = temporaryDirectory();
     const env = { HOLDFAST_SECRET_FILE: join(dir.path, 'secret'), HOLDFAST_SECRET: 'variable' };
