@@ -38,6 +38,20 @@ describe('values', () => {
     expect(value).toBeUndefined();
   });
 
+  test('without a schema, reads have the type of what JSON returns', async () => {
+    type Tree = { at: Date; children: Tree[]; note?: string; pair: [Date, undefined]; show(): string };
+    const tree: Tree = { at: new Date(AT), children: [], pair: [new Date(AT), undefined], show: () => '' };
+    const value = await store.json<Tree>().getOrCompute('k', () => tree);
+    expect(value).toEqual({ at: AT, children: [], pair: [AT, null] });
+    expectTypeOf(value.at).toEqualTypeOf<string>();
+    expectTypeOf(value.children[0]?.at).toEqualTypeOf<string | undefined>();
+    expectTypeOf(value.note).toEqualTypeOf<string | undefined>();
+    expectTypeOf(value.pair).toEqualTypeOf<[string, null]>();
+    expectTypeOf(value).not.toHaveProperty('show');
+    expectTypeOf(await store.json<Date | null>().get('none')).toEqualTypeOf<string | null | undefined>();
+    expectTypeOf(await store.json().getOrCompute('k', () => tree)).toBeUnknown();
+  });
+
   test('have the expiry of their last write', async () => {
     await store.json().set('k', 1, { ex: 1_000 });
     expect(await store.ttl('k')).toBeGreaterThan(900);

@@ -17,7 +17,7 @@ import type { KeyScanOptions } from '../families/keys.js';
 import { FIRST_PAGE, SCAN_OPTIONS, type ScanOptions, scanFrom } from '../families/scan.js';
 import type { ScoredMember } from '../families/sorted-sets.js';
 import { COMPUTATIONS, Computations } from '../json/computations.js';
-import type { StandardSchema } from '../json/schema.js';
+import type { Parsed, StandardSchema } from '../json/schema.js';
 import { JsonValues } from '../json/values.js';
 import { checkNames } from '../options.js';
 import type { Async, Bulk } from '../variants.js';
@@ -112,14 +112,17 @@ export class AsyncCommands<B extends Bulk> {
 
   /**
    * Returns methods that store values as JSON, and that compute a missing value once for all callers. With a `schema`,
-   * each value is checked when it is written and when it is read. A type argument alone checks nothing at run time.
+   * each value is checked when it is written and when it is read. A type argument alone checks nothing at run time, and
+   * reads return its JSON form, in which a `Date` is a string.
    *
    * @throws TypeError if `schema` is no Standard Schema.
    * @example
    * const users = store.json<{ name: string }>(); // or, with Zod: store.json(z.object({ name: z.string() }))
    * await users.set('user:42', { name: 'Ann' }, { ex: 3600 });
    */
-  json<Input = unknown, Output = Input>(schema?: StandardSchema<Input, Output>): JsonValues<Input, Output> {
+  json<Input = unknown, Output = Parsed<Input>>(
+    schema?: StandardSchema<Input, Output>,
+  ): JsonValues<Input, Output> {
     return new JsonValues(this, this[COMPUTATIONS], schema);
   }
 

@@ -30,6 +30,40 @@ export interface StandardSchema<Input = unknown, Output = Input> {
   };
 }
 
+/** What JSON omits from an object, and replaces by `null` in an array. */
+type Omitted = undefined | symbol | ((...args: never[]) => unknown);
+
+/** A value that JSON returns unchanged. The test for it also ends the recursion of {@link Parsed} for recursive types. */
+type Plain =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly Plain[]
+  | { readonly [name: string]: Plain | undefined };
+
+/** The type of a `T` after `JSON.stringify` and `JSON.parse`: a `Date` has become a string, and methods are missing. */
+export type Parsed<T> = unknown extends T
+  ? T
+  : T extends Plain
+    ? T
+    : T extends { toJSON(): infer Json }
+      ? Parsed<Json>
+      : T extends Omitted
+        ? Extract<T, undefined>
+        : T extends readonly unknown[]
+          ? { [At in keyof T]: ParsedItem<T[At]> }
+          : { [Name in keyof T as ParsedName<Name, T[Name]>]: Parsed<T[Name]> };
+
+type ParsedItem<T> = unknown extends T ? T : T extends Omitted ? null : Parsed<T>;
+type ParsedName<Name, T> = Name extends symbol
+  ? never
+  : unknown extends T
+    ? Name
+    : [T] extends [Omitted]
+      ? never
+      : Name;
+
 /** Throws a `TypeError` if `schema` is neither `undefined` nor a Standard Schema. */
 export function checkSchema(schema: StandardSchema<unknown, unknown> | undefined): void {
   if (schema === undefined || typeof schema?.['~standard']?.validate === 'function') return;

@@ -10,7 +10,15 @@ import type { Bulk } from '../variants.js';
 import { claimIdOf, readText } from './claim.js';
 import type { Computations, Job } from './computations.js';
 import { Deadline, untilAborted } from './deadline.js';
-import { checkSchema, outputOf, parse, type SchemaResult, type StandardSchema, textOf } from './schema.js';
+import {
+  checkSchema,
+  outputOf,
+  type Parsed,
+  parse,
+  type SchemaResult,
+  type StandardSchema,
+  textOf,
+} from './schema.js';
 
 const TIMEOUT_MS = 60_000;
 const EXPIRY_NAMES = ['ex', 'px', 'exAt', 'pxAt'];
@@ -28,9 +36,9 @@ export interface ComputeOptions extends ExpiryOptions {
 
 /**
  * Reads and writes values as JSON text in string keys. `store.json()` returns it. Writes take `Input`, and reads return
- * `Output`. The two types differ only for a schema that converts values, such as a string to a `Date`.
+ * `Output`. Without a schema, that is the JSON form of `Input`, so a `Date` is a string. A schema can convert it back.
  */
-export class JsonValues<Input, Output = Input> {
+export class JsonValues<Input, Output = Parsed<Input>> {
   readonly #commands: AsyncCommands<Bulk>;
   readonly #computations: Computations;
   readonly #schema: StandardSchema<Input, Output> | undefined;
