@@ -40,7 +40,9 @@ function sharedStores(): Map<string, Shared> {
  * @param id - Any text that distinguishes this store from other shared stores. It is not the name of the peer.
  * @throws TypeError if the store is open with other options, because it cannot change them. Also the errors of `open`.
  * @example
- * const store = await openShared('app', { dir: 'data' });
+ * // Open on first use: Next.js also imports pages in other processes, which cannot share the directory.
+ * const getStore = () => openShared('app', { dir: 'data' });
+ * await (await getStore()).incr('visits');
  */
 export async function openShared(id: string, options: OpenOptions = {}): Promise<Store> {
   text(id, "the id of openShared, as in openShared('app', options),");

@@ -1,6 +1,7 @@
 import { closeSync, ftruncateSync, readFileSync, readlinkSync, writeSync } from 'node:fs';
 import { constants, hostname } from 'node:os';
 import { join } from 'node:path';
+import { threadId } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { openPrivateSync } from '../private-files.js';
@@ -8,6 +9,8 @@ import { describeErrno } from '../system-error.js';
 import { fileError, makeDirectory, type OpenFile } from './durable-file.js';
 
 const fileName = 'lock';
+/** The last line of the lock file. `openShared` helps only if the same thread has the lock. */
+const THREAD_NOTE = `thread ${threadId}\n`;
 
 /**
  * An exclusive lock on a data directory. The kernel holds it (`flock`), so it excludes other stores,
@@ -68,7 +71,7 @@ function openLockFile(path: string): number {
 function noteHolder(fd: number): void {
   try {
     ftruncateSync(fd);
-    writeSync(fd, ownNote());
+    writeSync(fd, ownNote() + THREAD_NOTE);
   } catch {}
 }
 
@@ -84,10 +87,11 @@ function ownNote(): string {
 
 function inUse(dir: string, path: string): HoldfastError {
   const note = readFileSync(path, 'utf8');
-  if (note === ownNote()) {
-    const remedy =
-      "if a development server loads the module again, use openShared('app', options) instead of open()";
-    return new HoldfastError('IO', `${dir} is in use by this process; close that store first, or, ${remedy}`);
+  if (note.startsWith(ownNote())) {
+    const advice = note.endsWith(THREAD_NOTE)
+      ? "this process; close that store first, or, if a development server loads the module again, use openShared('app', options) instead of open()"
+      : 'another thread of this process; close that store first, or open it with resp: { path } and use open({ connect: path }) in other threads';
+    return new HoldfastError('IO', `${dir} is in use by ${advice}`);
   }
   const holder = note.split('\n')[0] || 'another process';
   return new HoldfastError('IO', `${dir} is in use by ${holder}; close that store first`);

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
+import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 import { DirectoryLock } from '../../src/log/directory-lock.js';
 import { emptyDirectory } from './directories.js';
@@ -49,6 +50,15 @@ describe('the lock of a directory', { timeout: 20_000 }, () => {
     lock.release();
     lock.release();
     DirectoryLock.acquire(dir).release();
+  });
+
+  it('does not advise openShared if another thread has the lock', async () => {
+    const dir = emptyDirectory();
+    const lock = DirectoryLock.acquire(dir);
+    const code = `import(${JSON.stringify(new URL('../../dist/index.js', import.meta.url).href)})
+      .then(({ openShared }) => openShared('app', { dir: ${JSON.stringify(dir)} }))`;
+    const [error] = await once(new Worker(code, { eval: true }), 'error').finally(() => lock.release());
+    expect(error.message).toMatch(/is in use by another thread of this process; (?!.*openShared).* connect/);
   });
 
   it('ends with its process', async () => {
