@@ -47,6 +47,13 @@ export interface StoreSocketOptions {
  */
 export function socketOptions(store: Store): StoreSocketOptions {
   checkStore(store);
+  const socket = optionsFor(store);
+  // `createClient(socketOptions(store))` looks like the call for ioredis. Without this property, it would silently
+  // connect to a Redis server on localhost.
+  return Object.assign({ socket }, socket);
+}
+
+function optionsFor(store: Store): StoreSocketOptions {
   return {
     port: 0,
     tls: false,

@@ -48,6 +48,16 @@ const STORES = [
   { name: 'a store on Redis', start: onRedis, isMissing: redisVersion() === undefined },
 ];
 
+test.each([createClient4, createClient5, createClient])(
+  'options that are not passed as `socket` reach the store instead of localhost (%#)',
+  async (create) => {
+    const store = await inMemory();
+    const client = await connected((create as (options: object) => Client)(socketOptions(store)));
+    await client.set('k', 'v');
+    expect(await store.get('k')).toBe('v');
+  },
+);
+
 for (const [name, untyped] of Object.entries(VERSIONS)) {
   const create = untyped as Create;
 
