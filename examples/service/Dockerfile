@@ -1,20 +1,18 @@
-# The image of the service. The build context is the checkout of holdfast, because its package is not published yet.
-FROM rust:1.95-bookworm AS rust
+# The image of the service. The build context is this directory. See docs/operations/applications.md.
+# holdfast is not published yet, so its package comes from the stage `build` of deploy/docker/Dockerfile.
+FROM holdfast-build AS holdfast
 
-FROM node:22-bookworm AS build
-ENV RUSTUP_HOME=/usr/local/rustup CARGO_HOME=/usr/local/cargo PATH=/usr/local/cargo/bin:$PATH
-COPY --from=rust /usr/local/rustup /usr/local/rustup
-COPY --from=rust /usr/local/cargo /usr/local/cargo
-WORKDIR /holdfast
-COPY . .
-RUN npm ci --ignore-scripts && npm run package
+FROM node:22-bookworm-slim AS dependencies
+WORKDIR /app
+COPY --from=holdfast /holdfast/build/npm /packages
+COPY .npmrc package.json package-lock.json ./
 # The package replaces the link to the checkout. The other dependencies keep the versions of the lock file.
-WORKDIR /holdfast/examples/service
-RUN npm install ../../build/npm/*.tgz
+RUN npm install /packages/*.tgz
 
 FROM node:22-bookworm-slim
 WORKDIR /app
-COPY --from=build /holdfast/examples/service .
+COPY --from=dependencies /app .
+COPY *.js ./
 USER 1000:1000
 # The path makes `holdfast status` available in the container.
 ENV NODE_ENV=production PATH=/app/node_modules/.bin:$PATH
