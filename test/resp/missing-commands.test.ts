@@ -14,9 +14,20 @@ const PAGE = `${ROOT}docs/reference/missing-commands.md`;
 
 /** What the announced version has although holdfast lacks it. The page explains each exception. */
 const EXCEPTIONS = {
-  groups: ['server', 'cluster', 'module', 'array'],
-  commands: ['XCFGSET', 'XIDMPRECORD', 'XNACK'],
-  options: ['XADD IDMPAUTO IDMP', 'XREADGROUP CLAIM'],
+  groups: ['cluster', 'module', 'array'],
+  commands: [
+    'FAILOVER',
+    'HOTKEYS',
+    'MODULE LOAD',
+    'MODULE LOADEX',
+    'MODULE UNLOAD',
+    'RESTORE-ASKING',
+    'TRIMSLOTS',
+    'XCFGSET',
+    'XIDMPRECORD',
+    'XNACK',
+  ],
+  options: ['XADD IDMPAUTO IDMP'],
 };
 
 interface Command {
@@ -103,7 +114,7 @@ for (const [program, title] of [
 }
 
 test.skipIf(redisVersion('redis-server-8') === undefined)(
-  'the announced version has no commands and options on data beyond the listed exceptions',
+  'the announced version has no commands and options beyond the listed exceptions',
   async () => {
     const { commands, options, versions } = await compareWith('redis-server-8');
     const [theirs, ours] = versions.map((version) => version?.replace(/\.\d+$/, ''));

@@ -69,6 +69,7 @@ const LOOPS = `
   xgroup setid stream g 0 | xgroup createconsumer stream g d; xgroup delconsumer stream g d
   xpending stream g idle 9999999 - + 1 | xpending stream g idle 9999999 - + 1 c | xpending stream many
   xclaim stream g c 9999999 99 99 99 99 | xautoclaim stream g c 9999999 0 count 99999
+  xreadgroup group g c claim 9999999 streams stream >
   xinfo stream stream | xinfo stream stream full | xinfo groups stream | xinfo consumers stream many
   del to | unlink to | exists hash | touch hash | type hash | expire text 99; persist text | pexpire text 99000
   expireat text 9999999999 | pexpireat text 9999999999999 | ttl text | pttl text | expiretime text | pexpiretime text

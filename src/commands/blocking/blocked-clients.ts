@@ -113,7 +113,10 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #reject: (error: unknown) => void = () => {};
   /** The waiter id. `undefined` before the start and after the end. */
   #id: number | undefined;
+  #clock: KeyspaceClock | undefined;
   #timer: { clear(): void } | undefined;
+  /** Starts the next attempt of a request with `repeatMs`. */
+  #repetition: { clear(): void } | undefined;
   /** The attempt in progress. */
   #attempt: OwnedAttempt<T> | undefined;
   /** Set if the client has to stop. Called if the attempt in progress finds nothing. */
@@ -146,11 +149,14 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
-    if (timeoutMs !== undefined) {
-      const onTimeout = () => this.#stop(() => this.#resolve(this.#runner.nothing));
-      this.#timer = clock?.startTimer(timeoutMs, onTimeout) ?? new LongTimer(timeoutMs, onTimeout);
-    }
+    this.#clock = clock;
+    if (timeoutMs !== undefined)
+      this.#timer = this.#startTimer(timeoutMs, () => this.#stop(() => this.#resolve(this.#runner.nothing)));
     this.#try('first');
+  }
+
+  #startTimer(delayMs: number, callback: () => void): { clear(): void } {
+    return this.#clock?.startTimer(delayMs, callback) ?? new LongTimer(delayMs, callback);
   }
 
   ready(): void {
@@ -252,6 +258,10 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #foundNothing(): void {
     if (this.#end !== undefined) this.#settle(this.#end);
     else if (this.#id !== undefined && native.endAttempt(this.#id)) this.#tryLater();
+    else if (this.#id !== undefined && this.#request.repeatMs !== undefined) {
+      this.#repetition?.clear();
+      this.#repetition = this.#startTimer(this.#request.repeatMs, () => this.ready());
+    }
   }
 
   /** Tries again in another turn of the event loop, so that a key with constant changes does not block the loop. */
@@ -283,6 +293,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     const id = this.#id;
     this.#id = undefined;
     this.#timer?.clear();
+    this.#repetition?.clear();
     if (this.#signal !== undefined) unwatchAbort(this.#signal, this.#aborted);
     this.#onEnd(this);
     wakeUpSocket.remove(id);

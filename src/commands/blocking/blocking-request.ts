@@ -20,6 +20,8 @@ export interface BlockingRequest {
   readonly signature: string;
   /** `undefined`: no timeout. */
   readonly timeoutMs: number | undefined;
+  /** Set if the passing of time alone can let the command succeed: the pause after which it is attempted again. */
+  readonly repeatMs?: number | undefined;
   /** Returns the request for some of the keys, by their indexes in `keys`. */
   requestFor(positions: readonly number[]): Request;
   /**
@@ -31,6 +33,7 @@ export interface BlockingRequest {
 
 /** Redis refuses timeouts from this number of milliseconds on. */
 const TIMEOUT_MS_MAX = 2 ** 63;
+const CLAIM_PAUSES = { minMs: 100, maxMs: 1_000 };
 const DECIMAL = /^\+?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
 
 const text = (argument: Argument | undefined): string =>
@@ -121,7 +124,15 @@ function millisecondsOf(argument: Argument | undefined): Timeout {
 /** Returns the number of arguments that an option of `XREAD` uses, including its name. */
 function optionLength(option: Argument | undefined): number {
   if (isOneOf(option, ['GROUP'])) return 3;
-  return isOneOf(option, ['COUNT', 'BLOCK']) ? 2 : 1;
+  return isOneOf(option, ['COUNT', 'BLOCK', 'CLAIM']) ? 2 : 1;
+}
+
+/**
+ * No write announces that a pending entry has become idle, so `XREADGROUP CLAIM` repeats its attempt. Each attempt is a
+ * log entry. An entry is therefore claimed up to a tenth of its idle time late, within these limits.
+ */
+function claimPauseMs(minIdleMs: number): number {
+  return Math.min(Math.max(minIdleMs / 10 || 0, CLAIM_PAUSES.minMs), CLAIM_PAUSES.maxMs);
 }
 
 /** `NAME [options] BLOCK milliseconds [options] STREAMS key [key ...] id [id ...]`. */
@@ -129,15 +140,17 @@ function streams(kind: WaiterKind): (request: Request) => BlockingRequest | unde
   return (request) => {
     const { argv } = request;
     let timeout: Timeout;
+    let repeatMs: number | undefined;
     let at = 1;
     for (; at < argv.length && !isOneOf(argv[at], ['STREAMS']); at += optionLength(argv[at])) {
       if (isOneOf(argv[at], ['BLOCK'])) timeout = millisecondsOf(argv[at + 1]);
+      if (isOneOf(argv[at], ['CLAIM'])) repeatMs = claimPauseMs(Number(text(argv[at + 1])));
     }
     const rest = argv.slice(at + 1);
     if (timeout === undefined || rest.length === 0 || rest.length % 2 !== 0) return undefined;
     const keys = rest.slice(0, rest.length / 2);
     const signature = signatureOf(request, [...argv.slice(1, at), ...rest.slice(keys.length)]);
-    const blocking = { kind, keys, signature, timeoutMs: timeout.ms, requestFor: () => request };
+    const blocking = { kind, keys, signature, timeoutMs: timeout.ms, repeatMs, requestFor: () => request };
     const hasEnd = kind === 'stream' && rest.slice(keys.length).some((id) => text(id) === '$');
     return hasEnd ? { ...blocking, resolveIds: (run) => withLastIds(blocking, request, run) } : blocking;
   };

@@ -292,7 +292,7 @@ export const blocking = {
       const read = without(options, ['timeoutMs', 'signal']);
       return withBlock(streamGroupWrites.xreadgroup.encode(group, consumer, streams, read));
     },
-    waits: (_, __, ___, options) => waitOptions('xreadgroupBlocking', options, ['count', 'noack']),
+    waits: (_, __, ___, options) => waitOptions('xreadgroupBlocking', options, ['count', 'noack', 'claim']),
     shape: (reply) => (reply === null ? null : streamGroupWrites.xreadgroup.shape(reply)),
   },
 } satisfies BlockingDefinitions<BlockingCommands<Bulk>>;

@@ -20,6 +20,11 @@ import {
 export interface XreadgroupOptions extends XreadOptions {
   /** Acknowledge entries when they are delivered. Default: false. */
   noack?: boolean | undefined;
+  /**
+   * For the id `'>'`: first take over the pending entries that were last delivered at least this number of milliseconds ago.
+   * The oldest come first. Each returned entry then has `idleMs` and `deliveries`. O(pending entries of the group).
+   */
+  claim?: number | undefined;
 }
 
 /** Options of `xgroupSetId`. */
@@ -236,7 +241,11 @@ export interface StreamGroupWrites<F extends Variant> {
   ): Reply<F, Autoclaimed<JustId extends true ? string : StreamEntry<F['bulk']>>>;
 }
 
-const pushXreadgroupOptions = optionsOf<XreadgroupOptions>('xreadgroup', { count: countOption, noack: flag });
+const pushXreadgroupOptions = optionsOf<XreadgroupOptions>('xreadgroup', {
+  count: countOption,
+  noack: flag,
+  claim: countOption,
+});
 const pushXgroupSetIdOptions = optionsOf<XgroupSetIdOptions>('xgroupSetId', { entriesRead: integerOption });
 const pushXgroupCreateOptions = optionsOf<XgroupCreateOptions>('xgroupCreate', {
   entriesRead: integerOption,

@@ -27,6 +27,10 @@ export interface StreamEntry<B extends Bulk = Bulk> {
   id: string;
   /** Fields and values. Empty if a delivered entry was deleted afterwards. */
   fields: FieldValue<B>[];
+  /** Only with the option `claim` of `xreadgroup`: milliseconds since the previous delivery, or 0 for a new entry. */
+  idleMs?: number;
+  /** Only with the option `claim` of `xreadgroup`: the number of previous deliveries. */
+  deliveries?: number;
 }
 
 /** Entries of one of several streams. */
@@ -265,11 +269,12 @@ const pushXsetidOptions = optionsOf<XsetidOptions>('xsetid', {
   maxDeletedId: bytesOption,
 });
 function entry(reply: ReplyValue): StreamEntry {
-  const [id, fields] = shape.items(reply);
+  const [id, fields, idleMs = null, deliveries] = shape.items(reply);
   const pairs = fields === null || fields === undefined ? [] : shape.pairs(fields);
   return {
     id: shape.text(id ?? null),
     fields: pairs.map(([field, value]) => [shape.bulk(field), shape.bulk(value)]),
+    ...(deliveries !== undefined && { idleMs: shape.integer(idleMs), deliveries: shape.integer(deliveries) }),
   };
 }
 

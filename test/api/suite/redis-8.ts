@@ -104,6 +104,16 @@ function describeCollections(open: Open): void {
     expect([await on.db.xack('s', 'h', '2-0'), await on.db.xack('s', 'h', '3-0')]).toEqual([0, 1]);
   });
 
+  test('xreadgroup with claim takes over an entry that becomes idle during the wait', async () => {
+    await on.db.xadd('s', { f: 'v' }, { id: '1-0' });
+    await on.db.xgroupCreate('s', 'g', '0');
+    const [fresh] = await on.db.xreadgroup('g', 'ann', { s: '>' }, { claim: 0 });
+    expect(fresh?.entries).toEqual([{ id: '1-0', fields: [['f', 'v']], idleMs: 0, deliveries: 0 }]);
+    const [claimed] = (await on.db.xreadgroupBlocking('g', 'bob', { s: '>' }, { claim: 120 })) ?? [];
+    expect(claimed?.entries).toMatchObject([{ id: '1-0', deliveries: 1 }]);
+    expect(claimed?.entries[0]?.idleMs).toBeGreaterThanOrEqual(120);
+  });
+
   test('trimming keeps or releases the pending entries', async () => {
     await fillStream(on.db);
     for (const group of ['g', 'h']) await on.db.xack('s', group, '2-0');

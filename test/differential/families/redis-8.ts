@@ -131,6 +131,20 @@ function trimming(w: Vocabulary): string[] {
     : [name, threshold];
 }
 
+/** Each id gets an idle time of its own, far from the others. So the order of claims does not depend on the clocks. */
+function makeIdle(w: Vocabulary): Request {
+  const chosen = id(w);
+  const idleMs = (Number(chosen.replace('-', '')) * 7) % 31;
+  return ['XCLAIM', w.key(), group(w), 'ann', '0', chosen, 'IDLE', `${idleMs + 1}000000`, 'JUSTID'];
+}
+
+function claimingRead(w: Vocabulary): Request {
+  const minIdle = w.pick('900000', '900000', '900000', '15900000', '-1', 'x');
+  const options = [...w.maybe('COUNT', w.pick('0', '1', '2')), 'CLAIM', minIdle, ...w.maybe('NOACK')];
+  const command = w.random.once(20) ? ['XREAD'] : ['XREADGROUP', 'GROUP', group(w), 'bob'];
+  return [...command, ...options, 'STREAMS', w.key(), w.pick('>', '>', '>', '0')];
+}
+
 /** Returns a reply of `XINFO` as text, without the counters from which the lag of a group is estimated. */
 const withoutLag = (reply: Comparable): string =>
   JSON.stringify(reply).replaceAll(/"(entries-read|lag)",("-?\d+"|null)/g, '');
@@ -150,6 +164,8 @@ const streams: Family = {
       fixed: true,
       make: (w) => ['XREADGROUP', 'GROUP', group(w), 'ann', 'COUNT', '3', 'STREAMS', w.key(), '>'],
     },
+    { weight: 8, fixed: true, make: makeIdle },
+    { weight: 4, fixed: true, make: claimingRead },
     { weight: 2, fixed: true, make: (w) => ['XACK', w.key(), group(w), id(w), id(w), id(w), id(w)] },
     { weight: 2, fixed: true, make: (w) => ['XPENDING', w.key(), group(w), '-', '+', '100'] },
     {

@@ -62,7 +62,10 @@ function infoForm(reply: Comparable): Comparable {
 
 /** Streams and what was read of them: the client has a flat array, the keyspace pairs. */
 function readForm(reply: Comparable): Comparable {
-  return Array.isArray(reply) && reply.every((item) => Array.isArray(item)) ? reply.flat() : reply;
+  if (!Array.isArray(reply)) return reply;
+  const flat = reply.every((item) => Array.isArray(item)) ? reply.flat() : reply;
+  // With `CLAIM`, an entry has its idle time in the same place as a row of `XPENDING`.
+  return flat.map(pendingForm);
 }
 
 function pendingForm(reply: Comparable): Comparable {

@@ -76,7 +76,8 @@ export const STREAM: Entries = {
     since: '5.0.0',
     summary: 'Reads the entries after an id, and can wait for them.',
   },
-  'XREADGROUP <GROUP group consumer> [COUNT count] [BLOCK milliseconds] [NOACK] <STREAMS key... id...>': {
+  [`XREADGROUP <GROUP group consumer> [COUNT count] [BLOCK milliseconds] [CLAIM milliseconds] [NOACK]
+    <STREAMS key... id...>`]: {
     since: '5.0.0',
     summary: 'Delivers entries to a consumer, and can wait for them.',
   },

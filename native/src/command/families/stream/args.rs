@@ -314,12 +314,27 @@ pub fn id_reply(id: StreamId) -> Reply {
 
 /// The reply for an entry: its id, and an array of its fields and values.
 pub fn entry_reply(entry: Entry<'_>) -> Reply {
+    Reply::Array(id_and_fields(entry).into())
+}
+
+/// An entry of `XREADGROUP CLAIM`, with its idle time and its number of deliveries before the command.
+pub fn claimed_reply(entry: Entry<'_>, idle_ms: i64, deliveries: u64) -> Reply {
+    let [id, fields] = id_and_fields(entry);
+    Reply::Array(vec![
+        id,
+        fields,
+        Reply::Int(idle_ms),
+        Reply::Int(deliveries as i64),
+    ])
+}
+
+fn id_and_fields(entry: Entry<'_>) -> [Reply; 2] {
     let mut texts = Vec::with_capacity(2 * entry.fields.len());
     for (field, value) in entry.fields {
         texts.push(Reply::from(field));
         texts.push(Reply::from(value));
     }
-    Reply::Array(vec![id_reply(entry.id), Reply::Array(texts)])
+    [id_reply(entry.id), Reply::Array(texts)]
 }
 
 /// Milliseconds since `then_ms`, 0 if it is in the future.

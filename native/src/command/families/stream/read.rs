@@ -1,7 +1,8 @@
 //! `XREAD` and `XREADGROUP`. Both return at once. Callers that want to wait use
 //! [`crate::keyspace::blocking`].
 
-use super::args::{entry_reply, id, id_reply, no_key_or_group};
+use super::args::{claimed_reply, entry_reply, id, id_reply, no_key_or_group};
+use super::claim::claim_idle;
 use super::group::consume;
 use crate::command::args::{int, is_option};
 use crate::command::{Args, CommandResult, FoundKeys};
@@ -10,10 +11,13 @@ use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
 use crate::value::stream::{EntryLog, Group, Slot, StreamId};
+use std::collections::BTreeSet;
 
 /// The number of arguments of an option, including its name.
 fn option_len(arg: &[u8]) -> usize {
-    let takes_one = is_option(arg, "COUNT") || is_option(arg, "BLOCK");
+    let takes_one = ["COUNT", "BLOCK", "CLAIM"]
+        .iter()
+        .any(|name| is_option(arg, name));
     match arg {
         _ if takes_one => 2,
         _ if is_option(arg, "GROUP") => 3,
@@ -45,6 +49,8 @@ pub struct Request<'a> {
     /// Maximum number of entries. 0 means no limit.
     count: usize,
     noack: bool,
+    /// `CLAIM`: pending entries that have been idle for this time are delivered before new ones.
+    min_idle_ms: Option<i64>,
     pub keys: &'a [&'a [u8]],
     ids: &'a [&'a [u8]],
 }
@@ -55,6 +61,7 @@ impl<'a> Request<'a> {
             group: None,
             count: 0,
             noack: false,
+            min_idle_ms: None,
             keys: &[],
             ids: &[],
         };
@@ -65,6 +72,10 @@ impl<'a> Request<'a> {
                 [value, ..] if is_option(arg, "BLOCK") => check_timeout(value)?,
                 [value, ..] if is_option(arg, "COUNT") => {
                     request.count = usize::try_from(int(value)?).unwrap_or(0);
+                }
+                [value, ..] if is_option(arg, "CLAIM") => {
+                    only_of_group("CLAIM", of_group)?;
+                    request.min_idle_ms = Some(min_idle_ms(value)?);
                 }
                 [_, ..] if is_option(arg, "STREAMS") => {
                     return request.with_streams(values, of_group);
@@ -121,6 +132,16 @@ fn check_timeout(arg: &[u8]) -> Result<(), Status> {
         Ok(0..) => Ok(()),
         Ok(_) => Err(Status::Text("ERR timeout is negative")),
         Err(_) => Err(Status::Text("ERR timeout is not an integer or out of range")),
+    }
+}
+
+fn min_idle_ms(arg: &[u8]) -> Result<i64, Status> {
+    match int(arg) {
+        Ok(ms @ 0..) => Ok(ms),
+        Ok(_) => Err(Status::Text("ERR min-idle-time must be a positive integer")),
+        Err(_) => Err(Status::Text(
+            "ERR min-idle-time is not an integer or out of range",
+        )),
     }
 }
 
@@ -219,7 +240,8 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     }
     let now_ms = db.clock_ms();
     db.check_room(SLOT_BYTES)?;
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let (mut found, mut bytes, mut steps) = (Vec::new(), 0, 0);
+    let mut searched = BTreeSet::new();
     for (key, from) in request.keys.iter().zip(asked) {
         // A key can be repeated. An error would hide the entries that earlier keys have delivered, so at a limit
         // the command returns fewer entries, as with a lower `COUNT`.
@@ -230,11 +252,20 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
         let count = request
             .limit()
             .min(room.map_or(usize::MAX, |room| room / SLOT_BYTES));
+        // The search visits all pending entries. A request that repeats a key must not multiply this work.
+        let min_idle_ms = request.min_idle_ms.filter(|_| searched.insert(key));
         let served = consume(db, key, group, consumer, |log, group| {
             let (slot, _) = group.create_consumer(consumer, now_ms);
             group.touch_seen(slot, now_ms);
             match from {
-                From::New => deliver(log, group, slot, count, request.noack, now_ms),
+                From::New => {
+                    let mut entries = min_idle_ms.map_or_else(Vec::new, |ms| {
+                        claim_idle(log, group, slot, (now_ms, ms), request.limit(), &mut steps)
+                    });
+                    let count = count.min(request.limit() - entries.len());
+                    entries.extend(deliver(log, group, slot, count, &request, now_ms));
+                    Some(entries).filter(|entries| !entries.is_empty())
+                }
                 From::History(after) => Some(deliver_again(log, group, slot, after, request.limit(), now_ms)),
             }
         })?;
@@ -243,19 +274,22 @@ pub fn xreadgroup(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
             found.push((Reply::bulk(key), Reply::Array(entries)));
         }
     }
+    db.record_steps(steps);
     Ok(reply(found))
 }
 
-/// Delivers new entries to a consumer. Returns `None` if there are none.
+/// Delivers new entries to a consumer.
 fn deliver(
     log: &EntryLog,
     group: &mut Group,
     slot: Slot,
     count: usize,
-    noack: bool,
+    request: &Request<'_>,
     now_ms: i64,
-) -> Option<Vec<Reply>> {
-    let from = group.last_id.next()?;
+) -> Vec<Reply> {
+    let Some(from) = group.last_id.next() else {
+        return Vec::new();
+    };
     let mut entries = Vec::new();
     for entry in log.range(from, StreamId::MAX).take(count) {
         let id = entry.id;
@@ -265,13 +299,16 @@ fn deliver(
             _ => {}
         }
         group.last_id = id;
-        if !noack {
+        if !request.noack {
             group.assign(id, slot, now_ms, 1);
             group.touch_active(slot, Some(now_ms));
         }
-        entries.push(entry_reply(entry));
+        entries.push(match request.min_idle_ms {
+            Some(_) => claimed_reply(entry, 0, 0),
+            None => entry_reply(entry),
+        });
     }
-    Some(entries).filter(|entries| !entries.is_empty())
+    entries
 }
 
 /// Delivers the pending entries of a consumer again. A deleted entry has no fields.
