@@ -90,6 +90,10 @@ export interface HostStatus extends RaftStatus {
   /** Size of the log after the last snapshot. */
   readonly logBytes: number;
   readonly snapshotIndex: number;
+  /** The last entry of the log that is synced, committed or not. Missing without a directory. */
+  readonly syncedIndex?: number | undefined;
+  /** The last committed entry that each process with a directory is known to have synced, including this one. */
+  readonly synced?: readonly (readonly [MemberId, number])[];
   readonly version: VersionStatus;
   /** The voters, also those that leave during a change. */
   readonly voters: readonly MemberId[];
@@ -108,6 +112,14 @@ export type ShardReport = Pick<
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
 };
+
+/** What a process with a directory reports about its disk, for `WAITAOF`. */
+export interface DiskReport {
+  /** Whether it syncs each entry before its acknowledgement, as with `fsync: 'always'`. */
+  readonly syncsFirst: boolean;
+  /** The last committed entry that it has synced, by shard. */
+  readonly indexes: Readonly<Record<ShardId, number>>;
+}
 
 /** A member, or a connected replica. */
 export interface PeerInfo {

@@ -55,6 +55,11 @@ export interface ShardStatus {
    * second. Missing in a store without a log.
    */
   readonly followers?: Readonly<Record<string, number>>;
+  /**
+   * Index of the last committed entry that each connected peer with `dir` has synced to its disk, by name, including this
+   * peer. The others report it twice a second. Missing in a store without a log.
+   */
+  readonly synced?: Readonly<Record<string, number>>;
   /** Cluster version of the last applied entry. */
   readonly version: number;
 }

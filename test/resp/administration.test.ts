@@ -6,7 +6,7 @@ import { open, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { TestCluster } from '../support/cluster.js';
 import { ask, infoOf } from './ask.js';
 import { RawClient } from './raw-client.js';
 
@@ -294,23 +294,6 @@ describe('a peer with a directory', () => {
   test('WAITAOF counts the followers that have synced the writes', async () => {
     await remote.set('k', 'v');
     expect(await ask(remote, 'WAITAOF 1 2 0')).toEqual([1, 2]);
-    expect(await ask(remote, 'WAITAOF 0 3 20')).toEqual([1, 2]);
-  });
-
-  test('WAITAOF never reports a sync that a store does not wait for', async () => {
-    using dir = temporaryDirectory();
-    await using everySecond = await open({ dir: dir.path, fsync: 'everysec' });
-    for (const [each, error] of [
-      [memory, /appendonly is disabled/],
-      [everySecond, /needs a store with .* 'always'/],
-    ] as const) {
-      const client = createRedis(each, ONCE);
-      expect(await ask(client, 'WAITAOF 0 0 0')).toEqual([0, 0]);
-      expect(await ask(client, 'WAITAOF 1 0 0')).toMatch(error);
-      expect(await ask(client, 'WAITAOF 0 1 0')).toMatch(/^ERR WAITAOF needs/);
-      expect(await ask(client, 'WAITAOF 2 0 0')).toMatch(/out of range/);
-      client.disconnect();
-    }
   });
 
   test('WAIT counts the followers that have the writes', async () => {

@@ -16,12 +16,15 @@ interface KnownPeers {
 export function storeStatusOf(name: string, shards: readonly HostStatus[], known: KnownPeers): StoreStatus {
   const version = shards[0]?.version;
   if (version === undefined) throw new HoldfastError('NOT_READY', 'shard 0 is not open');
+  const byName = (indexes: NonNullable<HostStatus['matches']>) =>
+    Object.fromEntries(indexes.map(([id, index]) => [known.nameOf(id) ?? id, index]));
   return {
     name,
-    shards: shards.map(({ matches = [], ...shard }) => ({
+    shards: shards.map(({ matches = [], synced = [], ...shard }) => ({
       ...withoutInternals(shard),
       leader: known.nameOf(shard.leader),
-      followers: Object.fromEntries(matches.map(([id, index]) => [known.nameOf(id) ?? id, index])),
+      followers: byName(matches),
+      synced: byName(synced),
       version: shard.version.current,
     })),
     peers: known.peers.map(peerStatusOf),
@@ -30,7 +33,8 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
 }
 
 function withoutInternals(status: HostStatus) {
-  const { id, barrierUntil, voters, current, standing, revision, hasMajority, ...fields } = status;
+  const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
+    status;
   return fields;
 }
 

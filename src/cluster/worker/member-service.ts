@@ -14,7 +14,7 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
-import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
+import type { DiskReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import type { Network } from '../transport.js';
 import { readRespPort } from './resp-ports.js';
 import { failureOf } from './shard-worker.js';
@@ -213,6 +213,8 @@ export interface Report {
   readonly shards: readonly ShardReport[];
   /** Its port for Redis clients. */
   readonly resp: RespPort | undefined;
+  /** Missing if it has no directory. */
+  readonly disk?: DiskReport | undefined;
   /** The newest members that it knows. Only in the first report of a connection, and after a change. */
   readonly members?: Configuration | undefined;
 }
@@ -227,5 +229,9 @@ export function shardReportOf(status: HostStatus): ShardReport {
 export function decodeReport(body: Buffer): Report {
   const report = decodeJson(body) as Report;
   const members = report.members && { ...report.members, members: readMembers(report.members.members) };
-  return { ...report, members, resp: readRespPort(report.resp) };
+  const disk = report.disk && {
+    syncsFirst: report.disk.syncsFirst === true,
+    indexes: { ...report.disk.indexes },
+  };
+  return { ...report, members, disk, resp: readRespPort(report.resp) };
 }

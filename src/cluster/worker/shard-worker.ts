@@ -16,6 +16,7 @@ import { decodeProposal } from '../entry-payload.js';
 import { heirOf } from '../followers.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
+  DiskReport,
   Failure,
   Founded,
   HostStatus,
@@ -31,6 +32,7 @@ import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
 import { type Platform, processPlatform } from './platform.js';
+import { syncedOf } from './synced.js';
 
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */
 const SUSPENDED_MS = 500;
@@ -47,6 +49,7 @@ export class ShardWorker {
   readonly #network: Network;
   readonly #post: PostFromShard;
   readonly #reports = new Map<ShardId, ShardReport>();
+  readonly #disks = new Map<MemberId, DiskReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
   /** Messages that arrived before all shards were open. Undefined afterwards. */
@@ -176,6 +179,7 @@ export class ShardWorker {
 
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
+    this.#disks.delete(peer);
     this.#guard(() => {
       for (const { host, snapshots } of this.#shards.values()) {
         snapshots.peerDown(peer);
@@ -234,7 +238,15 @@ export class ShardWorker {
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       const matches = report?.term === status.term ? report.matches : own;
       const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
-      return { ...status, version: versions.status(), matches, isCompacting, snapshots: statistics?.counts };
+      const synced = syncedOf({ ...status, matches }, this.#disks);
+      return {
+        ...status,
+        version: versions.status(),
+        matches,
+        synced,
+        isCompacting,
+        snapshots: statistics?.counts,
+      };
     });
   }
 
@@ -244,8 +256,9 @@ export class ShardWorker {
     return snapshots instanceof Snapshots ? snapshots : undefined;
   }
 
-  /** Another peer has reported the shards that it leads. */
-  reported(reports: readonly ShardReport[]): void {
+  /** Another peer has reported the shards that it leads, and its disk. */
+  reported(from: MemberId, reports: readonly ShardReport[], disk: DiskReport | undefined): void {
+    if (disk !== undefined) this.#disks.set(from, disk);
     for (const report of reports) if (this.#shards.has(report.shard)) this.#reports.set(report.shard, report);
   }
 

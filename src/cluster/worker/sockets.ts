@@ -8,6 +8,7 @@ import type { ShardId } from '../../engine/router.js';
 import { type HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
+import type { FsyncMode } from '../../log/disk-protocol.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
@@ -24,13 +25,21 @@ import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
 import { memberOf } from '../members/witness-members.js';
-import type { HostStatus, PeerInfo, ShardReport, SocketsSetup, WorkerSetup } from '../protocol.js';
+import type {
+  DiskReport,
+  HostStatus,
+  PeerInfo,
+  ShardReport,
+  SocketsSetup,
+  WorkerSetup,
+} from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
 import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
 import { RespPorts } from './resp-ports.js';
 import { SubscriberCounts } from './subscriber-counts.js';
+import { diskReportOf } from './synced.js';
 
 /** Handles messages and events on the thread with the sockets. */
 export interface SocketsOwner {
@@ -50,8 +59,8 @@ export interface SocketsOwner {
   recover(): MemberReply;
   /** Returns the state of this thread's shards. */
   status(): readonly HostStatus[];
-  /** Another peer has reported the shards that it leads. */
-  reported(shards: readonly ShardReport[]): void;
+  /** Another peer has reported the shards that it leads, and its disk. */
+  reported(from: MemberId, shards: readonly ShardReport[], disk: DiskReport | undefined): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
   /** The founding record could not be stored. */
@@ -79,7 +88,9 @@ export class Sockets implements Network {
   #announced = '';
   #leaving = false;
   /** What all connected processes have received. */
-  #reportedReach: number | undefined;
+  #reportedState: string | undefined;
+  /** Missing without a directory. */
+  readonly #fsync: FsyncMode | undefined;
   #placementTimer: NodeJS.Timeout | undefined;
   #foundingTimer: NodeJS.Timeout | undefined;
 
@@ -92,6 +103,7 @@ export class Sockets implements Network {
     this.#self = memberOf(self, setup.settings.role);
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#membership = membership;
+    this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
       network: this,
@@ -243,7 +255,7 @@ export class Sockets implements Network {
 
   /** Sends a complete report to all connected processes. */
   #reportNews(): void {
-    this.#reportedReach = undefined;
+    this.#reportedState = undefined;
     this.#report();
   }
 
@@ -255,17 +267,20 @@ export class Sockets implements Network {
   #report(statuses = this.statuses()): void {
     const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
-    if (led.length === 0 && reach === this.#reportedReach) return;
+    const disk = this.#fsync && diskReportOf(this.#fsync, statuses);
+    const state = JSON.stringify([reach, disk]);
+    if (led.length === 0 && state === this.#reportedState) return;
     const frame = encodeJson(FrameKind.report, {
       clusterId: this.#membership.clusterId,
       reach,
       shards: led,
+      disk,
       resp: this.#respPorts.of(this.#self.id),
-      members: this.#reportedReach === undefined ? this.known.newest : undefined,
+      members: this.#reportedState === undefined ? this.known.newest : undefined,
     } satisfies Report);
-    this.#reportedReach = reach;
+    this.#reportedState = state;
     for (const peer of this.connected.keys())
-      if (!this.send(peer, 'control', frame)) this.#reportedReach = undefined;
+      if (!this.send(peer, 'control', frame)) this.#reportedState = undefined;
     this.service.reported(led);
   }
 
@@ -389,7 +404,7 @@ export class Sockets implements Network {
     }
   }
 
-  #reported(from: MemberId, { clusterId, reach, shards, resp, members }: Report): void {
+  #reported(from: MemberId, { clusterId, reach, shards, resp, disk, members }: Report): void {
     const membership = this.#membership;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
@@ -408,8 +423,8 @@ export class Sockets implements Network {
     if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
     if (!membership.sharesCluster(from)) return;
     this.service.reported(shards);
-    this.#owner.reported(shards);
-    this.#toRelays({ type: 'reports', shards });
+    this.#owner.reported(from, shards, disk);
+    this.#toRelays({ type: 'reports', from, shards, disk });
     membership.admit();
   }
 

@@ -221,7 +221,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     change: (request) => thread.worker.change(request),
     recover,
     status: () => thread.worker.status(),
-    reported: (shards) => thread.worker.reported(shards),
+    reported: (from, shards, disk) => thread.worker.reported(from, shards, disk),
     transfer: (move) => thread.worker.transfer(move),
     failed: (error) => thread.worker.fault(failureOf(error)),
   };
@@ -300,7 +300,7 @@ function withRelay(): WorkerThread {
 
 function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToRelay): void {
   if (message.type === 'heartbeat') worker.message(message.shard, message.message);
-  else if (message.type === 'reports') worker.reported(message.shards);
+  else if (message.type === 'reports') worker.reported(message.from, message.shards, message.disk);
   else if (message.type === 'transfer') worker.transfer(message);
   else if (message.type === 'frame') receiveFrame(worker, network, message);
   else if (message.type === 'members') {

@@ -1,5 +1,5 @@
-/** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so they only add safety for larger numbers. */
-import type { StoreStatus } from '../../engine/engine.js';
+/** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
+import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import * as encode from '../../resp-codec/encode.js';
 import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
@@ -7,39 +7,49 @@ import { integerOf, NOT_INTEGER, timeoutOf } from '../command.js';
 
 const POLL_MS_MAX = 100;
 
-/** What a client waits for. */
-interface Goal {
-  /** The number of followers. */
-  readonly wanted: bigint;
-  /** 0 for no limit. */
-  readonly timeoutMs: number;
-  /** Whether the writes must be on the disk of a follower, and not only in its memory. */
-  readonly needsDisk: boolean;
+/** Returns the names of the connected processes with data. During a deployment, two processes can have the same name. */
+function copiesOf({ peers }: StoreStatus): string[] {
+  return [...new Set(peers.filter(({ up, isWitness }) => up && !isWitness).map(({ name }) => name))];
 }
 
-/** Returns how many connected followers have the log of each shard up to its index. Witnesses have no data. */
-function followersWith(indexes: readonly number[], status: StoreStatus, needsDisk: boolean): number {
-  const { name: self, shards, peers } = status;
-  // A process that is no member can run without a directory.
-  const counted = peers.filter(({ up, isWitness, isMember }) => up && !isWitness && (isMember || !needsDisk));
-  const counts = shards.map(({ shard, leader = self, followers }) => {
-    // This peer has applied the writes, but it can do so before its own disk has synced them.
+/** Returns how many followers have the log of each shard up to its index. */
+function followersWith(indexes: readonly number[], status: StoreStatus): number {
+  const counts = status.shards.map(({ shard, leader = status.name, followers }) => {
     const hasWrites = (name: string) =>
-      (name === self && !needsDisk) || (followers?.[name] ?? -1) >= (indexes[shard] ?? 0);
-    return counted.filter(({ name }) => name !== leader && hasWrites(name)).length;
+      name === status.name || (followers?.[name] ?? -1) >= (indexes[shard] ?? 0);
+    return copiesOf(status).filter((name) => name !== leader && hasWrites(name)).length;
   });
   return Math.min(...counts);
 }
 
-/** Resolves to the number of followers with the writes that this peer has applied, as soon as the wait has ended. */
-async function awaitFollowers(goal: Goal, server: ServerContext, signal?: AbortSignal): Promise<number> {
+/** Returns whether this peer has synced the log of each shard up to its index, as 0 or 1, and how many others have. */
+function disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number] {
+  const hasSynced = (name: string, { shard, synced }: ShardStatus) =>
+    (synced?.[name] ?? -1) >= (indexes[shard] ?? 0);
+  const names = copiesOf(status).filter((name) => status.shards.every((shard) => hasSynced(name, shard)));
+  const local = Number(names.includes(status.name));
+  return [local, names.length - local];
+}
+
+/** What a client waits for. `T` is the progress, which the command returns. */
+interface Goal<T> {
+  /** 0 for no limit. */
+  readonly timeoutMs: number;
+  /** `indexes` are the entries that this peer had applied at the start, by shard. */
+  progressOf(indexes: readonly number[], status: StoreStatus): T;
+  isEnough(progress: T): boolean;
+}
+
+/** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
+async function awaitGoal<T>(goal: Goal<T>, server: ServerContext, signal?: AbortSignal): Promise<T> {
   const deadlineMs = server.nowMs() + (goal.timeoutMs || Number.POSITIVE_INFINITY);
   let status = await server.status();
   const indexes = status.shards.map(({ applied }) => applied);
   for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
-    const count = followersWith(indexes, status, goal.needsDisk);
+    const progress = goal.progressOf(indexes, status);
     const remainingMs = deadlineMs - server.nowMs();
-    if (count >= goal.wanted || remainingMs <= 0 || signal === undefined || signal.aborted) return count;
+    if (goal.isEnough(progress) || remainingMs <= 0 || signal === undefined || signal.aborted)
+      return progress;
     await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
     status = await server.status();
   }
@@ -55,14 +65,11 @@ export async function wait(
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;
-  return encode.integer(await awaitFollowers({ wanted, timeoutMs, needsDisk: false }, server, signal));
+  const isEnough = (count: number) => count >= wanted;
+  return encode.integer(await awaitGoal({ timeoutMs, progressOf: followersWith, isEnough }, server, signal));
 }
 
-/**
- * Runs `WAITAOF`. With `fsync: 'always'`, a majority has synced each acknowledged write, so the local count is 1 at
- * once. In the other modes no peer reports its syncs. A count would then be a guess, so a request that needs one fails.
- * A peer knows only its own mode, and relies on the other members having the same.
- */
+/** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */
 export async function waitAof(
   argv: readonly Buffer[],
   _: Client,
@@ -74,15 +81,9 @@ export async function waitAof(
   if (local < 0 || local > 1) return encode.error('ERR value is out of range, value must between 0 and 1');
   if (wanted === undefined || wanted < 0) return encode.error('ERR value is out of range, must be positive');
   if (typeof timeoutMs === 'string') return timeoutMs;
-  const fsync = server.settings.get('appendfsync');
-  if (fsync === 'always') {
-    const followers = await awaitFollowers({ wanted, timeoutMs, needsDisk: true }, server, signal);
-    return encode.array([encode.integer(1), encode.integer(followers)]);
-  }
-  if (local + wanted === 0n) return encode.array([encode.integer(0), encode.integer(0)]);
-  if (fsync === 'no' && local > 0)
+  if (local > 0 && server.settings.get('appendonly') === 'no')
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
-  return encode.error(
-    "ERR WAITAOF needs a store with the option dir and with fsync: 'always' on all members",
-  );
+  const isEnough = ([own, others]: [number, number]) => own >= local && others >= wanted;
+  const counts = await awaitGoal({ timeoutMs, progressOf: disksWith, isEnough }, server, signal);
+  return encode.array(counts.map((count) => encode.integer(count)));
 }
