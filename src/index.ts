@@ -132,7 +132,7 @@ export type {
   MsetexOptions,
   SetOptions,
 } from './commands/families/strings.js';
-export type { SchemaIssue, SchemaResult, StandardSchema } from './commands/json/schema.js';
+export type { Parsed, SchemaIssue, SchemaResult, StandardSchema } from './commands/json/schema.js';
 export type { ComputeOptions, JsonValues } from './commands/json/values.js';
 export type {
   Async,
@@ -181,6 +181,7 @@ export type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './options
 export type { Role, Timers } from './raft/types.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { RespAddress } from './resp/server/endpoint.js';
+export type { MigrateOptions, SyncedCopies, WaitaofOptions } from './server-commands.js';
 export { openShared } from './shared-store.js';
 export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

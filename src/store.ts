@@ -7,7 +7,7 @@ import type { GoodBackup } from './backups/files.js';
 import type { BackupSchedule, CheckedBackupOptions } from './backups/schedule.js';
 import { type Attempt, nextAttempt } from './cluster/members/repair.js';
 import { AsyncCommands } from './commands/api/async.js';
-import { METER, Meter } from './commands/api/meter.js';
+import { METER } from './commands/api/meter.js';
 import type { OneOrMore } from './commands/arguments.js';
 import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
@@ -38,6 +38,7 @@ import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
 import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
+import { ServerCommands } from './server-commands.js';
 import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
 
@@ -59,7 +60,7 @@ export interface UpgradeOptions {
  * A write is acknowledged when a majority of the peers has it and it is applied in this process. A read sees
  * every write that was acknowledged before it, on any peer.
  */
-export class Store extends AsyncCommands<string> implements AsyncDisposable {
+export class Store extends ServerCommands implements AsyncDisposable {
   /** Name of this peer, or of this light client. */
   readonly name: string;
   /** The same commands, with Buffers instead of strings. */
@@ -98,7 +99,7 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
 
   /** @internal Use {@link open}. */
   constructor(name: string, engine: Engine, events: StoreEmitter, timeoutMs: number, health = new Health()) {
-    super(engine.executor(false), false, new Meter(name));
+    super(name, engine);
     this.name = name;
     this.bytes = new AsyncCommands(engine.executor(true), true, this[METER]);
     this.#parts = new EngineParts(engine, name);

@@ -8,6 +8,7 @@ const LACKS_OF_REDIS = {
   data: 'has no copy of the data and no shards; `holdfast rdb backup` saves the data of Redis',
   peers: 'has no peers or members; manage the servers with the tools of Redis',
   load: 'cannot load files; use restoreRdb()',
+  syncs: 'cannot wait for the disks of the servers; send WAITAOF on the connection of the writes',
   changes: 'has no history of changes; subscribe to keyspace notifications',
 } as const;
 

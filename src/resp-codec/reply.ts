@@ -5,7 +5,7 @@
  * that of RESP2.
  */
 import { HoldfastError } from '../errors.js';
-import type { ReplyValue } from '../native/addon.js';
+import type { Encoded, ReplyValue } from '../native/addon.js';
 
 const LINE_END_BYTES = 2;
 const CARRIAGE_RETURN = 0x0d;
@@ -175,4 +175,11 @@ function double(line: string): number {
   if (line === 'inf') return Number.POSITIVE_INFINITY;
   if (line === '-inf') return Number.NEGATIVE_INFINITY;
   return Number(line);
+}
+
+/** Decodes one reply, and throws it if it is an error. Bulk strings are Buffers, unless `bytes` is false. */
+export function decodeOrThrow(reply: Encoded, bytes = true): ReplyValue {
+  const value = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, bytes);
+  if (value instanceof HoldfastError) throw value;
+  return value;
 }

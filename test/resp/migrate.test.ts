@@ -72,7 +72,7 @@ test('a write during the transfer is not lost, and does not hold back the other 
   const reply = ask(client, `${target.to}  0 60000 KEYS a b`);
   await expect.poll(async () => (await infoOf(operator)).blocked_clients, PATIENT).toBe('1');
   await from.store.set('a', 'new');
-  expect(await ask(clientOf(from.port), `${target.to} a 0 60000 REPLACE`)).toMatch(/^TRYAGAIN/);
+  expect(await ask(clientOf(from.port), `${target.to} a 0 1 REPLACE`)).toMatch(/^TRYAGAIN/);
   await ask(operator, 'CLIENT UNPAUSE');
   expect(await reply).toMatch(/^CONFLICT the key "a" has changed/);
   expect(await from.store.mget(['a', 'b'])).toEqual(['new', null]);

@@ -22,7 +22,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['cluster'],
   ['resp'],
   ['light-client', 'upstream'],
-  ['redis-engine', 'monitoring'],
+  ['redis-engine', 'monitoring', 'server-commands'],
   ['store'],
   ['shared-store', 'store-clients'],
   ['index', 'ioredis', 'node-redis', 'cli'],

@@ -2,12 +2,13 @@
 //! replicated state, so all of them count as writes.
 //!
 //! As in Redis, a change of a consumer group ends no watch. `MIGRATE` must not lose such a change, so it has two
-//! further requests, which compare the groups before and after the transfer.
+//! further requests, which compare the groups before and after the transfer. A third one reserves the key, so that
+//! two transfers do not overlap.
 
 use super::args::int;
 use super::row::*;
 use super::{Args, CommandResult, known, upstream};
-use crate::keyspace::{Db, ELEMENT_STEPS, groups_digest};
+use crate::keyspace::{Db, ELEMENT_STEPS, Reservation, groups_digest};
 use crate::reply::Reply;
 use crate::status::Status;
 use crate::value::StreamValue;
@@ -33,6 +34,8 @@ pub const COMMANDS: &[Spec] = &[
     read("holdfast.groupstate", 2, ONE, Reports, &[], |db, argv| Ok(Reply::Bulk(group_state(db, argv[1])))),
     write("holdfast.delmoved", 3, ONE, Plain, &[], delete_moved)
         .uses(&[RM_DELETE]).propagates(WholeValue),
+    write("holdfast.reserve", 4, ONE, Plain, &[], reserve)
+        .uses(&[RW_UPDATE]).propagates(Never),
 ];
 
 fn watch(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
@@ -50,6 +53,17 @@ fn unwatch(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     } else {
         Err(CONFLICT)
     }
+}
+
+/// `HOLDFAST.RESERVE key owner milliseconds` returns the previous state: `FREE`, `OWN` or `TAKEN`.
+fn reserve(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    Ok(Reply::bulk(
+        match db.reserve_name(int(argv[2])?, argv[1], int(argv[3])?) {
+            Reservation::Free => b"FREE",
+            Reservation::Own => b"OWN",
+            Reservation::Taken => b"TAKEN",
+        },
+    ))
 }
 
 /// Returns a digest of the parts of a stream that a watch ignores, or `0` if the key holds no stream.

@@ -42,7 +42,7 @@ mod upstream;
 
 pub use crate::value::STRING_BYTES_MAX;
 pub use changes::notify::{Class, Classes, Listeners};
-pub use changes::watch::Watch;
+pub use changes::watch::{Reservation, Watch};
 pub use db::{Db, Expiry};
 pub use digest::groups_digest;
 pub use marks::Marks;

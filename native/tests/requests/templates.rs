@@ -207,7 +207,7 @@ const STREAMS: Commands = &[
     ("xrange", "<key> - + [COUNT <count>]"),
     (
         "xreadgroup",
-        "GROUP <group> <consumer> [COUNT <count>] {STREAMS|STREAMS|NOACK STREAMS} {{stream:0|<key>} {>|>|>|<id>}|<key> <key> > >}",
+        "GROUP <group> <consumer> [COUNT <count>] [CLAIM {0|5|100000}] {STREAMS|STREAMS|NOACK STREAMS} {{stream:0|<key>} {>|>|>|<id>}|<key> <key> > >}",
     ),
     ("xsetid", "<key> <id> [ENTRIESADDED <count> MAXDELETEDID <id>]"),
     (
@@ -245,6 +245,7 @@ const HYPERLOGLOGS: Commands = &[
 
 const KEYS: Commands = &[
     ("holdfast.delmoved", "<any> {0|0|1}"),
+    ("holdfast.reserve", "<key> {1|2} {0|1000|1000}"),
     ("holdfast.unwatch", "1 <key>"),
     ("holdfast.watch", "1 <key>+"),
     ("copy", "<key> <key> [REPLACE]"),

@@ -6,7 +6,7 @@ import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import { carriedRequest, descriptionOf, excerpt, nameOf } from '../command.js';
-import { keysOfMigration } from '../commands/migrate-request.js';
+import { keysOfMigration } from '../migrate/request.js';
 import { COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.js';
 

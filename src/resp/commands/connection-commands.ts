@@ -18,6 +18,7 @@ import {
   type Run,
   wrongArity,
 } from '../command.js';
+import { migrate } from '../migrate/migrate.js';
 import { type Description, serverCommandOf } from '../reference/catalog.js';
 import { REPLICATION } from '../replication/commands.js';
 import { CLUSTER_COMMANDS } from '../topology/cluster.js';
@@ -30,7 +31,6 @@ import { hello } from './hello.js';
 import { infoText, roleReply } from './info.js';
 import { LATENCY, SLOWLOG } from './latency.js';
 import { MEMORY } from './memory.js';
-import { migrate } from './migrate.js';
 import { monitor } from './monitor.js';
 import { PERSISTENCE } from './persistence.js';
 import { replicaOf, upstreamOf, upstreamRole } from './replicaof.js';

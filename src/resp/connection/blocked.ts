@@ -2,10 +2,9 @@
 
 import type { AttemptRunner } from '../../commands/blocking/blocked-clients.js';
 import type { EncodedExecutor, Request } from '../../commands/executor.js';
-import { HoldfastError } from '../../errors.js';
-import type { Encoded, ReplyEncoding, ReplyValue } from '../../native/addon.js';
+import type { Encoded, ReplyEncoding } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeReply } from '../../resp-codec/reply.js';
+import { decodeOrThrow } from '../../resp-codec/reply.js';
 import type { Client, UnblockKind } from '../client.js';
 
 const UNBLOCKED = encode.error('UNBLOCKED client unblocked via CLIENT UNBLOCK');
@@ -14,12 +13,6 @@ const NOTHING: readonly Encoded[] = ['*-1\r\n', '$-1\r\n', '_\r\n'];
 /** Returns the reply of a blocking command after its timeout. */
 function nothing(protocol: ReplyEncoding): string {
   return protocol === 2 ? '*-1\r\n' : '_\r\n';
-}
-
-function decoded(reply: Encoded): ReplyValue {
-  const value = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
-  if (value instanceof HoldfastError) throw value;
-  return value;
 }
 
 /** A request as a Redis client has sent it. */
@@ -47,7 +40,7 @@ export class BlockedRequest {
       nothing: nothing(protocol),
       run: (attempt) => executor.execute({ ...attempt, database }, protocol, 'quickest'),
       isNothing: (reply) => NOTHING.includes(reply),
-      valueOf: decoded,
+      valueOf: (reply) => decodeOrThrow(reply),
       hasGone: () => client.connection.hasGone(),
     };
     const { signal } = this.#controller;

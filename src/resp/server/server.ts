@@ -20,6 +20,7 @@ import { ReplicaOfSettings } from '../commands/replicaof.js';
 import { activityId } from '../commands/statistics.js';
 import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
+import { RunningMigrations } from '../migrate/running.js';
 import type { SharedCounters } from '../shared-counters.js';
 import { runTask } from '../threads.js';
 
@@ -60,6 +61,7 @@ export class RespServer {
   readonly #dependencies: RespDependencies;
   readonly #clients = new Map<number, Client>();
   readonly #replicaOf = new ReplicaOfSettings();
+  readonly #migrations = new RunningMigrations();
   readonly #connections = new Map<number, Connection>();
   readonly #counters: SharedCounters;
   readonly #users: Users;
@@ -85,8 +87,10 @@ export class RespServer {
     const timeout = new Promise((resolve) => {
       timer = setTimeout(resolve, limits.respCloseMs);
     });
-    await Promise.race([Promise.all(connections.map((connection) => connection.finish(closed))), timeout]);
+    const finishing = [this.#migrations, ...connections].map((each) => each.finish(closed));
+    await Promise.race([Promise.all(finishing), timeout]);
     clearTimeout(timer);
+    this.#migrations.abort();
     for (const connection of this.#connections.values()) connection.destroy();
   }
 
@@ -195,6 +199,7 @@ export class RespServer {
       clientLimits: this.#limits,
       users: this.#users,
       replicaOf: this.#replicaOf,
+      migrations: this.#migrations,
       port: this.#counters.get('port'),
     };
   }

@@ -39,7 +39,7 @@ export const GENERIC: Entries = {
     categories: ['keyspace', 'dangerous'],
     tips: ['nondeterministic_output'],
     keyFlags: ['RW', 'access', 'delete'],
-    dispatch: ['ordered', 'waits', 'neverQueued'],
+    dispatch: ['ordered', 'neverQueued'],
   },
   'MOVE key index': { since: '1.0.0', summary: 'Transfers a key to a database that does not have it.' },
   OBJECT: { since: '2.2.3', helpSince: '6.2.0', summary: 'Shows how a value is stored and used.' },

@@ -1,0 +1,153 @@
+/** The methods for commands that have no row in the command table, because they talk to other processes. */
+import type { Duplex } from 'node:stream';
+import { AsyncCommands } from './commands/api/async.js';
+import { Meter } from './commands/api/meter.js';
+import { bytes, count, type OneOrMore, positive, pushAll } from './commands/arguments.js';
+import { install } from './commands/client-api.js';
+import { copyArgv } from './commands/executor.js';
+import { checkNames, flag, optionsOf } from './commands/options.js';
+import type { Engine } from './engine/engine.js';
+import { refusalOf } from './engine/refusals.js';
+import { HoldfastError } from './errors.js';
+import type { Argument, Bytes, ReplyValue } from './native/addon.js';
+import { text, trueOrFalse } from './option-checks.js';
+import { parseRedisAddress } from './redis-client/redis-address.js';
+import { thrownBy } from './resp-codec/encode.js';
+import { decodeOrThrow } from './resp-codec/reply.js';
+import { ReplySplitter } from './resp-codec/reply-splitter.js';
+import { encodeCommand } from './resp-codec/request-encoder.js';
+
+const TIMEOUT_MS = 10_000;
+
+/** Options of `migrate`. */
+export interface MigrateOptions {
+  /** Whether the keys also stay in this store. Default: false. */
+  copy?: boolean | undefined;
+  /** Whether existing keys of the target are overwritten. Default: false. */
+  replace?: boolean | undefined;
+  /** Milliseconds for which the target may be silent, or another transfer may have one of the keys. Default: 10,000. */
+  timeoutMs?: number | undefined;
+}
+
+/** Options of `waitaof`. */
+export interface WaitaofOptions {
+  /** Whether to wait for the disk of this peer. For a light client, that is the peer which serves it. Default: true. */
+  local?: boolean | undefined;
+  /** The number of other peers to wait for, without witnesses. Default: 0. */
+  replicas?: number | undefined;
+  /** Milliseconds after which the call returns the numbers that were reached, at least 1. Default: 10,000. */
+  timeoutMs?: number | undefined;
+}
+
+/** The disks that have synced the earlier writes. */
+export interface SyncedCopies {
+  /** Whether the disk of this peer has. */
+  local: boolean;
+  /** The number of other peers that have. */
+  replicas: number;
+}
+
+const pushMigrateFlags = optionsOf<Omit<MigrateOptions, 'timeoutMs'>>('migrate', {
+  copy: flag,
+  replace: flag,
+});
+
+/** The commands of a store that run outside of its log. Transactions and scripts cannot contain them. */
+export abstract class ServerCommands extends AsyncCommands<string> {
+  readonly #name: string;
+  readonly #kind: Engine['kind'];
+
+  /** @internal */
+  constructor(name: string, engine: Engine) {
+    super(engine.executor(false), false, new Meter(name));
+    this.#name = name;
+    this.#kind = engine.kind;
+  }
+
+  /** @internal Opens a connection for a Redis client of this thread. */
+  abstract connectClient(): Promise<Duplex>;
+
+  /**
+   * Moves keys to another store or to a Redis server at `redis://[user:password@]host[:port][/database]`. Returns false if
+   * none of the keys exists. A key is deleted here only if the target has accepted it, and if it has not changed
+   * meanwhile. After an error, some of the keys can have moved. Await earlier writes of the keys first.
+   *
+   * Redis: `MIGRATE`. O(size of the values).
+   * @throws TypeError at once, for an invalid address. The connection to the target cannot use TLS.
+   * @throws HoldfastError `CONFLICT` if a key has changed; `ERR` if the target refuses one; `IOERR` if the connection to it
+   * fails; `TRYAGAIN` if another transfer still has one of the keys after `timeoutMs`.
+   * @example
+   * await store.migrate('redis://10.0.0.9:6379', ['cart:1', 'cart:2'], { replace: true });
+   */
+  migrate(target: string, keys: OneOrMore<Bytes>, options?: MigrateOptions): Promise<boolean> {
+    const { host, port, db = 0, user, password, tls } = parseRedisAddress(text(target, 'target'));
+    if (tls !== undefined) throw new TypeError('migrate cannot use TLS; pass a redis:// address');
+    checkNames('migrate', options ?? {}, ['copy', 'replace', 'timeoutMs']);
+    const { timeoutMs = TIMEOUT_MS, ...flags } = options ?? {};
+    const argv = pushMigrateFlags(
+      ['MIGRATE', host, port, '', db, positive(timeoutMs, "option 'timeoutMs'")],
+      flags,
+    );
+    if (user !== undefined) argv.push('AUTH2', user, password ?? '');
+    else if (password !== undefined) argv.push('AUTH', password);
+    argv.push('KEYS');
+    return this.#ask(copyArgv(pushAll(argv, keys, 'keys', bytes))).then((reply) => reply === 'OK');
+  }
+
+  /**
+   * Waits until disks have synced all acknowledged writes, and returns which have. After `timeoutMs`, these can be fewer
+   * than requested. With `fsync: 'everysec'`, it lets single writes survive a power failure of all machines. With the default
+   * `'always'`, a majority has already synced each acknowledged write. A restricted user also needs `DBSIZE`.
+   *
+   * Redis: `WAITAOF`.
+   * @throws HoldfastError `ERR` for `local` on a peer without `dir`; `NOT_SUPPORTED` on Redis; the errors of a read.
+   * @example
+   * const { local, replicas } = await store.waitaof({ replicas: 1 });
+   * if (!local || replicas < 1) throw new Error('the payment is not on two disks yet');
+   */
+  waitaof(options?: WaitaofOptions): Promise<SyncedCopies> {
+    checkNames('waitaof', options ?? {}, ['local', 'replicas', 'timeoutMs']);
+    const { local = true, replicas = 0, timeoutMs = TIMEOUT_MS } = options ?? {};
+    return this.#waitaof([
+      'WAITAOF',
+      Number(trueOrFalse(local, "option 'local'")),
+      count(replicas, "option 'replicas'"),
+      positive(timeoutMs, "option 'timeoutMs'"),
+    ]);
+  }
+
+  async #waitaof(argv: readonly Argument[]): Promise<SyncedCopies> {
+    // Redis waits only for the writes of the same connection, so it would confirm a new one at once.
+    if (this.#kind === 'redis') throw refusalOf(this.#kind, this.#name, 'syncs');
+    // The command covers what its peer has applied. After a read of all shards, that includes the writes of other peers.
+    await this.dbsize();
+    const [local, replicas] = (await this.#ask(argv)) as [number, number];
+    return { local: local === 1, replicas };
+  }
+
+  /** Runs a command on a connection of its own, because it delays all later requests of its connection. */
+  async #ask(argv: readonly Argument[]): Promise<ReplyValue> {
+    const stream = await this.connectClient();
+    const replies = new ReplySplitter();
+    let cause: unknown;
+    try {
+      stream.write(encodeCommand(argv));
+      for await (const piece of stream) {
+        replies.push(piece);
+        const reply = replies.next();
+        if (reply !== undefined) return decodeOrThrow(reply, false);
+      }
+    } catch (error) {
+      if (error instanceof HoldfastError) throw thrownBy(error);
+      cause = error;
+    } finally {
+      stream.destroy();
+    }
+    throw new HoldfastError('IO', `the connection closed before the reply to ${argv[0]}`, {
+      cause,
+      mayTakeEffect: true,
+    });
+  }
+}
+
+install(ServerCommands.prototype, {});
