@@ -53,9 +53,13 @@ function run(text: string, folderName: string, peer: string): Run {
   const folder = join(project, folderName);
   mkdirSync(folder);
   writeFileSync(join(folder, 'program.mjs'), `${text}\nconsole.log('${DONE}');\n`);
+  // `optionsFromEnv` refuses the variables of a peer without the other peers.
+  const ofPeer = text.includes('optionsFromEnv')
+    ? {}
+    : { HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'of the test' };
   const child = spawn(process.execPath, ['program.mjs', peer], {
     cwd: folder,
-    env: { ...process.env, HOLDFAST_NAME: peer, HOLDFAST_SECRET: 'of the test' },
+    env: { ...process.env, ...ofPeer },
     stdio: 'pipe',
   });
   children.push(child);
