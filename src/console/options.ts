@@ -1,0 +1,49 @@
+/** The options of the console. */
+import type { IncomingMessage } from 'node:http';
+import type { DemoAction, DemoState } from './protocol.js';
+
+/** @internal What `holdfast demo` adds to its console. */
+export interface DemoControl {
+  /** Returns the state without waiting. It is called four times a second while a page is open. */
+  state(): DemoState;
+  /** Performs an action that `state` lists as possible. The page receives a rejection as a failure. */
+  act(action: DemoAction): void | Promise<void>;
+}
+
+/** The options that {@link consoleHandler} and {@link serveConsole} have in common. */
+export interface ConsoleOptions {
+  /** Whether the console may change data and run commands that affect the server or other clients. Default: false. */
+  writable?: boolean | undefined;
+  /** The ACL user for all data that the console reads or changes. Default: the user of the application's own clients. */
+  user?: { username: string; password: string } | undefined;
+  /**
+   * The names under which browsers reach the console, such as `admin.example.com`. A name without a port allows each
+   * port. `localhost` and IP addresses are always allowed, because DNS rebinding needs a name.
+   */
+  hosts?: readonly string[] | undefined;
+  /** The origins of the page, such as `https://admin.example.com`, if a proxy replaces the header `Host`. */
+  origins?: readonly string[] | undefined;
+  /** @internal */
+  demo?: DemoControl | undefined;
+}
+
+/** Options of {@link consoleHandler}. */
+export interface ConsoleHandlerOptions<Request = IncomingMessage> extends ConsoleOptions {
+  /**
+   * Returns whether a request may use the console, for example after a look at its session. It receives the request of
+   * the framework. Only `true` allows the request, and an exception refuses it.
+   */
+  authorize(request: Request): boolean | Promise<boolean>;
+  /** The path of the console, such as `/admin/store`. Omit it if Express mounts the handler at a path. Default: `/`. */
+  basePath?: string | undefined;
+}
+
+/** Options of {@link serveConsole}. */
+export interface ServeConsoleOptions extends ConsoleOptions {
+  /** Default: a free port. */
+  port?: number | undefined;
+  /** The address to listen on. The console has no TLS, so use a tunnel or a proxy for other machines. Default: `127.0.0.1`. */
+  host?: string | undefined;
+  /** The secret in the URL, with at least 16 characters. Default: a random one. */
+  token?: string | undefined;
+}
