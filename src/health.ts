@@ -47,6 +47,8 @@ export type ProbeHandler = (
 
 /** @internal The state of a store. Only `metricsText` may wait for other threads, because a probe must not. */
 export interface HealthSource {
+  /** A `StoreInside`. Its type belongs to a higher layer. */
+  readonly inside: unknown;
   /** Returns the error of a faulted store. */
   fault(): unknown;
   isClosed(): boolean;
@@ -180,6 +182,12 @@ export class Health {
     // The message of a fault contains paths and addresses, and the port may be public. So the body has only its code.
     const code = codeOf(this.#source?.fault() ?? this.#openError);
     return [503, code === undefined ? `${this.state}\n` : `${this.state}: ${code}\n`];
+  }
+
+  /** @internal The newest store, whether its `open()` has resolved, and the error of the store or of `open()`. */
+  get watched(): { inside: unknown; isOpen: boolean; fault: unknown } {
+    const fault = this.#source?.fault() ?? this.#openError;
+    return { inside: this.#source?.inside, isOpen: this.#open === 'resolved', fault };
   }
 
   /** @internal Reports the state of this store from now on. */

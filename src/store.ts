@@ -114,7 +114,8 @@ export class Store extends AsyncCommands<string> implements AsyncDisposable {
       this.#checkNotFaulted();
       return this.#parts.data('upstream');
     });
-    this.health = health.watch(healthSourceOf(this, engine, () => this.#checkNotFaulted()));
+    const inside = { store: this, engine, events, users: () => this.#withEndpoint((resp) => resp.users) };
+    this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
     this.#engine = engine;
     this.#events = events;
     events.on('disk', ({ full }) => this.#resp?.setDiskFull(full));

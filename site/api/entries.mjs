@@ -11,6 +11,7 @@ const ENTRIES = {
   'rdb-tools': 'holdfast/rdb',
   ioredis: 'holdfast/ioredis',
   'node-redis': 'holdfast/node-redis',
+  'console/index': 'holdfast/console',
 };
 
 const OPTIONS = {

@@ -2,9 +2,9 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createLogUpdate } from 'log-update';
+import { type Answer, type ClusterPicture, pictureOf } from '../monitoring/status-picture.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
 import { exitWhenStdoutCloses } from './output.js';
-import { type Answer, type ClusterPicture, pictureOf } from './status-picture.js';
 
 /** Dependencies of {@link watchStatus}. */
 interface WatchDeps {

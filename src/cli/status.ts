@@ -2,12 +2,12 @@ import type { VersionStatus } from '../engine/cluster-status.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
 import { HoldfastError } from '../errors.js';
+import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../monitoring/status-picture.js';
 import { connectClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
 import { printable } from './printable.js';
-import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from './status-picture.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast status`. */

@@ -1,5 +1,7 @@
 /** The options of the console. */
 import type { IncomingMessage } from 'node:http';
+import { object, text, trueOrFalse, unknownNames } from '../option-checks.js';
+import { HOST } from './http/guard.js';
 import type { DemoAction, DemoState } from './protocol.js';
 
 /** @internal What `holdfast demo` adds to its console. */
@@ -46,4 +48,29 @@ export interface ServeConsoleOptions extends ConsoleOptions {
   host?: string | undefined;
   /** The secret in the URL, with at least 16 characters. Default: a random one. */
   token?: string | undefined;
+}
+
+function listOf(value: unknown, name: string, form: RegExp, example: string): string[] {
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string' && form.test(item)))
+    return value.map((item) => item.toLowerCase());
+  throw new TypeError(`${name} must be an array such as ['${example}']`);
+}
+
+function userOf(user: NonNullable<ConsoleOptions['user']>): ConsoleOptions['user'] {
+  unknownNames(object(user, 'user'), ['username', 'password'], 'option', 'user');
+  if (typeof user.password !== 'string') throw new TypeError('user.password must be a string');
+  return { username: text(user.username, 'user.username'), password: user.password };
+}
+
+/** @internal Returns a checked copy of the common options. `others` are the names of the caller's own options. */
+export function checkOptions(options: ConsoleOptions, others: readonly string[]): ConsoleOptions {
+  const { demo, ...named } = object(options, 'options') as ConsoleOptions;
+  unknownNames(named, ['writable', 'user', 'hosts', 'origins', ...others]);
+  return {
+    writable: trueOrFalse(options.writable ?? false, 'writable'),
+    user: options.user === undefined ? undefined : userOf(options.user),
+    hosts: listOf(options.hosts ?? [], 'hosts', HOST, 'admin.example.com'),
+    origins: listOf(options.origins ?? [], 'origins', /^https?:\/\/[^/*\s]+$/, 'https://admin.example.com'),
+    demo,
+  };
 }

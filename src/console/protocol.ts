@@ -44,7 +44,7 @@ export interface Excerpt {
 /**
  * Why a request has failed. `code` is `UNAUTHORIZED` (401: wrong token, or `authorize` has refused), `FORBIDDEN` (403:
  * `Host` or `Origin`), `READONLY` or `NOPERM` (403), `NOT_FOUND` (404, also for a missing key), `BAD_REQUEST` (400),
- * `TOO_LARGE` (413), `BUSY` (429), `NOT_READY` (503: the store is not open yet), or another code of the store (503).
+ * `TOO_LARGE` (413), `BUSY` (429), `NOT_READY` (503: the store is not open yet), or another code of the store (409 or 503).
  */
 export interface Failure {
   readonly code: string;
@@ -77,7 +77,7 @@ export interface Calls {
 
 /** The requests with a stream of lines. A browser has only six connections to a server, so abort unused streams. */
 export interface Streams {
-  /** Never ends by itself. */
+  /** Ends by itself only after a line with the state `closing`. */
   readonly state: { request: Empty; line: StateLine };
   /** Any number of `progress` lines, then one `folder`. */
   readonly tree: { request: TreeRequest; line: TreeProgress | Folder };
@@ -268,7 +268,7 @@ export interface Problem {
   readonly title: string;
   /** The effect, and what to do. */
   readonly detail: string;
-  /** The page of the documentation in the package, such as `docs/operations/failures.md#...`, and its URL. */
+  /** The page of the documentation in the package, such as `docs/operations/failures.md#...`, and its relative URL. */
   readonly page: string;
   readonly url: string;
 }
@@ -401,7 +401,7 @@ export interface CommandLine {
   readonly isStreaming: boolean;
 }
 
-/** A reply of RESP. The `items` of a map are keys and values in turn. `omitted` counts the items that were left out. */
+/** A reply of RESP. The console uses RESP2, as `redis-cli` does. `omitted` counts the items that were left out. */
 export type Reply =
   | { readonly type: 'status' | 'error' | 'integer' | 'double'; readonly text: string }
   | { readonly type: 'null' }

@@ -13,6 +13,7 @@ import type { Sources } from '../feeds/sources.js';
 import type { Argument, ReplyValue } from '../native/addon.js';
 import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
+import type { PeerCredentials } from '../net/tls.js';
 import type { Role } from '../raft/types.js';
 import type { ClusterMetrics, SnapshotCounts, VersionStatus } from './cluster-status.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
@@ -171,6 +172,12 @@ export interface Cluster {
   readonly hasQuorum: boolean;
   /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */
   readonly shardPorts: readonly MessagePort[];
+  /** The address that this process announces. Empty if it accepts no connections. */
+  readonly address: string;
+  /** What a status client needs to connect to the other peers. */
+  credentials(): PeerCredentials;
+  /** Returns what `open()` waits for, and what to do. */
+  reasonOfWaiting(): string;
   /** Never rejects. */
   metrics(): Promise<ClusterMetrics>;
   /** Reports the port for Redis clients to the other peers. `undefined` withdraws it. */

@@ -3,12 +3,18 @@ import { channel } from 'node:diagnostics_channel';
 import { EventEmitter } from 'node:events';
 import { HoldfastError } from '../errors.js';
 import { EVENTS, type Logger, type StoreEvents } from '../events.js';
+import { native } from '../native/addon.js';
 import type { StoreListeners } from '../options/open.js';
 
 /** A message of the diagnostics channel `holdfast:event`. `detail` is the argument of the event's listeners. */
 export type EventMessage = {
   [E in keyof StoreEvents]: { readonly store: string; readonly event: E; readonly detail: StoreEvents[E][0] };
 }[keyof StoreEvents];
+
+/** An event that a store has emitted, with its Unix time in milliseconds and its level in the log. */
+export type PastEvent = EventMessage & { readonly atMs: number; readonly level: keyof Logger };
+
+const RECENT_EVENTS_MAX = 100;
 
 const diagnostics = channel('holdfast:event');
 
@@ -19,6 +25,8 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
     keyof StoreEvents,
     number
   >;
+  /** The newest events, with the oldest first. An operator opens the console only after something has happened. */
+  readonly recent: PastEvent[] = [];
   readonly #store: string;
   readonly #logger: Logger | undefined;
 
@@ -33,6 +41,8 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
   override emit(event: unknown, ...args: unknown[]): boolean {
     const message = { store: this.#store, event, detail: args[0] } as EventMessage;
     this.counts[message.event]++;
+    this.recent.push({ ...message, atMs: native.wallMs(), level: levelOf(message) });
+    if (this.recent.length > RECENT_EVENTS_MAX) this.recent.shift();
     diagnostics.publish(message);
     // A logger that throws or rejects has no place left to report it.
     this.#log(message).catch(() => {});

@@ -1,16 +1,28 @@
 /** What `Health` reads from each kind of store. */
 import type { Engine } from '../engine/engine.js';
 import type { HealthSource } from '../health.js';
+import type { Users } from '../resp/acl/users.js';
+import type { StoreEmitter } from './emitter.js';
 import type { StoreMetrics } from './metrics.js';
 import { formatPrometheus } from './prometheus.js';
 
+/** @internal The parts of a store that the console reads. It finds them through `Health`, also during `open()`. */
+export interface StoreInside<Store> {
+  readonly store: Store;
+  readonly engine: Engine;
+  readonly events: StoreEmitter;
+  /** Returns the ACL users. Before `open()` has resolved, they are not those of the options. */
+  users(): Promise<Users>;
+}
+
 /** @internal Returns the state of a store for its `Health`. `checkNotFaulted` throws the error of a faulted store. */
 export function healthSourceOf(
-  store: { readonly isClosed: boolean; metrics(): Promise<StoreMetrics> },
-  engine: Engine,
+  inside: StoreInside<{ readonly isClosed: boolean; metrics(): Promise<StoreMetrics> }>,
   checkNotFaulted: () => void,
 ): HealthSource {
+  const { store, engine } = inside;
   return {
+    inside,
     fault() {
       try {
         checkNotFaulted();

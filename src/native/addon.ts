@@ -8,6 +8,7 @@ import { isMainThread } from 'node:worker_threads';
 import { HoldfastError } from '../errors.js';
 import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
+import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
 import type {
   NativeRdbCheck,
@@ -333,7 +334,12 @@ export interface NativeNewFile {
 }
 
 /** The exports of the addon. Ids are valid in all threads of the process. */
-export interface Native extends NativeActivity, NativeBacklog, NativeReadLease, NativeSubscribers {
+export interface Native
+  extends NativeActivity,
+    NativeBacklog,
+    NativeBrowse,
+    NativeReadLease,
+    NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
   backlogSnapshot(ids: readonly number[]): NativeSnapshot | null;
   /**

@@ -43,7 +43,8 @@ export interface SocketHandshakeOptions extends HandshakeOptions {
  */
 export class MutualRefusal extends HoldfastError {}
 
-const NO_HANDSHAKE = 'no handshake within';
+/** A part of the error for a peer that accepts the connection, but does not reply. */
+export const NO_HANDSHAKE = 'no handshake within';
 
 /** Runs the handshake on a socket, and then calls either `onReady` or `onFailed`. */
 export function performHandshake(socket: Socket, options: SocketHandshakeOptions): Connection {

@@ -1,6 +1,7 @@
 /** A connection to a Redis server that is read on demand: as replies, line by line, or in chunks. */
 
-import { connect as connectPlain, type Socket } from 'node:net';
+import { connect as connectPlain } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { HoldfastError, protocolError } from '../errors.js';
 import { isError, messageOf } from '../kinds.js';
@@ -31,12 +32,13 @@ export class ByteSource {
   readonly label: string;
   /** Whether a read has failed, because the connection has ended. */
   hasFailed = false;
-  readonly #socket: Socket;
+  readonly #socket: Duplex;
   readonly #chunks: AsyncIterator<Buffer>;
   #held: Buffer = Buffer.alloc(0);
   #trouble: Error | undefined;
 
-  private constructor(socket: Socket, label: string) {
+  /** Takes over a connection that is open. `label` names it in errors. */
+  constructor(socket: Duplex, label: string) {
     this.#socket = socket;
     this.label = label;
     this.#chunks = socket[Symbol.asyncIterator]();
@@ -89,15 +91,19 @@ export class ByteSource {
 
   /**
    * Appends the next `count` replies to `replies`, with an error reply as a HoldfastError. The caller provides the array,
-   * so that it keeps the earlier replies if the connection fails.
+   * so that it keeps the earlier replies if the connection fails. With `bytes`, bulk strings are Buffers.
    *
    * @throws HoldfastError `IO`; `PROTOCOL`.
    */
-  async readReplies(count: number, replies: ReplyValue[]): Promise<void> {
-    const splitter = new ReplySplitter(REPLY_LIMITS);
+  async readReplies(
+    count: number,
+    replies: ReplyValue[],
+    { limits = REPLY_LIMITS, bytes = false } = {},
+  ): Promise<void> {
+    const splitter = new ReplySplitter(limits);
     splitter.push(this.#held);
     for (let missing = count; missing > 0; ) {
-      const reply = this.#decodeNext(splitter);
+      const reply = this.#decodeNext(splitter, bytes);
       if (reply === undefined) splitter.push(await this.#more());
       else {
         replies.push(reply);
@@ -108,10 +114,10 @@ export class ByteSource {
   }
 
   /** A reply that is nested too deeply overflows the stack of the decoder, which also counts as invalid. */
-  #decodeNext(splitter: ReplySplitter): ReplyValue | undefined {
+  #decodeNext(splitter: ReplySplitter, bytes: boolean): ReplyValue | undefined {
     try {
       const reply = splitter.next();
-      return reply && decodeReply(reply, false);
+      return reply && decodeReply(reply, bytes);
     } catch (error) {
       throw protocolError(messageOf(error), this.label);
     }

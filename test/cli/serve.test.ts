@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ClusterPicture } from '../../src/cli/status-picture.js';
+import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
 import { freeAddress, freePeers } from '../support/cluster.js';
 import { type Running, run, start } from './run-cli.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Notifier } from '../../src/cli/notifier.js';
-import type { ClusterPicture } from '../../src/cli/status-picture.js';
+import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
 import { type Running, run, start } from '../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';
 import { freePort } from '../support/ports.js';

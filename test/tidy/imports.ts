@@ -25,6 +25,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ['redis-engine', 'monitoring'],
   ['store'],
   ['shared-store', 'store-clients'],
+  ['console'],
   ['index', 'ioredis', 'node-redis', 'cli'],
   ['testing'],
 ];
@@ -52,6 +53,7 @@ const ENTRIES = [
   'src/index.ts',
   'src/ioredis.ts',
   'src/node-redis.ts',
+  'src/console/index.ts',
   'src/rdb-tools.ts',
   'src/cli/main.ts',
   'src/testing/index.ts',

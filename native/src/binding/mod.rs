@@ -6,6 +6,7 @@
 
 mod activity;
 mod backlog;
+mod browse;
 mod calls;
 mod collection_limits;
 mod command_table;

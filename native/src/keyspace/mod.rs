@@ -19,6 +19,7 @@
 //! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
 
 pub mod blocking;
+pub mod browse;
 pub mod changes;
 mod counters;
 mod cron;

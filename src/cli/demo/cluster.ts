@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../errors.js';
-import type { ShardView } from '../status-picture.js';
+import type { ShardView } from '../../monitoring/status-picture.js';
 import type { PeerEvent } from './messages.js';
 import { type PeerListener, PeerProcess } from './peer-process.js';
 

@@ -1,5 +1,5 @@
 /** Messages between the demo and its peer processes. */
-import type { ShardView } from '../status-picture.js';
+import type { ShardView } from '../../monitoring/status-picture.js';
 import type { AckSpan } from './ack-spans.js';
 import type { Trace } from './check.js';
 

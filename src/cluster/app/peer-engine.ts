@@ -20,6 +20,7 @@ import { refusalOf } from '../../engine/refusals.js';
 import { HoldfastError } from '../../errors.js';
 import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
+import type { PeerCredentials } from '../../net/tls.js';
 import type { CheckedOptions } from '../../options/open.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
@@ -151,7 +152,7 @@ export class PeerEngine implements Engine, Cluster {
     });
     const timer = setTimeout(() => fail(this.#notJoined()), this.#attempt.timeoutMs);
     const reporter = setInterval(() => {
-      this.#deliver('waiting', { missing: this.#missing, reason: this.#reasonOfWaiting() });
+      this.#deliver('waiting', { missing: this.#missing, reason: this.reasonOfWaiting() });
     }, WAITING_EVERY_MS);
     // The state must be seen twice in a row, so that a connection which is just being opened again ends no
     // attempt.
@@ -175,6 +176,14 @@ export class PeerEngine implements Engine, Cluster {
 
   async status(): Promise<StoreStatus> {
     return storeStatusOf(this.#options.self.name, await this.#peer.status(), this.#peer);
+  }
+
+  get address(): string {
+    return this.#options.self.address;
+  }
+
+  credentials(): PeerCredentials {
+    return { secret: this.#options.secret, tls: this.#options.tls?.current };
   }
 
   get hasQuorum(): boolean {
@@ -255,7 +264,7 @@ export class PeerEngine implements Engine, Cluster {
     );
   }
 
-  #reasonOfWaiting(): string {
+  reasonOfWaiting(): string {
     // Until a worker has reported, nothing is known about the directory or the other peers.
     if (this.#peer.peers.length === 0 && this.#attempt.lost === undefined)
       return 'this peer has not finished its own start. If its machine is slow, raise openTimeoutMs';
@@ -272,7 +281,7 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #notJoined(): HoldfastError {
-    const text = `${this.#reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
+    const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
     return new HoldfastError(this.hasQuorum ? 'TIMEOUT' : 'NO_QUORUM', text);
   }
 

@@ -32,8 +32,14 @@ export interface CommandTrace {
 
 const tracing = tracingChannel<unknown, CommandTrace>('holdfast:command');
 
+/** Receives the name and the arguments of a call before it runs. It must not throw, and must not keep them. */
+type Observer = (argv: readonly Argument[]) => void;
+
+/** The number of observers of all meters of this thread. */
+let observerCount = 0;
+
 /** Whether calls have to pass the executor, which traces them. */
-export const isTraced = (): boolean => tracing.hasSubscribers;
+export const isTraced = (): boolean => observerCount > 0 || tracing.hasSubscribers;
 
 /** Record the end of a call. */
 interface Handlers {
@@ -83,6 +89,7 @@ export class Meter {
   /** Calls without a result yet. */
   pending = 0;
   readonly #store: string;
+  readonly #observers = new Set<Observer>();
 
   /** `store`: its name, for traces. */
   constructor(store = '') {
@@ -108,6 +115,18 @@ export class Meter {
     this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
   }
 
+  /**
+   * Passes each call to `observer`, until the returned function is called. The tracing channel would not do, because it
+   * identifies a store by its name, which two stores of a process can share.
+   */
+  observe(observer: Observer): () => void {
+    this.#observers.add(observer);
+    observerCount++;
+    return () => {
+      if (this.#observers.delete(observer)) observerCount--;
+    };
+  }
+
   /** Returns an executor that records the requests for `inner`. */
   around(inner: Executor): Executor {
     const { blockedClients, reads } = inner;
@@ -115,7 +134,7 @@ export class Meter {
     return {
       reads,
       execute: (request) => this.#run(request.command.name, request.argv, () => inner.execute(request)),
-      transaction: (requests) => this.#run('exec', EXEC, () => inner.transaction(requests)),
+      transaction: (requests) => this.#exec(requests, () => inner.transaction(requests)),
       blockedClients: {
         wait: (request, runner, end) => {
           const { command, argv } = request;
@@ -130,16 +149,25 @@ export class Meter {
       ...(newWatch && {
         watch: () => {
           const watch = newWatch();
-          const commit = (requests: readonly Request[]) =>
-            this.#run('exec', EXEC, () => watch.commit(requests));
+          const commit = (requests: readonly Request[]) => this.#exec(requests, () => watch.commit(requests));
           return { commit, add: (keys) => watch.add(keys), release: () => watch.release() };
         },
       }),
     };
   }
 
+  #exec<T>(requests: readonly Request[], call: () => Promise<T>): Promise<T> {
+    if (observerCount > 0) for (const { argv } of requests) this.#show(argv);
+    return this.#run('exec', EXEC, call);
+  }
+
+  #show(argv: readonly Argument[]): void {
+    for (const observer of this.#observers) observer(argv);
+  }
+
   /** The time for which a command blocks is no latency of the store. */
   #run<T>(command: string, argv: readonly Argument[], call: () => Promise<T>, blocks = false): Promise<T> {
+    if (observerCount > 0) this.#show(argv);
     const counts = this.of(command);
     const startedAtMs = blocks ? 0 : counts.start();
     const reply = isTraced() ? tracing.tracePromise(call, { store: this.#store, command, argv }) : call();

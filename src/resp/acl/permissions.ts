@@ -121,6 +121,12 @@ export class Permissions {
     return this.#selectors.some(({ keys }) => keys.some(covers));
   }
 
+  /** The glob patterns of the keys that the user may read, with one character for each byte. */
+  get readablePatterns(): string[] {
+    const keys = this.#selectors.flatMap((selector) => selector.keys);
+    return keys.filter(({ mode }) => mode !== 'W').map(({ pattern }) => pattern);
+  }
+
   /** Adds the permissions to a request that runs a script, so that all peers deny the same commands. */
   restrict(request: Request): Request {
     if (this.isUnrestricted || !RUNS_SCRIPT.test(request.command.name)) return request;

@@ -9,6 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import { formatAddress } from '../../net/address.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import type { CheckedRespOptions } from '../../options/resp.js';
+import type { Users } from '../acl/users.js';
 import type { StoreServices } from '../client.js';
 import { sharedClientSettings } from '../client-settings.js';
 import { SharedCounters } from '../shared-counters.js';
@@ -126,6 +127,11 @@ export class Endpoint {
   /** The numbers of connections of both threads. */
   get counters(): SharedCounters {
     return this.#counters;
+  }
+
+  /** The ACL users, as this thread sees them. */
+  get users(): Users {
+    return this.#server.context().users;
   }
 
   /** Records the event `disk` for `INFO`. */

@@ -44,6 +44,19 @@ thread_local! {
     pub static NO_TOUCH: Cell<bool> = const { Cell::new(false) };
 }
 
+impl Entry {
+    /// Returns [`Entry::memory`] and the memory of the entry in the tables of its segment.
+    pub fn memory_in_table(&self) -> usize {
+        const PLACE_BYTES: usize = size_of::<Entry>() + 1;
+        let due = if self.expire_at().is_some() {
+            size_of::<expiry_index::Expiration>()
+        } else {
+            0
+        };
+        self.memory() + PLACE_BYTES + due
+    }
+}
+
 impl Db<'_> {
     /// Updates the access time or frequency. Does not write the same value again, so that the cache line
     /// stays clean.
@@ -85,14 +98,7 @@ impl Db<'_> {
 
     /// Returns the heap size of the key and its value, including the slot in the table.
     pub fn key_memory(&self, key: &[u8]) -> Option<usize> {
-        const PLACE_BYTES: usize = size_of::<Entry>() + 1;
-        let entry = self.peek(key)?;
-        let due = if entry.expire_at().is_some() {
-            size_of::<expiry_index::Expiration>()
-        } else {
-            0
-        };
-        Some(entry.memory() + PLACE_BYTES + due)
+        self.peek(key).map(Entry::memory_in_table)
     }
 
     /// Estimates [`Db::key_memory`] from the content alone, so that all peers get the same result. The real size

@@ -1,5 +1,6 @@
-/** Combines the status of several peers. */
+/** Combines the status of several peers, for `holdfast status` and the console. */
 import type { VersionStatus } from '../engine/cluster-status.js';
+import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
 
 /** The state of a shard on a peer. */
@@ -19,6 +20,10 @@ export interface PeerStatus {
   address?: string | undefined;
   shards: ShardView[];
   peers: { name: string; address: string }[];
+  /** All processes that it knows, and whether it is connected to them. */
+  links?: readonly { name: string; address: string; up: boolean }[];
+  /** The cluster version of the last entry that it has applied in shard 0. */
+  appliedVersion?: number | undefined;
   /** Only from the leader of shard 0, which decides about it. */
   version?: VersionStatus | undefined;
 }
@@ -79,6 +84,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     id: whole(peer, 'id'),
     name: text(peer, 'name'),
     address: text(peer, 'address'),
+    up: peer.up === true,
   }));
   const leaderOf = (shard: Json) => {
     // 0 if the peer knows no leader.
@@ -86,7 +92,10 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     if (amount(shard, 'silentMs') > LEADER_SILENT_MS_MAX) return undefined;
     return peers.find(({ id }) => id === leader)?.name;
   };
+  const { version } = list(value, 'shards')[0] ?? {};
   return {
+    links: peers,
+    appliedVersion: isObject(version) ? Number(version.current) : undefined,
     name: text(value, 'name'),
     address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
     version: parseVersion(list(value, 'shards')[0]),
@@ -100,6 +109,25 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     })),
     // Replicas may accept no connections.
     peers: peers.filter(({ address }) => address !== '').map(({ name, address }) => ({ name, address })),
+  };
+}
+
+/** Converts the result of `Store.status` to the form in which other peers reply. */
+export function ownAnswer({ name, shards, peers, version }: StoreStatus, isWitness: boolean): PeerStatus {
+  return {
+    name,
+    version,
+    links: peers,
+    appliedVersion: shards[0]?.version,
+    peers: peers.filter(({ address }) => address !== ''),
+    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied }) => ({
+      shard,
+      role: isWitness ? 'witness' : role,
+      leader: silentMs > LEADER_SILENT_MS_MAX ? undefined : leader,
+      term,
+      commit,
+      applied,
+    })),
   };
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { type PeerStatus, parseAnswer, pictureOf } from '../../src/cli/status-picture.js';
 import { HoldfastError } from '../../src/errors.js';
+import { type PeerStatus, parseAnswer, pictureOf } from '../../src/monitoring/status-picture.js';
 
 const peers = ['a', 'b', 'c'].map((name, n) => ({ name, address: `10.0.0.${n + 1}:7600` }));
 

@@ -1,0 +1,105 @@
+/** The way of the console to the data of its store, as its ACL user. */
+import { randomUUID } from 'node:crypto';
+import { HoldfastError } from '../errors.js';
+import type { Health } from '../health.js';
+import type { StoreInside } from '../monitoring/health-source.js';
+import { Permissions } from '../resp/acl/permissions.js';
+import { TRUSTED } from '../resp/acl/users.js';
+import type { Store } from '../store.js';
+import { Connection, isDenial } from './connection.js';
+import type { ConsoleOptions } from './options.js';
+
+export type Inside = StoreInside<Store>;
+
+/** Returns the newest store of `health`, which may still be opening. */
+export function insideOf(health: Health): Inside | undefined {
+  return health.watched.inside as Inside | undefined;
+}
+
+const latin1 = (text: string): string => Buffer.from(text).toString('latin1');
+
+/** Whether a user of another server may read all keys. Only the pattern `*` matches a random name. */
+export async function readsAllKeys(connection: Connection): Promise<boolean> {
+  const [reply] = await connection.pipeline([['GET', randomUUID()]]);
+  return !isDenial(reply);
+}
+
+export class Access {
+  readonly #health: Health;
+  readonly #user: ConsoleOptions['user'];
+
+  constructor(health: Health, user: ConsoleOptions['user']) {
+    this.#health = health;
+    this.#user = user;
+  }
+
+  /** Returns the store if it can be used. Before `open()` has resolved, it has neither its data nor its ACL. */
+  opened(): Inside {
+    const { isOpen, fault } = this.#health.watched;
+    const inside = insideOf(this.#health);
+    if (fault !== undefined) throw fault;
+    if (!isOpen || inside === undefined)
+      throw new HoldfastError('NOT_READY', 'the store is not open yet; the cluster screen shows why');
+    if (inside.store.isClosed) throw new HoldfastError('CLOSED', 'the store is closed');
+    return inside;
+  }
+
+  /** Returns the present permissions of the user, or `undefined` if another process has the data and the ACL. */
+  async permissions(): Promise<Permissions | undefined> {
+    const inside = this.opened();
+    if (inside.engine.data === undefined) return undefined;
+    if (this.#user === undefined) return Permissions.of(TRUSTED);
+    const user = (await inside.users()).verify(latin1(this.#user.username), latin1(this.#user.password));
+    if (user !== undefined) return Permissions.of(user);
+    throw new HoldfastError('WRONGPASS', 'the user of the console is disabled or has another password');
+  }
+
+  /** Opens a connection, which the caller must close. */
+  async open(signal: AbortSignal): Promise<Connection> {
+    const { store, engine } = this.opened();
+    const connection = new Connection(await store.connectClient(), engine.kind === 'redis' ? undefined : 0);
+    const close = () => connection.close();
+    signal.addEventListener('abort', close);
+    try {
+      signal.throwIfAborted();
+      if (this.#user !== undefined) await connection.call('AUTH', this.#user.username, this.#user.password);
+      return connection;
+    } catch (error) {
+      close();
+      throw error;
+    } finally {
+      signal.removeEventListener('abort', close);
+    }
+  }
+
+  /** Opens a connection that ends with a request. The signal of a request is also aborted after its reply. */
+  async connect(signal: AbortSignal): Promise<Connection> {
+    const connection = await this.open(signal);
+    if (signal.aborted) connection.close();
+    else signal.addEventListener('abort', () => connection.close());
+    return connection;
+  }
+
+  /** Returns a function that returns whether the user may subscribe to a channel. */
+  async channelFilter(signal: AbortSignal): Promise<(channel: Buffer) => boolean> {
+    const permissions = await this.permissions();
+    if (permissions !== undefined)
+      return (channel) => permissions.denialOf([Buffer.from('SUBSCRIBE'), channel]) === undefined;
+    // A request for each channel would fill the ACL log of the server, so a restricted user sees none.
+    const [reply] = await (await this.connect(signal)).pipeline([['SUBSCRIBE', randomUUID()]]);
+    return () => !isDenial(reply);
+  }
+
+  /**
+   * Rejects with `NOPERM` unless the user may read all keys and channels. A rule such as `+@all ~app:*` allows `MONITOR`
+   * and `SLOWLOG`, but their entries contain the keys, values and messages of all other users.
+   */
+  async requireAllData(signal: AbortSignal): Promise<void> {
+    const permissions = await this.permissions();
+    const hasKeys =
+      permissions?.readablePatterns.includes('*') ?? (await readsAllKeys(await this.connect(signal)));
+    if (hasKeys && (await this.channelFilter(signal))(Buffer.from(randomUUID()))) return;
+    const reason = 'the commands of other clients need a user that may read all keys and channels';
+    throw new HoldfastError('NOPERM', `NOPERM ${reason}`);
+  }
+}

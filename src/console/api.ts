@@ -1,0 +1,100 @@
+/** The requests of `protocol.ts`, without HTTP. */
+import { createRequire } from 'node:module';
+import { HoldfastError } from '../errors.js';
+import type { Health } from '../health.js';
+import { Access } from './access.js';
+import { channels, liveCommands, liveMessages, slowLog } from './activity.js';
+import { Watcher } from './cluster/watcher.js';
+import { badRequest, type Input } from './input.js';
+import { edit } from './keys/edits.js';
+import { LocalSource } from './keys/local-source.js';
+import { RemoteSource } from './keys/remote-source.js';
+import type { KeySource } from './keys/source.js';
+import { tree } from './keys/tree.js';
+import { element, keyDetails, valuePage } from './keys/values.js';
+import type { ConsoleOptions } from './options.js';
+import type { Calls, Empty, Streams } from './protocol.js';
+import { commandHelp } from './read-only.js';
+import { Terminals } from './terminals.js';
+
+const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
+
+/** `signal` is aborted when the request has ended in any way, which closes its connections to the store. */
+type Route<Result> = (input: Input, signal: AbortSignal) => Result;
+
+export class Api {
+  readonly #options: ConsoleOptions;
+  readonly #username: string;
+  readonly #access: Access;
+  readonly #watcher: Watcher;
+  readonly #terminals: Terminals;
+
+  readonly calls: { readonly [Name in keyof Calls]: Route<Promise<Calls[Name]['reply']>> } = {
+    session: async () => ({
+      release: version,
+      isWritable: this.#options.writable === true,
+      user: this.#username,
+      isDemo: this.#options.demo !== undefined,
+    }),
+    databases: async (_, signal) => ({ databases: await (await this.#source(signal)).databases() }),
+    key: async (input, signal) => keyDetails(input, await this.#source(signal)),
+    value: async (input, signal) => valuePage(input, await this.#source(signal)),
+    element: async (input, signal) => element(input, await this.#source(signal)),
+    edit: (input, signal) => this.#edit(input, signal),
+    slowlog: (_, signal) => slowLog(this.#access, signal),
+    channels: (_, signal) => channels(this.#access, signal),
+    commands: async () => ({ commands: commandHelp() }),
+    demoAction: (input) => this.#act(input),
+  };
+
+  readonly streams: { readonly [Name in keyof Streams]: Route<AsyncIterable<Streams[Name]['line']>> } = {
+    state: (_, signal) => this.#watcher.lines(signal),
+    tree: (input, signal) => this.#tree(input, signal),
+    monitor: (_, signal) => liveCommands(this.#access, signal),
+    messages: (input, signal) => liveMessages(input, this.#access, signal),
+    command: (input, signal) => this.#terminals.run(input, signal),
+  };
+
+  constructor(health: Health, options: ConsoleOptions) {
+    this.#options = options;
+    this.#username = options.user?.username ?? 'default';
+    this.#access = new Access(health, options.user);
+    this.#watcher = new Watcher(health, options.demo);
+    this.#terminals = new Terminals(this.#access, options.writable === true);
+  }
+
+  async #source(signal: AbortSignal): Promise<KeySource> {
+    const permissions = await this.#access.permissions();
+    const { data } = this.#access.opened().engine;
+    if (permissions === undefined || data === undefined)
+      return new RemoteSource(await this.#access.connect(signal));
+    return new LocalSource(data.keyspaces, permissions, this.#username);
+  }
+
+  async *#tree(input: Input, signal: AbortSignal) {
+    yield* tree(input, await this.#source(signal), signal);
+  }
+
+  async #edit(input: Input, signal: AbortSignal): Promise<Empty> {
+    if (this.#options.writable !== true) throw new HoldfastError('READONLY', 'the console is read-only');
+    await edit(input, await this.#access.connect(signal));
+    return {};
+  }
+
+  async #act(input: Input): Promise<Empty> {
+    const { demo } = this.#options;
+    if (demo === undefined) throw new HoldfastError('NOT_FOUND', 'this console belongs to no demo');
+    const name = input.bytes('peer').toString();
+    const action = input.oneOf('action', ['kill', 'pause', 'resume', 'restart']);
+    const peer = demo.state().peers.find((one) => one.name === name);
+    if (!peer?.actions.includes(action)) throw badRequest(`${action} is not possible for this peer now`);
+    await demo.act({ peer: name, action });
+    return {};
+  }
+
+  /** Releases what outlives a request. All requests must have ended. */
+  close(): void {
+    this.#terminals.close();
+    this.#watcher.forget();
+  }
+}

@@ -1,0 +1,47 @@
+/** The events of a store as sentences. */
+import type { StoreEvents } from '../../events.js';
+import type { PastEvent } from '../../monitoring/emitter.js';
+import type { ClusterEvent } from '../protocol.js';
+
+/** Other processes choose parts of some texts. */
+const TEXT_CHARACTERS_MAX = 1_000;
+
+const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) => string } = {
+  leader: ({ shard, leader, term }) =>
+    leader === undefined ? `Shard ${shard} has no leader` : `${leader} leads shard ${shard} in term ${term}`,
+  role: ({ shard, role }) => `This peer is now ${role} in shard ${shard}`,
+  failover: ({ shard, leader, unavailableMs }) =>
+    `${leader} has taken over shard ${shard} after ${Math.round(unavailableMs)} ms`,
+  quorum: ({ lost, missing }) =>
+    lost
+      ? `The quorum is lost. Missing: ${missing.map(({ name }) => name).join(', ') || 'none'}`
+      : 'The quorum is back',
+  waiting: ({ reason }) => `open() waits: ${reason}`,
+  voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
+  unsafeClose: ({ message }) => message,
+  peer: ({ name, up }) => `${name} is ${up ? 'connected' : 'disconnected'}`,
+  refused: ({ name = 'a peer', message }) => `The connection with ${name} was refused: ${message}`,
+  disk: ({ full, lacks = 'space' }) =>
+    full ? `The log cannot be written for lack of ${lacks}` : 'The log can be written again',
+  repair: ({ path, message }) =>
+    `The data is copied from the others, and the old files are in ${path}: ${message}`,
+  certificate: ({ option }) => `New connections use the new certificate of ${option}`,
+  certificateFailed: ({ option, message }) => `The certificate of ${option} cannot be used: ${message}`,
+  follow: (news) =>
+    news.state === 'takenOver'
+      ? 'The store has taken over from Redis'
+      : `Following ${news.server}: ${news.state}`,
+  followFailed: ({ message }) => `Following Redis has failed: ${message}`,
+  backup: ({ path, keys }) => `A backup of ${keys} keys is in ${path}`,
+  backupFailed: ({ message }) => `A backup has failed: ${message}`,
+  snapshotFailed: ({ shard, message }) => `A snapshot of shard ${shard} has failed: ${message}`,
+  slowEntry: ({ shard, index }) => `The writes of shard ${shard} wait for the slow log entry ${index}`,
+  shutdown: ({ client }) => `${client} has sent SHUTDOWN`,
+  clientDropped: ({ client, message }) => `The client ${client} was dropped: ${message}`,
+  fault: ({ message }) => `The store has failed: ${message}`,
+};
+
+export function clusterEventOf({ atMs, level, event, detail }: PastEvent): ClusterEvent {
+  const textOf = TEXTS[event] as (news: typeof detail) => string;
+  return { atMs, level, event, text: textOf(detail).slice(0, TEXT_CHARACTERS_MAX) };
+}

@@ -1,0 +1,135 @@
+/** Asks the store and the other peers for their state. No question needs a majority, and none has an effect. */
+import type { Cluster, StoreStatus } from '../../engine/engine.js';
+import type { MemberReply } from '../../engine/member-requests.js';
+import type { PeerStatus } from '../../events.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import type { StoreMetrics } from '../../monitoring/metrics.js';
+import { type PeerStatus as PeerAnswer, parseAnswer } from '../../monitoring/status-picture.js';
+import { NO_HANDSHAKE } from '../../net/socket-handshake.js';
+import { connectClient, type StatusClient } from '../../net/status-client.js';
+import { sleep } from '../../timers.js';
+import type { Inside } from '../access.js';
+import { Latest } from './latest.js';
+
+/** A peer that has not replied within this time is shown as down. */
+const REPLY_MS_MAX = 2_000;
+/** How long each step of a survey waits. Later replies count for the next survey. */
+const PATIENCE_MS = 100;
+
+/** A connection for status requests to another peer, as `holdfast status` has. */
+class Remote extends Latest<PeerAnswer> {
+  readonly #closing = new AbortController();
+  #client: StatusClient | undefined;
+
+  /** Whether the last request has failed for lack of a reply. The connections of a frozen process stay open for a while. */
+  get isFrozen(): boolean {
+    return codeOf(this.failure) === 'TIMEOUT' || messageOf(this.failure).includes(NO_HANDSHAKE);
+  }
+
+  ask(address: string, cluster: Cluster): Promise<void> {
+    return this.refresh(async () => {
+      try {
+        this.#client ??= await connectClient(
+          address,
+          cluster.credentials(),
+          REPLY_MS_MAX,
+          this.#closing.signal,
+        );
+        this.#closing.signal.throwIfAborted();
+        return parseAnswer(address, await this.#client.status());
+      } catch (error) {
+        void this.#client?.close();
+        this.#client = undefined;
+        throw error;
+      }
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#client?.close();
+  }
+}
+
+/** What is known about one store and its cluster. */
+export class Survey {
+  readonly inside: Inside;
+  readonly #metrics = new Latest<StoreMetrics>();
+  readonly #status = new Latest<StoreStatus>();
+  readonly #stops = new Latest<Map<string, MemberReply>>();
+  /** By address. */
+  readonly #remotes = new Map<string, Remote>();
+
+  constructor(inside: Inside) {
+    this.inside = inside;
+  }
+
+  get metrics(): StoreMetrics | undefined {
+    return this.#metrics.value;
+  }
+
+  /** The status of this peer, or of the peer of a light client. Its shards are missing early in `open()`. */
+  get status(): Omit<StoreStatus, 'version'> & Partial<StoreStatus> {
+    const { store, engine } = this.inside;
+    const { peers = [], shards = [], version } = this.metrics?.cluster ?? {};
+    // A call of a light client without a connection waits, so its last status would stay on the screen.
+    const status = engine.remote?.connections === 0 ? undefined : this.#status.value;
+    return status ?? { name: store.name, peers, shards, ...(version && { version }) };
+  }
+
+  /** The process that has reported {@link status}. During a deployment, another process can have the same name. */
+  get reporter(): PeerStatus | undefined {
+    const { name, peers } = this.status;
+    const named = peers.filter((peer) => peer.name === name && peer.up);
+    return named.find(({ address }) => address === this.inside.engine.cluster?.address) ?? named[0];
+  }
+
+  replyOf({ address }: PeerStatus): Pick<Remote, 'value' | 'failure' | 'isFrozen'> | undefined {
+    return this.#remotes.get(address);
+  }
+
+  /** Whether each shard would keep a majority without this peer. */
+  stopOf({ name }: PeerStatus): MemberReply | undefined {
+    return this.#stops.value?.get(name);
+  }
+
+  async refresh(): Promise<void> {
+    const { store, engine } = this.inside;
+    const own = [this.#metrics.refresh(() => store.metrics())];
+    if (engine.cluster === undefined && engine.status) own.push(this.#status.refresh(() => store.status()));
+    // The first line of a page should be complete, even if the machine is slow.
+    const patienceMs = this.metrics === undefined ? REPLY_MS_MAX : PATIENCE_MS;
+    await within(patienceMs, own);
+    if (engine.cluster !== undefined) await within(patienceMs, this.#askOthers(engine.cluster));
+  }
+
+  #askOthers(cluster: Cluster): Promise<void>[] {
+    const { peers } = this.status;
+    // Only connected peers are asked. An attempt with a wrong secret would be logged by the other side each time.
+    const others = peers.filter((peer) => peer.up && peer.address !== '' && peer !== this.reporter);
+    for (const [address, remote] of this.#remotes) {
+      if (others.some((peer) => peer.address === address)) continue;
+      void remote.close();
+      this.#remotes.delete(address);
+    }
+    const replies = others.map(({ address }) => {
+      const remote = this.#remotes.get(address) ?? new Remote();
+      this.#remotes.set(address, remote);
+      return remote.ask(address, cluster);
+    });
+    // The action `stop` only reads the reports of the leaders. It reserves nothing, and it asks no other process.
+    const mayStop = async ({ name }: PeerStatus) =>
+      [name, await cluster.changeMembers({ action: 'stop', name })] as const;
+    return [...replies, this.#stops.refresh(async () => new Map(await Promise.all(peers.map(mayStop))))];
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#remotes.values()].map((remote) => remote.close()));
+  }
+}
+
+async function within(ms: number, questions: readonly Promise<void>[]): Promise<void> {
+  const timer = new AbortController();
+  await Promise.race([Promise.all(questions), sleep(ms, undefined, { signal: timer.signal })]);
+  timer.abort();
+}

@@ -1,0 +1,63 @@
+/** Turns a survey into the cluster screen. */
+import type { StoreStatus } from '../../engine/engine.js';
+import type { PeerStatus } from '../../events.js';
+import type { Health } from '../../health.js';
+import { messageOf } from '../../kinds.js';
+import { ownAnswer, type PeerStatus as PeerAnswer, pictureOf } from '../../monitoring/status-picture.js';
+import type { ClusterView, PeerView } from '../protocol.js';
+import { problemsOf } from './problems.js';
+import type { Survey } from './survey.js';
+
+/** Returns the status that a peer has reported about itself. */
+function answerOf(peer: PeerStatus, survey: Survey): PeerAnswer | undefined {
+  if (peer !== survey.reporter) return survey.replyOf(peer)?.value;
+  return ownAnswer(survey.status as StoreStatus, peer.isWitness === true);
+}
+
+function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
+  const { name, address, hasVote, resp } = peer;
+  const answer = answerOf(peer, survey);
+  const stop = survey.stopOf(peer);
+  const { failure, isFrozen = false } = survey.replyOf(peer) ?? {};
+  const error = isFrozen ? messageOf(failure) : peer.error;
+  const isUp = peer.up && !isFrozen;
+  const linkTo = (other: PeerStatus) =>
+    answer?.links?.find((link) => link.name === other.name && link.address === other.address)?.up ?? null;
+  return {
+    name,
+    address,
+    isSelf: peer === survey.reporter && survey.inside.engine.remote === undefined,
+    kind: peer.isWitness ? 'witness' : peer.isMember ? 'member' : 'replica',
+    hasVote,
+    isUp,
+    ...(!isUp && error !== undefined && { error }),
+    ...(resp && { resp: resp.address }),
+    ...(answer?.appliedVersion !== undefined && { version: answer.appliedVersion }),
+    ...(isUp && stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
+    links: survey.status.peers.map(linkTo),
+  };
+}
+
+/** `survey` is missing before `open()` has created a store. */
+export function clusterViewOf(health: Health, survey: Survey | undefined): ClusterView {
+  const peers = survey?.status.peers ?? [];
+  const answers = peers.flatMap((peer) => {
+    const status = survey && answerOf(peer, survey);
+    return status === undefined ? [] : { address: peer.address, status };
+  });
+  const picture = pictureOf(answers);
+  const version = picture.version ?? survey?.status.version;
+  const view = {
+    name: survey?.inside.store.name ?? '',
+    kind: survey?.inside.engine.kind ?? 'unknown',
+    state: health.state,
+    uptimeMs: survey?.metrics?.uptimeMs ?? 0,
+    peers: survey === undefined ? [] : peers.map((peer) => peerViewOf(peer, survey)),
+    shards: picture.shards.map(({ leader, ...shard }) => ({
+      ...shard,
+      ...(leader !== undefined && { leader }),
+    })),
+    ...(version && { version }),
+  } as const;
+  return { ...view, problems: problemsOf(view, health, survey) };
+}

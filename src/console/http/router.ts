@@ -1,0 +1,133 @@
+/** Checks each request, and passes it to a file or to the API. */
+import { setMaxListeners } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HoldfastError } from '../../errors.js';
+import type { Health } from '../../health.js';
+import { Api } from '../api.js';
+import { Input } from '../input.js';
+import type { ConsoleOptions } from '../options.js';
+import { API_PATH } from '../protocol.js';
+import { Exchange } from './exchange.js';
+import { fileAt, isFile } from './files.js';
+import { checkSite, checkToken } from './guard.js';
+
+/** Requests to the API at the same time, including streams. A page has up to six. */
+const REQUESTS_MAX = 64;
+
+/** A request of `node:http`, Express or Fastify. */
+export interface AnyRequest {
+  /** Fastify: the request of `node:http`. */
+  readonly raw?: IncomingMessage;
+  /** Express removes the path at which a handler is mounted from `url`, but not from this one. */
+  readonly originalUrl?: string;
+  readonly url?: string | undefined;
+  readonly body?: unknown;
+}
+
+export type AnyResponse = ServerResponse | { readonly raw: ServerResponse; hijack(): unknown };
+
+/** Checked options. A console has either a token or a function that authorizes requests. */
+export interface RouterOptions extends ConsoleOptions {
+  /** Without a slash at its end. */
+  readonly basePath: string;
+  readonly token?: string;
+  readonly authorize?: (request: never) => unknown;
+}
+
+const pathOf = (url = ''): string => url.split('?', 1)[0] ?? '';
+
+const routeOf = <Route>(routes: Readonly<Record<string, Route>>, path: string): Route | undefined => {
+  const name = path.slice(API_PATH.length);
+  return path.startsWith(API_PATH) && Object.hasOwn(routes, name) ? routes[name] : undefined;
+};
+
+export class Router {
+  readonly #options: RouterOptions;
+  readonly #api: Api;
+  /** The requests to the API, with the end of their work. */
+  readonly #running = new Map<Exchange, Promise<unknown>>();
+  #isClosed = false;
+
+  constructor(health: Health, options: RouterOptions) {
+    this.#options = options;
+    this.#api = new Api(health, options);
+  }
+
+  /** Never throws. Calls `next` for a path that the console does not have. */
+  handle(request: AnyRequest, response: AnyResponse, next?: () => unknown): void {
+    const path = this.#ownPath(request);
+    if (path === undefined && next !== undefined) return void next();
+    if ('hijack' in response) response.hijack();
+    const raw = request.raw ?? (request as IncomingMessage);
+    const exchange = new Exchange(raw, 'hijack' in response ? response.raw : response);
+    // Each connection to the store listens to the signal.
+    setMaxListeners(0, exchange.signal);
+    this.#serve(request, raw, path, exchange)
+      .catch((error) => exchange.fail(error))
+      .catch(() => exchange.destroy());
+  }
+
+  /** Returns the path relative to the page, if the console has it. */
+  #ownPath({ url, originalUrl = url }: AnyRequest): string | undefined {
+    const { basePath } = this.#options;
+    const whole = pathOf(basePath === '' ? url : originalUrl);
+    if (whole !== basePath && !whole.startsWith(`${basePath}/`)) return undefined;
+    const path = whole.slice(basePath.length + 1);
+    return isFile(path) || routeOf(this.#api.calls, path) || routeOf(this.#api.streams, path)
+      ? path
+      : undefined;
+  }
+
+  async #serve(request: AnyRequest, raw: IncomingMessage, path: string | undefined, exchange: Exchange) {
+    checkSite(raw.headers, this.#options);
+    await this.#authorize(request);
+    if (this.#isClosed) throw new HoldfastError('CLOSED', 'the console is closed');
+    const methods = path !== undefined && isFile(path) ? ['GET', 'HEAD'] : ['POST'];
+    if (path === undefined || !methods.includes(raw.method ?? ''))
+      throw new HoldfastError('NOT_FOUND', 'the console has no such path for this method');
+    if (isFile(path)) return sendFile(path, pathOf(request.originalUrl ?? request.url), exchange);
+    checkToken(raw.headers, this.#options.token);
+    if (this.#running.size >= REQUESTS_MAX)
+      throw new HoldfastError('BUSY', 'the console has too many requests; close some of its pages');
+    const running = this.#call(path, request, exchange).catch((error) => exchange.fail(error));
+    this.#running.set(exchange, running);
+    await running.finally(() => this.#running.delete(exchange));
+  }
+
+  async #authorize(request: AnyRequest): Promise<void> {
+    const { authorize } = this.#options;
+    try {
+      if (authorize === undefined || (await authorize(request as never)) === true) return;
+    } catch {
+      // The error belongs to the application, and could show a stranger how its login works.
+    }
+    throw new HoldfastError('UNAUTHORIZED', 'the application does not allow this request; log in first');
+  }
+
+  async #call(path: string, request: AnyRequest, exchange: Exchange): Promise<void> {
+    const input = new Input(await exchange.body(request.body));
+    exchange.signal.throwIfAborted();
+    const stream = routeOf<Api['streams'][keyof Api['streams']]>(this.#api.streams, path);
+    if (stream !== undefined) return exchange.stream(stream(input, exchange.signal));
+    const call = routeOf<Api['calls'][keyof Api['calls']]>(this.#api.calls, path);
+    return exchange.json(await call?.(input, exchange.signal));
+  }
+
+  /** Ends all requests, and refuses further ones. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const exchange of this.#running.keys()) exchange.destroy();
+    await Promise.allSettled(this.#running.values());
+    this.#api.close();
+  }
+}
+
+/** `requested` is the whole path. The URLs in the page are relative, so the path of the page must end with a slash. */
+async function sendFile(path: string, requested: string, exchange: Exchange): Promise<void> {
+  if (path === '' && !requested.endsWith('/')) {
+    // A relative address also works if a proxy has removed a prefix, and cannot lead to another site.
+    return exchange.send(302, 'text/plain', '', { location: `./${requested.split('/').at(-1)}/` });
+  }
+  const { type, content } = await fileAt(path);
+  return exchange.send(200, type, content);
+}

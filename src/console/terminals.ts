@@ -1,0 +1,192 @@
+/** The command line. Each terminal of a page has a connection, so that `MULTI` and `WATCH` work as in `redis-cli`. */
+import { HoldfastError } from '../errors.js';
+import { codeOf, messageOf } from '../kinds.js';
+import type { ReplyValue } from '../native/addon.js';
+import { nameOf } from '../resp-codec/arguments.js';
+import { splitInline } from '../resp-codec/inline.js';
+import { clearTimeout, performance, setTimeout } from '../timers.js';
+import type { Access } from './access.js';
+import { excerptOf } from './bytes.js';
+import type { Connection } from './connection.js';
+import type { Input } from './input.js';
+import type { CommandLine, Reply } from './protocol.js';
+import { refusalOf } from './read-only.js';
+
+const TERMINALS_MAX = 16;
+const IDLE_MS = 5 * 60_000;
+/** The number of terminals for which the loss of a transaction is remembered. */
+const LOST_MAX = 1_000;
+/** The parser takes one step for each byte, on the application's thread. */
+const LINE_BYTES_MAX = 128 * 1024;
+/** What is shown of a reply. */
+const SHOWN = { items: 1_000, bytes: 256 * 1024, bulkBytes: 64 * 1024, depth: 16 } as const;
+const STREAMS = ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE', 'MONITOR'];
+const LOST = 'ERR the connection has ended, and with it MULTI and WATCH; this command has not run';
+
+/** Converts a reply. `left` is what may still be shown, and shrinks. */
+function replyOf(value: ReplyValue, left: { items: number; bytes: number } = { ...SHOWN }, depth = 0): Reply {
+  left.items--;
+  if (value === null) return { type: 'null' };
+  if (Buffer.isBuffer(value)) {
+    left.bytes -= Math.min(value.length, SHOWN.bulkBytes);
+    return { type: 'bulk', ...excerptOf(value, SHOWN.bulkBytes) };
+  }
+  if (Array.isArray(value)) {
+    const items: Reply[] = [];
+    for (const item of value) {
+      if (left.items < 0 || left.bytes <= 0 || depth >= SHOWN.depth) break;
+      items.push(replyOf(item, left, depth + 1));
+    }
+    return {
+      type: 'array',
+      items,
+      ...(items.length < value.length && { omitted: value.length - items.length }),
+    };
+  }
+  const text = messageOf(value).slice(0, SHOWN.bulkBytes);
+  left.bytes -= text.length;
+  return {
+    type: value instanceof HoldfastError ? 'error' : typeof value === 'string' ? 'status' : 'integer',
+    text,
+  };
+}
+
+/** A connection, and the state that its replies have shown. */
+class Terminal {
+  readonly connection: Connection;
+  isInTransaction = false;
+  isWatching = false;
+  idleTimer: NodeJS.Timeout | undefined;
+  #hasQueuedSelect = false;
+
+  constructor(connection: Connection) {
+    this.connection = connection;
+  }
+
+  async run(argv: readonly Buffer[], db: number): Promise<ReplyValue> {
+    const { connection } = this;
+    if (!this.isInTransaction) await connection.select(db);
+    const [reply = null] = await connection.pipeline([argv]);
+    const name = nameOf(argv[0]);
+    if (name === 'SELECT' && reply === 'OK') connection.db = Number(String(argv[1]));
+    if (name === 'SELECT' && reply === 'QUEUED') this.#hasQueuedSelect = true;
+    if (name === 'MULTI' && reply === 'OK') this.isInTransaction = true;
+    if ((name === 'WATCH' || name === 'UNWATCH') && reply === 'OK') this.isWatching = name === 'WATCH';
+    if (this.isInTransaction && (name === 'EXEC' || (name === 'DISCARD' && reply === 'OK'))) {
+      // A `SELECT` can fail inside `EXEC`. So the next command selects the database of the prompt again.
+      if (this.#hasQueuedSelect) connection.db = undefined;
+      [this.isInTransaction, this.isWatching, this.#hasQueuedSelect] = [false, false, false];
+    }
+    return reply;
+  }
+}
+
+export class Terminals {
+  readonly #access: Access;
+  readonly #isWritable: boolean;
+  /** The terminals that run no command, with the least recently used first. */
+  readonly #idle = new Map<string, Terminal>();
+  /**
+   * The terminals that have a transaction or a watch. If the connection of such a terminal has ended, its next command
+   * must fail. On a new connection it would take effect at once, although the user expects it to be queued.
+   */
+  readonly #transactional = new Set<string>();
+
+  constructor(access: Access, isWritable: boolean) {
+    this.#access = access;
+    this.#isWritable = isWritable;
+  }
+
+  /** The stream `command`. */
+  async *run(input: Input, signal: AbortSignal): AsyncIterable<CommandLine> {
+    const [name, db, text] = [
+      input.text('terminal', /^.{1,64}$/),
+      input.db,
+      input.bytes('line', LINE_BYTES_MAX),
+    ];
+    const startedAtMs = performance.now();
+    const lineOf = (reply: ReplyValue, terminal: Terminal | undefined, isStreaming = false): CommandLine => ({
+      type: 'reply',
+      reply: replyOf(reply),
+      durationMs: performance.now() - startedAtMs,
+      db: terminal?.connection.db ?? db,
+      isInTransaction: terminal?.isInTransaction ?? false,
+      isStreaming,
+    });
+    const argv = this.#parse(text, name);
+    if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
+    const terminal = this.#take(name) ?? new Terminal(await this.#access.open(signal));
+    const close = () => terminal.connection.close();
+    signal.addEventListener('abort', close);
+    try {
+      signal.throwIfAborted();
+      const reply = await terminal.run(argv, db).catch(tooLargeAsReply);
+      if (STREAMS.includes(nameOf(argv[0])) && !(reply instanceof HoldfastError)) {
+        yield lineOf(reply, terminal, true);
+        for (;;) yield lineOf((await terminal.connection.read())[0] ?? null, terminal, true);
+      }
+      signal.removeEventListener('abort', close);
+      yield lineOf(reply, this.#keep(name, terminal));
+    } catch (error) {
+      close();
+      throw error;
+    }
+  }
+
+  /** Returns the request, or the error reply with which the console refuses it. */
+  #parse(line: Buffer, name: string): Buffer[] | HoldfastError {
+    const refuse = (text: string) => new HoldfastError('ERR', text);
+    let argv: Buffer[];
+    try {
+      argv = splitInline(line);
+    } catch (error) {
+      return refuse(`ERR ${messageOf(error)}`);
+    }
+    if (argv.length === 0) return refuse('ERR the line has no command');
+    const terminal = this.#idle.get(name);
+    if (terminal?.connection.isClosed) this.#take(name);
+    if (!this.#idle.has(name) && this.#transactional.delete(name)) return refuse(LOST);
+    if (terminal?.isInTransaction && STREAMS.includes(nameOf(argv[0])))
+      return refuse('ERR Command not allowed inside a transaction');
+    const refusal = refusalOf(argv, this.#isWritable);
+    return refusal === undefined ? argv : refuse(refusal);
+  }
+
+  #take(name: string): Terminal | undefined {
+    const terminal = this.#idle.get(name);
+    this.#idle.delete(name);
+    clearTimeout(terminal?.idleTimer);
+    return terminal;
+  }
+
+  #drop(name: string): void {
+    this.#take(name)?.connection.close();
+  }
+
+  /** Keeps a terminal for its next command. Returns it, unless its connection has ended. */
+  #keep(name: string, terminal: Terminal): Terminal | undefined {
+    if (terminal.isInTransaction || terminal.isWatching) this.#transactional.add(name);
+    else this.#transactional.delete(name);
+    if (this.#transactional.size > LOST_MAX) this.#transactional.delete(first(this.#transactional));
+    if (terminal.connection.isClosed) return undefined;
+    this.#drop(name);
+    if (this.#idle.size >= TERMINALS_MAX) this.#drop(first(this.#idle.keys()));
+    terminal.idleTimer = setTimeout(() => this.#drop(name), IDLE_MS).unref();
+    this.#idle.set(name, terminal);
+    return terminal;
+  }
+
+  close(): void {
+    for (const name of this.#idle.keys()) this.#drop(name);
+  }
+}
+
+function first([name = '']: Iterable<string>): string {
+  return name;
+}
+
+function tooLargeAsReply(error: unknown): HoldfastError {
+  if (codeOf(error) !== 'TOO_LARGE') throw error;
+  const advice = 'Ask for a range, or open the key on the keys screen';
+  return new HoldfastError('TOO_LARGE', `TOO_LARGE the command has run, but ${messageOf(error)}. ${advice}`);
+}
