@@ -13,6 +13,7 @@ const SLOW = [
   'test/bench/{faults,harness}.test.ts',
   'test/chaos/*.test.ts',
   'test/cli/{demo,pipes,rdb-tools}.test.ts',
+  'test/console/{cluster,keys,security}.test.ts',
   'test/deploy/*.test.ts',
   'test/failover/blocking.test.ts',
   'test/failover/chaos.test.ts',

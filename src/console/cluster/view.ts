@@ -33,7 +33,8 @@ function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
     ...(!isUp && error !== undefined && { error }),
     ...(resp && { resp: resp.address }),
     ...(answer?.appliedVersion !== undefined && { version: answer.appliedVersion }),
-    ...(isUp && stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
+    ...(isUp &&
+      stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
     links: survey.status.peers.map(linkTo),
   };
 }

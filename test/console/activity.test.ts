@@ -1,0 +1,200 @@
+/** The command line and the activity screen. */
+import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { isTraced } from '../../dist/commands/api/meter.js';
+import type { DemoAction, DemoState, LiveCommand } from '../../dist/console/protocol.js';
+import { consoleOf, itemsUntil } from './support.js';
+
+const clientsOf = async (store: Store) => (await store.metrics()).clients;
+const lineOf = ({ argv }: LiveCommand) => argv.map(({ data }) => data).join(' ');
+
+describe('the command line', () => {
+  test('has quotes, databases and transactions for each terminal', async () => {
+    await using store = await open();
+    const client = await consoleOf(store, { writable: true });
+    expect(await client.run('SET "a b" "\\xff"')).toBe('OK');
+    expect(await client.run('MGET "a b" missing')).toEqual([{ hex: 'ff' }, null]);
+    expect(await client.run('GET "open')).toMatch(/^ERR .*unbalanced quotes/);
+    expect(await client.command('SELECT 3')).toMatchObject({ db: 3 });
+    expect(await client.command('SELECT 99', 3)).toMatchObject({ db: 3, reply: { type: 'error' } });
+    expect(await client.command('MULTI', 3)).toMatchObject({ isInTransaction: true });
+    expect(await client.run('INCR n', 3)).toBe('QUEUED');
+    expect(await client.run('SUBSCRIBE news', 3)).toMatch(/inside a transaction/);
+    expect(await client.run('INCR n', 3, 'second')).toBe('1');
+    const reply = { type: 'array', items: [{ type: 'integer', text: '2' }] };
+    expect(await client.command('EXEC', 3)).toMatchObject({ reply, db: 3, isInTransaction: false });
+    expect(await client.run('GET n')).toBe(null);
+  });
+
+  test('does not run a command that was meant for a lost transaction', async () => {
+    await using store = await open();
+    const client = await consoleOf(store, { writable: true });
+    await client.run('MULTI');
+    for (let other = 0; other < 20; other++) await client.run('PING', 0, `other ${other}`);
+    expect((await clientsOf(store))?.connected).toBe(16);
+    expect(await client.command('SET k v')).toMatchObject({
+      reply: { type: 'error' },
+      isInTransaction: false,
+    });
+    await client.run('WATCH k');
+    await client.run('CLIENT KILL TYPE normal', 0, 'killer');
+    await expect.poll(async () => (await clientsOf(store))?.connected).toBe(1);
+    expect(await client.run('SET k v')).toMatch(/has not run/);
+    expect(await client.run('EXISTS k')).toBe('0');
+  });
+
+  test('shows only the start of a long reply', async () => {
+    await using store = await open();
+    await store.rpush('list', Array<string>(5_000).fill('item'));
+    await store.call('MSET', 'long', 'x'.repeat(100_000), 'huge', 'x'.repeat(3_000_000));
+    const client = await consoleOf(store);
+    expect((await client.command('LRANGE list 0 -1')).reply).toMatchObject({
+      items: { length: 1_000 },
+      omitted: 4_000,
+    });
+    expect((await client.command('GET long')).reply).toEqual({
+      type: 'bulk',
+      data: 'x'.repeat(65_536),
+      length: 100_000,
+    });
+    expect(await client.run('GET huge')).toMatch(/^TOO_LARGE the command has run/);
+    expect(await client.run('PING')).toBe('PONG');
+  });
+
+  test('ends a blocking command and a subscription with their requests', async () => {
+    await using store = await open();
+    const client = await consoleOf(store, { writable: true });
+    const request = new AbortController();
+    const blocked = client.post(
+      'command',
+      { terminal: 'first', db: 0, line: 'BLPOP jobs 0' },
+      request.signal,
+    );
+    await expect.poll(() => clientsOf(store)).toMatchObject({ blocked: 1 });
+    request.abort();
+    await expect(blocked).rejects.toThrow();
+    await expect.poll(() => clientsOf(store)).toMatchObject({ blocked: 0, connected: 0 });
+    await store.rpush('jobs', 'job');
+    expect(await store.llen('jobs')).toBe(1);
+
+    const lines = await client.stream('command', { terminal: 'first', db: 0, line: 'SUBSCRIBE news' });
+    expect((await lines.next()).value).toMatchObject({ isStreaming: true });
+    await store.publish('news', 'ahoy');
+    expect((await lines.next()).value).toMatchObject({
+      reply: { items: [{}, { data: 'news' }, { data: 'ahoy' }] },
+    });
+    await lines.return();
+    await expect.poll(() => clientsOf(store)).toMatchObject({ connected: 0 });
+  });
+});
+
+test('live commands include the methods of this store only, hide passwords, and stop with the request', async () => {
+  await using store = await open();
+  await using other = await open();
+  const redis = createRedis(store);
+  onTestFinished(() => redis.disconnect());
+  await redis.ping();
+  const lines = await (await consoleOf(store)).stream('monitor');
+  await other.set('foreign', 'v');
+  await store.get('read');
+  await store.multi().set('long', 'é'.repeat(1_000)).exec();
+  await redis.auth('user', 'hunter2').catch(() => {});
+  await redis.set('last', Buffer.from([0xff]));
+  const items = await itemsUntil(lines, ({ argv }) => argv[1]?.data === 'last');
+  expect(items.slice(0, 3).map(lineOf)).toEqual(['GET read', `SET long ${'é'.repeat(128)}`, 'EXEC']);
+  expect(items[1]).toMatchObject({ client: 'store', argv: [{}, {}, { length: 2_000 }] });
+  expect(items.at(-1)).toMatchObject({ db: 0, argv: [{ data: 'set' }, {}, { data: { hex: 'ff' } }] });
+  expect(items.map(lineOf)).toContain('auth (redacted) (redacted)');
+  await expect.poll(isTraced).toBe(false);
+  await expect.poll(() => clientsOf(store)).toMatchObject({ connected: 1 });
+});
+
+test('a flood of messages is counted instead of kept, and a huge message does not end the stream', async () => {
+  await using store = await open();
+  const client = await consoleOf(store);
+  const lines = await client.stream('messages', { pattern: 'news:*' });
+  await Promise.all(Array.from({ length: 1_000 }, () => store.publish('news:all', 'x'.repeat(3_000))));
+  await store.publish('news:all', 'x'.repeat(3_000_000));
+  for (let seen = 0; seen < 1_001; ) {
+    const { items = [], dropped = 0 } = (await lines.next()).value ?? {};
+    expect(items.length).toBeLessThanOrEqual(100);
+    for (const { message } of items) expect(message).toEqual({ data: 'x'.repeat(2_048), length: 3_000 });
+    seen += items.length + dropped;
+  }
+  await expect.poll(() => store.publish('news:last', 'ahoy')).toBeGreaterThan(0);
+  const timer = setInterval(() => void store.publish('news:last', 'ahoy'), 50);
+  const [last] = await itemsUntil(lines, () => true).finally(() => clearInterval(timer));
+  expect(last).toMatchObject({ channel: { data: 'news:last' }, message: { data: 'ahoy' } });
+});
+
+test('the slow log has the commands of Redis clients', async () => {
+  await using store = await open();
+  const client = await consoleOf(store, { writable: true });
+  await client.run('CONFIG SET slowlog-log-slower-than 0');
+  await client.run('SET k v');
+  const [newest] = (await client.call('slowlog')).entries;
+  expect(newest).toMatchObject({
+    argv: [{ data: 'SET' }, { data: 'k' }, { data: 'v' }],
+    durationMs: expect.any(Number),
+  });
+});
+
+test('samples have the rates of the interval, and each line has only new ones', async () => {
+  await using store = await open();
+  const lines = await (await consoleOf(store)).stream('state');
+  expect((await lines.next()).value).toMatchObject({
+    samples: [],
+    cluster: { kind: 'memory', problems: [] },
+  });
+  await Promise.all([store.set('a', 1), store.set('b', 1), store.get('a'), store.llen('a').catch(() => {})]);
+  const all = [];
+  for await (const { samples } of lines) {
+    all.push(...samples);
+    if (all.some(({ writesPerSecond }) => writesPerSecond > 0) && all.at(-1)?.writesPerSecond === 0) break;
+  }
+  const [busy, ...others] = all.filter(({ writesPerSecond }) => writesPerSecond > 0);
+  const rate = busy?.writesPerSecond ?? 0;
+  expect(others).toEqual([]);
+  expect(busy).toMatchObject({
+    readsPerSecond: rate,
+    errorsPerSecond: rate / 2,
+    keys: 2,
+    p99Ms: expect.any(Number),
+  });
+  expect(all.at(-1)).toMatchObject({ p50Ms: null });
+});
+
+test('a demo receives only the actions that it offers', async () => {
+  await using store = await open();
+  const actions: DemoAction[] = [];
+  const peers = [{ name: 'a', state: 'running', leads: [0], actions: ['kill'] }] as const;
+  const cart = { key: 'cart', lines: [], lineCount: 0 };
+  const state: DemoState = {
+    peers,
+    writes: [],
+    marks: [],
+    acknowledged: 7,
+    cart,
+    leaderboard: [],
+    messages: [],
+  };
+  const options = {
+    writable: false,
+    demo: { state: () => state, act: (action: DemoAction) => void actions.push(action) },
+  };
+  const client = await consoleOf(store, options);
+  await client.call('demoAction', { peer: 'a', action: 'kill' });
+  await expect(client.call('demoAction', { peer: 'a', action: 'resume' })).rejects.toMatchObject({
+    status: 400,
+  });
+  await expect(client.call('demoAction', { peer: 'b', action: 'kill' })).rejects.toMatchObject({
+    status: 400,
+  });
+  expect(actions).toEqual([{ peer: 'a', action: 'kill' }]);
+  expect((await (await client.stream('state')).next()).value?.demo).toEqual(state);
+  const plain = await consoleOf(store);
+  await expect(plain.call('demoAction', { peer: 'a', action: 'kill' })).rejects.toMatchObject({
+    status: 404,
+  });
+});

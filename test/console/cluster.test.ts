@@ -1,0 +1,120 @@
+/** The cluster screen, against real peers. */
+import { readFileSync } from 'node:fs';
+import { Health, open } from 'holdfast';
+import { expect, test } from 'vitest';
+import { HELP } from '../../dist/console/cluster/problems.js';
+import type { ClusterView } from '../../dist/console/protocol.js';
+import { freePeers, TestCluster } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
+import { consoleOf } from './support.js';
+
+const titlesOf = ({ problems }: ClusterView) => problems.map(({ title }) => title);
+const peerOf = ({ peers }: ClusterView, name: string) => peers.find((peer) => peer.name === name);
+const isHealthy = (view: ClusterView) =>
+  view.problems.length === 0 &&
+  view.shards.every(({ leader, replicas }) => leader && replicas.length === view.peers.length) &&
+  view.peers.every(({ safeToStop, links }) => safeToStop?.isSafe && links.every(Boolean));
+
+test('the screen follows a cluster from health to the loss of its quorum', { timeout: 60_000 }, async () => {
+  await using cluster = await TestCluster.open({ shards: 2, durable: true, secret: 'a secret of the test' });
+  const store = cluster.store('a');
+  await store.set('kept', 'v');
+  const client = await consoleOf(store);
+  const healthy = await client.cluster(isHealthy);
+  expect(healthy).toMatchObject({ name: 'a', kind: 'member', state: 'ready', shards: { length: 2 } });
+  const version = healthy.version?.current;
+  expect(healthy.peers).toMatchObject(
+    ['a', 'b', 'c'].map((name) => ({ name, isSelf: name === 'a', version })),
+  );
+
+  await cluster.stop('c');
+  const degraded = await client.cluster((view) =>
+    /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? ''),
+  );
+  expect(titlesOf(degraded)).toContain('c is down');
+  expect(peerOf(degraded, 'c')).toMatchObject({ isUp: false, links: [null, null, null] });
+  expect(peerOf(degraded, 'a')).toMatchObject({ links: [true, true, false], safeToStop: { isSafe: false } });
+
+  await cluster.stop('b');
+  const lost = await client.cluster(({ state }) => state === 'no quorum');
+  expect(lost.problems[0]).toMatchObject({
+    severity: 'error',
+    page: HELP.quorum,
+    detail: expect.stringContaining('b, c'),
+  });
+  expect((await client.folder()).keys).toMatchObject([{ key: 'kept' }]);
+
+  // A console that starts later still has the events.
+  const lines = await (await consoleOf(store)).stream('state');
+  expect((await lines.next()).value?.events.map(({ text }) => text)).toContain('c is disconnected');
+  await cluster.stop('a');
+  const states = [];
+  for await (const line of lines) states.push(line.cluster.state);
+  expect(states.at(-1)).toBe('closing');
+  await expect(client.folder()).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+test('the screen explains what open() waits for, and why it has failed', async () => {
+  const health = new Health();
+  const client = await consoleOf(health, { writable: true });
+  expect(await client.cluster()).toMatchObject({ kind: 'unknown', state: 'opening', peers: [] });
+  const ending = new AbortController();
+  const peers = await freePeers(['a', 'b', 'c']);
+  const opening = open({ name: 'a', peers, health, signal: ending.signal }).catch(() => {});
+  const waiting = await client.cluster((view) => view.peers.length === 3);
+  expect(waiting.peers.map(({ isUp }) => isUp)).toEqual([true, false, false]);
+  expect(waiting.problems[0]).toMatchObject({
+    title: 'The store is not open yet',
+    detail: expect.stringMatching(/\bb\b/),
+  });
+  // The users of the options do not apply yet, so no connection may be opened.
+  await expect(client.run('PING')).rejects.toMatchObject({ code: 'NOT_READY' });
+  await expect(client.folder()).rejects.toMatchObject({ code: 'NOT_READY' });
+  ending.abort();
+  await opening;
+  await expect(open({ name: 'a', peers, health, openTimeoutMs: 1 })).rejects.toThrow();
+  expect(titlesOf(await client.cluster())[0]).toBe('The store could not be opened');
+});
+
+test('a frozen peer is shown as down, and does not stop the screen', { timeout: 60_000 }, async () => {
+  await using cluster = await ProcessCluster.open({ secret: 'a secret of the test' });
+  const peers = Object.fromEntries(['a', 'b', 'c'].map((name) => [name, cluster.address(name)]));
+  await using replica = await open({ name: 'r', role: 'replica', peers, secret: 'a secret of the test' });
+  const client = await consoleOf(replica);
+  await client.cluster(isHealthy);
+  cluster.peer('c').signal('SIGSTOP');
+  const view = await client.cluster((one) => titlesOf(one).includes('c is down'));
+  expect(peerOf(view, 'r')).toMatchObject({ kind: 'replica', isSelf: true, isUp: true });
+  cluster.peer('c').signal('SIGCONT');
+  await client.cluster((one) => peerOf(one, 'c')?.links.every(Boolean));
+});
+
+test('a light client shows its peer, and the loss of it', async () => {
+  await using peer = await open({ name: 'a', resp: { port: 0 } });
+  await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+  const client = await consoleOf(store);
+  const view = await client.cluster(({ peers }) => peers.length > 0);
+  expect(view).toMatchObject({
+    kind: 'light-client',
+    peers: [{ name: 'a', isSelf: false }],
+    shards: [{ leader: 'a' }],
+  });
+  await peer.close();
+  const lost = await client.cluster(({ state }) => state === 'no quorum');
+  expect([titlesOf(lost), lost.peers]).toEqual([['No peer can be reached'], []]);
+});
+
+test('a store near its memory limit has a warning', async () => {
+  await using store = await open({ maxMemory: '4mb' });
+  await expect(async () => {
+    for (let key = 0; ; key++) await store.set(`key:${key}`, 'x'.repeat(10_000));
+  }).rejects.toMatchObject({ code: 'OOM' });
+  expect((await (await consoleOf(store)).cluster()).problems).toMatchObject([{ page: HELP.memory }]);
+});
+
+test.each(Object.values(HELP))('%s exists', (section) => {
+  const [page = '', anchor] = section.split('#');
+  const headings =
+    readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').match(/(?<=^#+ ).*/gm) ?? [];
+  expect(headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))).toContain(anchor);
+});
