@@ -11,9 +11,9 @@ import type { DemoCommandOptions } from './demo/command.js';
 import { flagValuesOf, withFlags, withVariable } from './flags.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
-import type { MonitoringOptions } from './monitoring.js';
 import { rdb } from './rdb/program.js';
 import type { RecoverCommandOptions } from './recover.js';
+import type { MonitoringOptions } from './serve/monitoring.js';
 import type { StatusOptions } from './status.js';
 
 const SHARDS_MAX = limits.shardsMax;
@@ -87,7 +87,7 @@ function serve(finish: Finish): Command {
       ),
     )
     .action(async (options: MonitoringOptions, command: Command) => {
-      const { serveCommand } = await import('./serve.js');
+      const { serveCommand } = await import('./serve/command.js');
       finish(await serveCommand(flagValuesOf(command), options));
     });
 }

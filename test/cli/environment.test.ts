@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { eventText, printingLog } from '../../src/cli/event-log.js';
 import { describeFailure } from '../../src/cli/failure.js';
-import { Notifier } from '../../src/cli/notifier.js';
+import { eventText, printingLog } from '../../src/cli/serve/event-log.js';
+import { Notifier } from '../../src/cli/serve/notifier.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { start } from './run-cli.js';
 

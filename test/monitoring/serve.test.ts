@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Notifier } from '../../src/cli/notifier.js';
+import { Notifier } from '../../src/cli/serve/notifier.js';
 import type { ClusterPicture } from '../../src/cli/status-picture.js';
 import { type Running, run, start } from '../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../support/cluster.js';

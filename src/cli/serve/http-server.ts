@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { HoldfastError } from '../errors.js';
-import { Health } from '../health.js';
-import { messageOf } from '../kinds.js';
-import { formatAddress } from '../net/address.js';
+import { HoldfastError } from '../../errors.js';
+import { Health } from '../../health.js';
+import { messageOf } from '../../kinds.js';
+import { formatAddress } from '../../net/address.js';
 
 const CONNECTIONS_MAX = 256;
 /** A connection is closed after this time without traffic. */

@@ -4,11 +4,11 @@ import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoreEvents } from '../events.js';
-import { codeOf, messageOf } from '../kinds.js';
-import { SECRET_VARIABLES } from './arguments.js';
+import type { StoreEvents } from '../../events.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import { SECRET_VARIABLES } from '../arguments.js';
+import { UsageError } from '../failure.js';
 import { eventText, type Log } from './event-log.js';
-import { UsageError } from './failure.js';
 
 const NOTIFIED: readonly string[] = [
   'failover',

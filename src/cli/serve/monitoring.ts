@@ -1,10 +1,10 @@
 /** How operators observe `holdfast serve`: its log, its HTTP port and its notifications. */
 
-import { HoldfastError } from '../errors.js';
-import type { OpenOptions } from '../options/open.js';
-import { open, type Store } from '../store.js';
+import { HoldfastError } from '../../errors.js';
+import type { OpenOptions } from '../../options/open.js';
+import { open, type Store } from '../../store.js';
+import { UsageError } from '../failure.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
-import { UsageError } from './failure.js';
 import { HttpServer } from './http-server.js';
 import { Notifier } from './notifier.js';
 

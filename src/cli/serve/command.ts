@@ -1,15 +1,15 @@
-import type { HoldfastError } from '../errors.js';
-import { formatAddress } from '../net/address.js';
-import { optionsWithSecrets, withoutUnusedParts } from '../options/environment.js';
-import type { Flag } from '../options/flags.js';
-import type { OpenOptions } from '../options/open.js';
-import { expandStatefulSet } from '../options/stateful-set.js';
-import { DEFAULT_NAME, OPTIONS } from '../options/table.js';
-import { incompletePeerTls } from './credentials.js';
-import { asFileUse, asUsage, UsageError } from './failure.js';
-import { Interrupted, onInterrupt } from './interrupt.js';
+import type { HoldfastError } from '../../errors.js';
+import { formatAddress } from '../../net/address.js';
+import { optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
+import type { Flag } from '../../options/flags.js';
+import type { OpenOptions } from '../../options/open.js';
+import { expandStatefulSet } from '../../options/stateful-set.js';
+import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
+import { incompletePeerTls } from '../credentials.js';
+import { asFileUse, asUsage, UsageError } from '../failure.js';
+import { Interrupted, onInterrupt } from '../interrupt.js';
+import { warn } from '../output.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
-import { warn } from './output.js';
 
 /** A Redis client has ended the process. */
 class Shutdown extends Error {}
