@@ -1,10 +1,15 @@
 /** Job queues. Instance `a` adds the jobs, and instance `b` processes them. */
 import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { createBullBoard } from '@bull-board/api';
+import { BullMQAdapter } from '@bull-board/api/bullMQAdapter';
+import { ExpressAdapter } from '@bull-board/express';
 import BeeQueue from 'bee-queue';
 import Bull from 'bull';
 import { type ConnectionOptions, FlowProducer, type Processor, Queue, QueueEvents, Worker } from 'bullmq';
+import express from 'express';
 import { expect } from 'vitest';
-import { closing, type Instance, type Library, nodeRedis } from '../library.js';
+import { closing, type Instance, type Library, nodeRedis, serve } from '../library.js';
 
 const DELAY_MS = 100;
 
@@ -79,6 +84,35 @@ const bullmq: Library = {
   },
 };
 
+const bullBoard: Library = {
+  name: '@bull-board/api',
+  connection: 'createBullBoard({ queues: [new BullMQAdapter(queue)], serverAdapter })',
+  cases: {
+    async 'lists and retries failed jobs; statistics of the server'(a, b, name) {
+      const { queue } = startQueue(a, b, name, async (job) => {
+        if (job.attemptsMade === 0) throw new Error('no paint');
+      });
+      const serverAdapter = new ExpressAdapter();
+      createBullBoard({ queues: [new BullMQAdapter(queue)], serverAdapter });
+      const api = `${await serve(createServer(express().use(serverAdapter.getRouter())))}/api`;
+      const get = async (path: string): Promise<unknown> => (await fetch(api + path)).json();
+      const queueName = encodeURIComponent(name);
+      const failedJobs = () => get(`/queues?activeQueue=${queueName}&status=failed`);
+
+      const { id } = await queue.add('car', { color: 'red' });
+      const jobs = [{ id, data: { color: 'red' }, failedReason: 'no paint' }];
+      await expect.poll(failedJobs).toMatchObject({ queues: [{ name, counts: { failed: 1 }, jobs }] });
+      expect((await fetch(`${api}/queues/${queueName}/${id}/retry`, { method: 'PUT' })).ok).toBe(true);
+      await expect.poll(failedJobs).toMatchObject({ queues: [{ counts: { completed: 1 }, jobs: [] }] });
+      expect(await get('/redis/stats')).toMatchObject({
+        version: expect.stringMatching(/^\d+\./),
+        memory: { used: expect.any(Number) },
+        clients: { connected: expect.any(Number) },
+      });
+    },
+  },
+};
+
 const bull: Library = {
   name: 'bull',
   connection: 'new Queue(name, { redis: redisOptions(store) })',
@@ -116,4 +150,4 @@ const beeQueue: Library = {
   },
 };
 
-export const QUEUES = [bullmq, bull, beeQueue];
+export const QUEUES = [bullmq, bullBoard, bull, beeQueue];
