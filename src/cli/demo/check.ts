@@ -1,5 +1,5 @@
-import type { Ledger, Outcome } from './ledger.js';
-import { type PlannedWrite, POINTS, parseWriteId, planWrite, STOCK_AT_START } from './plan.js';
+import type { LedgerView, Outcome } from './ledger.js';
+import { type PlannedWrite, POINTS, parseWriteId, planWrite, STOCK_AT_START, WORKLOAD_KEYS, type WorkloadKeys } from './plan.js';
 
 /** The data of the workload on a peer. */
 export interface Trace {
@@ -39,12 +39,14 @@ type Flaw = Exclude<keyof Verdict, 'examples'>;
 
 class Examination {
   readonly verdict: Verdict = { lost: 0, duplicated: 0, stray: 0, torn: 0, examples: [] };
-  readonly #ledger: Ledger;
+  readonly #ledger: LedgerView;
   readonly #trace: Trace;
+  readonly #keys: WorkloadKeys;
   /** How often each id was found. Scores have no ids, so their sums are compared. */
   readonly #seen = new Map<string, number>();
 
-  constructor(ledger: Ledger, trace: Trace) {
+  constructor(ledger: LedgerView, trace: Trace, keys: WorkloadKeys) {
+    this.#keys = keys;
     this.#ledger = ledger;
     this.#trace = trace;
   }
@@ -67,7 +69,7 @@ class Examination {
   #planned<K extends PlannedWrite['kind']>(id: string, kind: K, key: string) {
     const parsed = parseWriteId(id);
     if (parsed !== undefined && this.#ledger.outcome(parsed.writer, parsed.sequence) !== undefined) {
-      const write = planWrite(parsed.writer, parsed.sequence);
+      const write = planWrite(parsed.writer, parsed.sequence, this.#keys);
       if (write.kind === kind && write.key === key) return write as Extract<PlannedWrite, { kind: K }>;
     }
     this.#find('stray', 1, `${id} in ${key}`);
@@ -112,7 +114,7 @@ class Examination {
 
   #compareIds(): void {
     for (const { writer, sequence, outcome } of this.#ledger.writes()) {
-      const write = planWrite(writer, sequence);
+      const write = planWrite(writer, sequence, this.#keys);
       if (write.kind === 'score') continue;
       const times = this.#seen.get(write.id) ?? 0;
       const { min, max } = ALLOWED[outcome];
@@ -142,7 +144,7 @@ class Examination {
   #scoreBounds(): Map<string, { min: number; max: number }> {
     const bounds = new Map<string, { min: number; max: number }>();
     for (const { writer, sequence, outcome } of this.#ledger.writes()) {
-      const write = planWrite(writer, sequence);
+      const write = planWrite(writer, sequence, this.#keys);
       if (write.kind !== 'score') continue;
       const name = `${write.key} ${write.member}`;
       const sum = bounds.get(name) ?? { min: 0, max: 0 };
@@ -155,8 +157,8 @@ class Examination {
 }
 
 /** Compares the data of a peer with the acknowledged writes. */
-export function examine(ledger: Ledger, trace: Trace): Verdict {
-  return new Examination(ledger, trace).run();
+export function examine(ledger: LedgerView, trace: Trace, keys = WORKLOAD_KEYS): Verdict {
+  return new Examination(ledger, trace, keys).run();
 }
 
 /** The result of the check of a peer. */

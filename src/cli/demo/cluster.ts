@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import type { ShardView } from '../status-picture.js';
-import type { PeerEvent } from './messages.js';
+import type { PeerEvent, PeerOptions, PeerSettings } from './messages.js';
 import { type PeerListener, PeerProcess } from './peer-process.js';
 
 export const PEER_NAMES = ['a', 'b', 'c'] as const;
@@ -57,26 +57,34 @@ export class DemoCluster {
   readonly dir: string;
   readonly #keep: boolean;
   readonly #shards: number;
+  readonly #settings: PeerSettings;
   readonly #secret = randomBytes(32).toString('hex');
   readonly #listener: PeerListener;
   readonly #processes = new Map<PeerName, PeerProcess>();
   readonly #views = new Map<PeerName, PeerView>();
   readonly #disposeAtExit = () => this.#disposeNow();
-  #peers: Record<PeerName, string> | undefined;
+  #peers: Promise<Record<PeerName, string>> | undefined;
   #disposed = false;
 
   /** `keep`: do not remove the directory. */
-  constructor(options: { shards: number; keep: boolean }, listener: PeerListener) {
+  constructor(options: { shards: number; keep: boolean; settings?: PeerSettings }, listener: PeerListener) {
     this.#shards = options.shards;
     this.#keep = options.keep;
+    this.#settings = options.settings ?? {};
     this.#listener = listener;
     this.dir = mkdtempSync(join(tmpdir(), 'holdfast-demo-'));
     process.on('exit', this.#disposeAtExit);
   }
 
+  /** Returns the options of `open()` with which a process joins this cluster. */
+  async founding(): Promise<Pick<PeerOptions, 'peers' | 'secret' | 'shards'>> {
+    this.#peers ??= freeAddresses();
+    return { peers: await this.#peers, secret: this.#secret, shards: this.#shards };
+  }
+
   /** Starts or restarts a peer. Resolves when it has caught up. */
   async start(name: PeerName): Promise<void> {
-    this.#peers ??= await freeAddresses();
+    const founding = await this.founding();
     if (this.#disposed) throw new HoldfastError('CLOSED', 'the demo is over');
     const restarted = this.#processes.has(name);
     const peer = new PeerProcess(name, {
@@ -84,20 +92,20 @@ export class DemoCluster {
       failed: (error) => this.#listener.failed(error),
     });
     this.#processes.set(name, peer);
-    this.#views.set(name, { name, pid: peer.pid, state: restarted ? 'catching up' : 'starting', shards: [] });
+    const view: PeerView = { name, pid: peer.pid, state: restarted ? 'catching up' : 'starting', shards: [] };
+    this.#views.set(name, view);
     await peer.call('open', {
+      ...founding,
       name,
-      peers: this.#peers,
-      secret: this.#secret,
-      shards: this.#shards,
+      settings: this.#settings,
       dir: join(this.dir, name),
       orphanedDir: this.#keep ? undefined : this.dir,
     });
-    this.view(name).state = 'running';
+    // The peer can be killed while its reply is under way.
+    if (view.state !== 'killed') view.state = 'running';
   }
 
   async startAll(): Promise<void> {
-    this.#peers = await freeAddresses();
     await Promise.all(PEER_NAMES.map((name) => this.start(name)));
   }
 

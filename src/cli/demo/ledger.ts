@@ -3,9 +3,13 @@ export type Outcome = 'acknowledged' | 'refused' | 'unknown';
 
 interface Account {
   issued: number;
-  readonly acknowledged: Set<number>;
+  /** For each acknowledged sequence number: the number of acknowledgements that the ledger had before. */
+  readonly acknowledged: Map<number, number>;
   readonly refused: Set<number>;
 }
+
+/** What the check reads of a {@link Ledger}. */
+export type LedgerView = Pick<Ledger, 'outcome' | 'writes'>;
 
 /**
  * Records all writes. Writers announce sequence numbers before they use them. Writes without a result are
@@ -29,8 +33,7 @@ export class Ledger {
   acknowledge(writer: string, sequence: number): void {
     const { acknowledged } = this.#account(writer);
     if (acknowledged.has(sequence)) throw new Error(`${writer}-${sequence} was acknowledged twice`);
-    acknowledged.add(sequence);
-    this.#acknowledged++;
+    acknowledged.set(sequence, this.#acknowledged++);
   }
 
   /** Records a write that failed without taking effect. */
@@ -38,21 +41,38 @@ export class Ledger {
     this.#account(writer).refused.add(sequence);
   }
 
-  /** Returns `undefined` if the write was never issued. */
-  outcome(writer: string, sequence: number): Outcome | undefined {
+  /** Returns `undefined` if the write was never issued. Only the first `counted` acknowledgements count. */
+  outcome(writer: string, sequence: number, counted = Infinity): Outcome | undefined {
     const account = this.#accounts.get(writer);
     if (account === undefined || sequence >= account.issued) return undefined;
-    if (account.acknowledged.has(sequence)) return 'acknowledged';
+    if ((account.acknowledged.get(sequence) ?? Infinity) < counted) return 'acknowledged';
     return account.refused.has(sequence) ? 'refused' : 'unknown';
   }
 
-  *writes(): Iterable<{ writer: string; sequence: number; outcome: Outcome }> {
+  *writes(counted = Infinity): Iterable<{ writer: string; sequence: number; outcome: Outcome }> {
     for (const [writer, { issued }] of this.#accounts) {
       for (let sequence = 0; sequence < issued; sequence++) {
-        const outcome = this.outcome(writer, sequence);
+        const outcome = this.outcome(writer, sequence, counted);
         if (outcome !== undefined) yield { writer, sequence, outcome };
       }
     }
+  }
+
+  /**
+   * Returns the ledger for a read that starts now, while the writes continue. Such a read must find each write that is
+   * acknowledged already. It may or may not find one that is acknowledged later, so that outcome stays `unknown`.
+   */
+  forRead(): LedgerView {
+    const counted = this.#acknowledged;
+    return {
+      outcome: (writer, sequence) => this.outcome(writer, sequence, counted),
+      writes: () => this.writes(counted),
+    };
+  }
+
+  /** Number of sequence numbers that were announced. */
+  get issued(): number {
+    return [...this.#accounts.values()].reduce((sum, { issued }) => sum + issued, 0);
   }
 
   /** Number of acknowledged writes. */
@@ -70,7 +90,7 @@ export class Ledger {
   #account(writer: string): Account {
     let account = this.#accounts.get(writer);
     if (account === undefined) {
-      account = { issued: 0, acknowledged: new Set(), refused: new Set() };
+      account = { issued: 0, acknowledged: new Map(), refused: new Set() };
       this.#accounts.set(writer, account);
     }
     return account;

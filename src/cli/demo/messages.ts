@@ -1,7 +1,20 @@
 /** Messages between the demo and its peer processes. */
+import type { OpenOptions } from '../../options/open.js';
 import type { ShardView } from '../status-picture.js';
 import type { AckSpan } from './ack-spans.js';
 import type { Trace } from './check.js';
+
+/** The options of `open()` that the live demo changes. */
+export type PeerSettings = Pick<OpenOptions, 'openTimeoutMs' | 'snapshotLogBytes'>;
+
+/** The task of a writer. */
+export interface WriterOptions {
+  writer: string;
+  /** Number of concurrent writes. */
+  inFlight: number;
+  /** Set in the live demo, which writes at a moderate rate, and also publishes messages. */
+  round?: { number: number; writesMax: number };
+}
 
 /** Options of a peer process. */
 export interface PeerOptions {
@@ -10,6 +23,8 @@ export interface PeerOptions {
   secret: string;
   shards: number;
   dir: string;
+  /** Further options of `open()`. */
+  settings: PeerSettings;
   /** The peer removes this directory if the demo has ended without doing so. */
   orphanedDir: string | undefined;
 }
@@ -22,15 +37,16 @@ export interface PeerCalls {
   load: { params: { path: string }; answer: { keys: number } };
   /** Resets the keys of the workload. */
   prepare: { params: null; answer: null };
-  /** Starts the workload with `inFlight` concurrent writes. */
-  write: { params: { writer: string; inFlight: number }; answer: null };
-  /** Stops the workload after its pending writes, and returns the number of writes. */
+  /** Starts a writer. */
+  write: { params: WriterOptions; answer: null };
+  /** Stops the oldest writer after its pending writes, and returns the number of writes. */
   stop: { params: null; answer: { writer: string; issued: number } };
   /** Returns the processor time that the process has used, in microseconds. */
   cpu: { params: null; answer: number };
   status: { params: null; answer: ShardView[] };
   digest: { params: null; answer: string };
-  trace: { params: null; answer: Trace };
+  /** Reads the keys of the workload, or those of a round of the live demo. */
+  trace: { params: { round?: number }; answer: Trace };
 }
 
 export type PeerCall = keyof PeerCalls;

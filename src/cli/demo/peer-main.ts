@@ -7,6 +7,7 @@ import { native } from '../../native/addon.js';
 import { open, type Store } from '../../store.js';
 import type { ShardView } from '../status-picture.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ToPeer } from './messages.js';
+import { WORKLOAD_KEYS, workloadKeys } from './plan.js';
 import { prepareKeys, readTrace } from './trace.js';
 import { Workload } from './workload.js';
 
@@ -16,7 +17,8 @@ const SLOT_BITS = 14;
 
 let opened: { store: Store; shards: number } | undefined;
 let orphanedDir: string | undefined;
-let workload: Workload | undefined;
+/** Two of them run while the live demo changes its round. */
+const workloads: Workload[] = [];
 
 function send(message: FromPeer): Promise<void> {
   return new Promise((resolve) => {
@@ -43,14 +45,14 @@ async function shardViews(store: Store): Promise<ShardView[]> {
 }
 
 async function openStore(options: PeerOptions): Promise<null> {
-  const { name, peers, secret, shards, dir } = options;
+  const { name, peers, secret, shards, dir, settings } = options;
   orphanedDir = options.orphanedDir;
   let hasStarted = false;
   const peer = (): void => {
     if (!hasStarted) void send({ type: 'started' });
     hasStarted = true;
   };
-  const store = await open({ name, peers, secret, shards, dir, on: { peer } });
+  const store = await open({ ...settings, name, peers, secret, shards, dir, on: { peer } });
   opened = { store, shards };
   store.on('failover', ({ shard, leader, term, unavailableMs }) => {
     void send({ type: 'failover', shard, leader, term, unavailableMs });
@@ -76,17 +78,17 @@ const calls: { [C in PeerCall]: (params: PeerCalls[C]['params']) => Promise<Peer
     return { keys };
   },
   prepare: async () => {
-    await prepareKeys(current().store);
+    await prepareKeys(current().store, WORKLOAD_KEYS);
     return null;
   },
-  write: async ({ writer, inFlight }) => {
+  write: async (options) => {
     const { store, shards } = current();
     const shardOf = (key: string) => (native.slotOf(key) * shards) >> SLOT_BITS;
-    workload = new Workload(store, writer, shardOf, send);
-    workload.start(inFlight);
+    workloads.push(new Workload(store, options, shardOf, send));
     return null;
   },
   stop: async () => {
+    const workload = workloads.shift();
     if (workload === undefined) throw new HoldfastError('NOT_READY', 'nothing is being written');
     return workload.stop();
   },
@@ -96,7 +98,7 @@ const calls: { [C in PeerCall]: (params: PeerCalls[C]['params']) => Promise<Peer
   },
   status: async () => shardViews(current().store),
   digest: async () => current().store.digest(),
-  trace: async () => readTrace(current().store),
+  trace: async ({ round }) => readTrace(current().store, workloadKeys(round)),
 };
 
 async function answer<C extends PeerCall>(call: C, params: PeerCalls[C]['params']): Promise<unknown> {

@@ -1,4 +1,4 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../errors.js';
@@ -31,6 +31,8 @@ export class PeerProcess {
   #nextId = 1;
   #stderr = '';
   #killed = false;
+  /** While the peer is paused: the shell that continues it. */
+  #pause: ChildProcess | undefined;
   #failure: HoldfastError | undefined;
 
   constructor(name: string, listener: PeerListener) {
@@ -77,6 +79,31 @@ export class PeerProcess {
     this.#child.kill('SIGKILL');
   }
 
+  get isPaused(): boolean {
+    return this.#pause !== undefined;
+  }
+
+  /**
+   * Stops the process with SIGSTOP, which resembles a frozen machine. A stopped peer cannot notice that the demo was
+   * killed, and would stay forever. So a shell waits for the end of a pipe from this process, and then continues the peer.
+   */
+  pause(): void {
+    if (this.#killed || this.#failure !== undefined) return;
+    this.#pause ??= spawn('/bin/sh', ['-c', `read line; kill -CONT ${this.pid}`], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      // Otherwise, Ctrl-C or a closed terminal would end the shell first.
+      detached: true,
+    }).on('error', () => {});
+    this.#child.kill('SIGSTOP');
+  }
+
+  /** Ends a pause. */
+  resume(): void {
+    this.#pause?.kill('SIGKILL');
+    this.#pause = undefined;
+    this.#child.kill('SIGCONT');
+  }
+
   /** Resolves when the process has ended. */
   async ended(): Promise<void> {
     await this.#exited;
@@ -95,6 +122,7 @@ export class PeerProcess {
 
   #fail(how: string): void {
     if (this.#failure !== undefined) return;
+    if (this.isPaused) this.resume();
     const said = this.#stderr.trim().split('\n');
     // In a stack trace, the line with the error is the most helpful.
     const line = said.findLast((text) => /^\S*(Error|error)\b.*:/.test(text)) ?? said.at(-1) ?? '';

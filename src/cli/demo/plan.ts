@@ -11,8 +11,8 @@ export type PlannedWrite =
   | { kind: 'cart'; id: string; key: string; quantity: number }
   /** `ZINCRBY` by {@link POINTS}. */
   | { kind: 'score'; id: string; key: string; member: string }
-  /** `LPUSH` of the id. */
-  | { kind: 'feed'; id: string; key: string }
+  /** `LPUSH` of the id. The live demo also publishes it on `channel`. */
+  | { kind: 'feed'; id: string; key: string; channel: string }
   /** `DECR` of the stock and `RPUSH` of the id in a transaction. */
   | { kind: 'order'; id: string; key: string; stockKey: string };
 
@@ -31,20 +31,36 @@ const SHOPS = 8;
 const KINDS: readonly WriteKind[] = ['cart', 'feed', 'score', 'cart', 'order', 'feed', 'score', 'cart'];
 const QUANTITY_MAX = 5;
 
-const keysOf = (name: string, count: number) =>
-  Array.from({ length: count }, (_, n) => `${PREFIX}${name}:${n}`);
+/** The channel of each feed. */
+export const CHANNELS = Array.from({ length: FEEDS }, (_, n) => `${PREFIX}feed:${n}`);
 
-/** All keys of the workload. */
-export const WORKLOAD_KEYS = {
-  carts: keysOf('cart', CARTS),
-  boards: keysOf('board', BOARDS),
-  feeds: keysOf('feed', FEEDS),
-  // The hash tag assigns both keys of a transaction to the same slot.
-  shops: Array.from({ length: SHOPS }, (_, n) => ({
-    stockKey: `${PREFIX}{shop:${n}}:stock`,
-    ordersKey: `${PREFIX}{shop:${n}}:orders`,
-  })),
-} as const;
+/** All keys of a workload. */
+export interface WorkloadKeys {
+  readonly carts: readonly string[];
+  readonly boards: readonly string[];
+  readonly feeds: readonly string[];
+  readonly shops: readonly { readonly stockKey: string; readonly ordersKey: string }[];
+}
+
+/** Returns the keys of a round of the live demo. Without `round`, returns those of the demo that ends by itself. */
+export function workloadKeys(round?: number): WorkloadKeys {
+  const prefix = round === undefined ? PREFIX : `${PREFIX}round-${round}:`;
+  const keysOf = (name: string, count: number) =>
+    Array.from({ length: count }, (_, n) => `${prefix}${name}:${n}`);
+  return {
+    carts: keysOf('cart', CARTS),
+    boards: keysOf('board', BOARDS),
+    feeds: keysOf('feed', FEEDS),
+    // The hash tag assigns both keys of a transaction to the same slot.
+    shops: Array.from({ length: SHOPS }, (_, n) => ({
+      stockKey: `${prefix}{shop:${n}}:stock`,
+      ordersKey: `${prefix}{shop:${n}}:orders`,
+    })),
+  };
+}
+
+/** The keys of the demo that ends by itself. */
+export const WORKLOAD_KEYS = workloadKeys();
 
 /** Returns the id of a write. */
 export function writeId(writer: string, sequence: number): string {
@@ -69,7 +85,7 @@ function pick<T>(from: readonly T[], number: number): T {
 }
 
 /** Returns the write with this sequence number. */
-export function planWrite(writer: string, sequence: number): PlannedWrite {
+export function planWrite(writer: string, sequence: number, keys = WORKLOAD_KEYS): PlannedWrite {
   const id = writeId(writer, sequence);
   const number = spread(writer, sequence);
   switch (pick(KINDS, sequence)) {
@@ -77,17 +93,17 @@ export function planWrite(writer: string, sequence: number): PlannedWrite {
       return {
         kind: 'cart',
         id,
-        key: pick(WORKLOAD_KEYS.carts, number),
+        key: pick(keys.carts, number),
         quantity: 1 + (number % QUANTITY_MAX),
       };
     case 'score': {
       const member = `player:${Math.floor(number / BOARDS) % PLAYERS}`;
-      return { kind: 'score', id, key: pick(WORKLOAD_KEYS.boards, number), member };
+      return { kind: 'score', id, key: pick(keys.boards, number), member };
     }
     case 'feed':
-      return { kind: 'feed', id, key: pick(WORKLOAD_KEYS.feeds, number) };
+      return { kind: 'feed', id, key: pick(keys.feeds, number), channel: pick(CHANNELS, number) };
     case 'order': {
-      const shop = pick(WORKLOAD_KEYS.shops, number);
+      const shop = pick(keys.shops, number);
       return { kind: 'order', id, key: shop.ordersKey, stockKey: shop.stockKey };
     }
   }

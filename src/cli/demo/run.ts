@@ -236,7 +236,7 @@ export class Demo {
     this.#view.note('checking every peer');
     const digests = await this.#digests();
     const ask = async (name: PeerName) => {
-      const trace = await this.#cluster.peer(name).call('trace', null);
+      const trace = await this.#cluster.peer(name).call('trace', {});
       return { name, digest: digests[name], verdict: examine(this.#ledger, trace) };
     };
     const peers = await this.#interruptible(Promise.all(PEER_NAMES.map(ask)));

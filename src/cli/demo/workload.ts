@@ -2,13 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
 import type { Store } from '../../store.js';
 import { AckRecorder, monotonicMs } from './ack-spans.js';
-import type { PeerEvent } from './messages.js';
-import { type PlannedWrite, POINTS, planWrite } from './plan.js';
+import type { PeerEvent, WriterOptions } from './messages.js';
+import { type PlannedWrite, POINTS, planWrite, type WorkloadKeys, workloadKeys } from './plan.js';
 
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
+/** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
+const LIVE_PAUSE_MS_MAX = 300;
 
 /** Sends an event to the demo. Resolves when it has left this process. */
 export type Tell = (news: PeerEvent) => Promise<void>;
@@ -17,6 +19,8 @@ export type Tell = (news: PeerEvent) => Promise<void>;
 export class Workload {
   readonly #store: Store;
   readonly #writer: string;
+  readonly #round: WriterOptions['round'];
+  readonly #keys: WorkloadKeys;
   readonly #shardOf: (key: string) => number;
   readonly #tell: Tell;
   readonly #recorder = new AckRecorder();
@@ -28,18 +32,18 @@ export class Workload {
   #announced = 0;
   #announcing: Promise<void> | undefined;
   #stopping = false;
-  #lanes: Promise<void>[] = [];
+  readonly #lanes: Promise<void>[];
 
-  constructor(store: Store, writer: string, shardOf: (key: string) => number, tell: Tell) {
+  /** Starts to write. */
+  constructor(store: Store, options: WriterOptions, shardOf: (key: string) => number, tell: Tell) {
     this.#store = store;
-    this.#writer = writer;
+    this.#writer = options.writer;
+    this.#round = options.round;
+    this.#keys = workloadKeys(options.round?.number);
     this.#shardOf = shardOf;
     this.#tell = tell;
     this.#timer = setInterval(() => void this.#report(), REPORT_EVERY_MS);
-  }
-
-  start(inFlight: number): void {
-    this.#lanes = Array.from({ length: inFlight }, () => this.#lane());
+    this.#lanes = Array.from({ length: options.inFlight }, () => this.#lane());
   }
 
   /** Resolves when all writes have a result, and all results are reported. */
@@ -52,7 +56,9 @@ export class Workload {
   }
 
   async #lane(): Promise<void> {
-    while (!this.#stopping) {
+    for (;;) {
+      if (this.#round !== undefined) await sleep(Math.random() * LIVE_PAUSE_MS_MAX);
+      if (this.#stopping || this.#next === this.#round?.writesMax) return;
       const sequence = this.#next++;
       await this.#announce(sequence);
       await this.#write(sequence);
@@ -72,9 +78,9 @@ export class Workload {
   }
 
   async #write(sequence: number): Promise<void> {
-    const write = planWrite(this.#writer, sequence);
+    const write = planWrite(this.#writer, sequence, this.#keys);
     try {
-      await perform(this.#store, write);
+      await perform(this.#store, write, this.#round !== undefined);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       if (!error.mayTakeEffect) this.#refused.push(sequence);
@@ -95,14 +101,15 @@ export class Workload {
   }
 }
 
-function perform(store: Store, write: PlannedWrite): Promise<unknown> {
+function perform(store: Store, write: PlannedWrite, publishes: boolean): Promise<unknown> {
   switch (write.kind) {
     case 'cart':
       return store.hincrby(write.key, write.id, write.quantity);
     case 'score':
       return store.zincrby(write.key, POINTS, write.member);
     case 'feed':
-      return store.lpush(write.key, write.id);
+      if (!publishes) return store.lpush(write.key, write.id);
+      return store.multi().lpush(write.key, write.id).publish(write.channel, write.id).exec();
     case 'order':
       return store.multi().decr(write.stockKey).rpush(write.key, write.id).exec();
   }
