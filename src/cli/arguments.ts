@@ -22,6 +22,14 @@ export function wholeNumber(min: number, max: number): (text: string) => number 
   return parserOf(syntax.digits('n', min, max));
 }
 
+/** A port to listen on, or 0 for a free one. */
+export const port = wholeNumber(0, 65_535);
+
+/** `one,two`. */
+export function wordList(text: string): string[] {
+  return text.split(',').flatMap((word) => word.trim() || []);
+}
+
 /** Log entries as `shard:index,...`, at most one for each shard. A single `index` belongs to shard 0. */
 export function entryList(text: string): Map<number, number> {
   const indexes = new Map<number, number>();
@@ -69,6 +77,8 @@ export function serverAddresses(text: string): string[] {
 export const SECRET_VARIABLES = {
   ...STORE_SECRET_VARIABLES,
   redis: 'HOLDFAST_REDIS_PASSWORD',
+  consoleToken: 'HOLDFAST_CONSOLE_TOKEN',
+  consolePassword: 'HOLDFAST_CONSOLE_PASSWORD',
 } as const;
 
 /** Removes the variables that are links to services, before commander refuses their values. */

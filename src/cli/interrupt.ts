@@ -24,6 +24,14 @@ export class Interrupted extends Error {
   }
 }
 
+/** Resolves to the reason of `signal` when it has aborted. */
+export function reasonOf(signal: AbortSignal): Promise<unknown> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve(signal.reason);
+    else signal.addEventListener('abort', () => resolve(signal.reason), { once: true });
+  });
+}
+
 /**
  * Calls the listener for each signal, with the number of signals received. Duplicates of the first one are
  * ignored. The process does not end by itself.

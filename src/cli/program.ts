@@ -3,24 +3,23 @@ import { Command, Option } from 'commander';
 import type { MemberRequest } from '../engine/member-requests.js';
 import { withoutCredentials } from '../errors.js';
 import { limits } from '../limits.js';
-import { FLAGS } from '../options/flags.js';
 import { limitList, peerList } from '../options/syntax.js';
-import { address, addresses, entryList, parserOf, seconds, wholeNumber } from './arguments.js';
+import { address, addresses, entryList, parserOf, port, seconds, wholeNumber } from './arguments.js';
 import { withCredentials } from './credentials.js';
 import type { DemoCommandOptions } from './demo/command.js';
-import { flagValuesOf, withFlags, withVariable } from './flags.js';
+import { dev } from './dev/program.js';
+import { flagsWithoutVariables, flagValuesOf, withFlags } from './flags.js';
 import { examples, type Finish } from './help.js';
 import type { MembersOptions } from './members.js';
 import { rdb } from './rdb/program.js';
 import type { RecoverCommandOptions } from './recover.js';
-import type { MonitoringOptions } from './serve/monitoring.js';
+import { serve } from './serve/program.js';
 import type { StatusOptions } from './status.js';
 
 const SHARDS_MAX = limits.shardsMax;
 const SECONDS_MAX = 600;
 const IN_FLIGHT_MAX = 1_024;
 const TIMEOUT_MS_MAX = 600_000;
-const PORT_MAX = 65_535;
 const LISTED_MAX = 10_000;
 
 const { version } = createRequire(import.meta.url)('../../package.json') as { version: string };
@@ -42,53 +41,23 @@ function demo(finish: Finish): Command {
     .option('--in-flight <n>', 'number of concurrent writes on each peer', wholeNumber(1, IN_FLIGHT_MAX), 32)
     .option('--keep', 'keep the data directory instead of deleting it at the end')
     .option('--json', 'print only the result, as JSON')
-    .addHelpText('after', examples('holdfast demo --shards 3', 'holdfast demo --rdb dump.rdb --json'))
+    .addOption(
+      new Option(
+        '--console [port]',
+        'run until Ctrl-C, with a page on which you kill, pause and restart the peers (default: a free port)',
+      )
+        .preset('0')
+        .argParser(port)
+        .conflicts(['seconds', 'json']),
+    )
+    .option('--no-open', 'with --console: do not open the page in a browser')
+    .addHelpText(
+      'after',
+      examples('holdfast demo --console', 'holdfast demo --shards 3', 'holdfast demo --rdb dump.rdb --json'),
+    )
     .action(async (options: DemoCommandOptions) => {
       const { demoCommand } = await import('./demo/command.js');
       finish(await demoCommand(options));
-    });
-}
-
-/** Adds the flags of `serve` that are no options of `open()`. */
-function withMonitoring(command: Command): Command {
-  return command
-    .addOption(
-      withVariable(
-        '--http-port <port>',
-        'HTTP port for /metrics, /healthz and /readyz (default: none)',
-      ).argParser(wholeNumber(0, PORT_MAX)),
-    )
-    .addOption(
-      withVariable(
-        '--http-host <host>',
-        'host name or IP address on which --http-port listens (default: 127.0.0.1)',
-      ),
-    )
-    .addOption(
-      withVariable(
-        '--notify <command-or-url>',
-        'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
-      ),
-    )
-    .option('--json', 'print each line of the log as JSON');
-}
-
-function serve(finish: Finish): Command {
-  return withMonitoring(withFlags(new Command('serve'), FLAGS))
-    .description(
-      'run a single store or a peer of a cluster; on SIGTERM, pass on its leadership and exit with 0',
-    )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast serve --resp-port 6379',
-        'holdfast serve --name a --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600 --dir /var/lib/holdfast',
-        'holdfast serve --resp-port 6379 --max-memory 2gb --max-memory-policy allkeys-lru',
-      ),
-    )
-    .action(async (options: MonitoringOptions, command: Command) => {
-      const { serveCommand } = await import('./serve/command.js');
-      finish(await serveCommand(flagValuesOf(command), options));
     });
 }
 
@@ -96,16 +65,11 @@ function serve(finish: Finish): Command {
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
 
 function exec(finish: Finish): Command {
-  // Variables such as HOLDFAST_RESP_PORT are meant for the command, which may open a store of its own.
-  const flags = FLAGS.filter(({ option }) => EXEC_OPTIONS.includes(option)).map((flag) => ({
-    ...flag,
-    variable: undefined,
-  }));
-  return withFlags(new Command('exec'), flags)
+  return withFlags(new Command('exec'), flagsWithoutVariables(EXEC_OPTIONS))
     .description(
       'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
     )
-    .option('--resp-port <port>', 'port of the store (default: a free one)', wholeNumber(0, PORT_MAX))
+    .option('--resp-port <port>', 'port of the store (default: a free one)', port)
     .usage('[options] -- <command...>')
     .argument('<command...>', 'program and its arguments; no shell interprets them')
     .addHelpText('after', examples('holdfast exec -- npm test', 'holdfast exec --resp-port 6379 -- pytest'))
@@ -311,9 +275,9 @@ export function program(finish: Finish): Command {
     .option('--verbose', 'print errors with their stack trace (or set HOLDFAST_DEBUG=1)')
     .addHelpText(
       'after',
-      `${examples('holdfast demo')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
+      `${examples('holdfast demo', 'holdfast dev')}\n\nExit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.`,
     );
-  for (const command of [demo, serve, exec, status, members, upgrade, recover, rdb])
+  for (const command of [demo, dev, serve, exec, status, members, upgrade, recover, rdb])
     root.addCommand(command(finish));
   const all = [root, ...root.commands, ...root.commands.flatMap((command) => command.commands)];
   for (const command of all) {

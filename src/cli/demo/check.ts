@@ -1,5 +1,13 @@
 import type { LedgerView, Outcome } from './ledger.js';
-import { type PlannedWrite, POINTS, parseWriteId, planWrite, STOCK_AT_START, WORKLOAD_KEYS, type WorkloadKeys } from './plan.js';
+import {
+  type PlannedWrite,
+  POINTS,
+  parseWriteId,
+  planWrite,
+  STOCK_AT_START,
+  WORKLOAD_KEYS,
+  type WorkloadKeys,
+} from './plan.js';
 
 /** The data of the workload on a peer. */
 export interface Trace {

@@ -84,18 +84,20 @@ export class DemoCluster {
 
   /** Starts or restarts a peer. Resolves when it has caught up. */
   async start(name: PeerName): Promise<void> {
-    const founding = await this.founding();
     if (this.#disposed) throw new HoldfastError('CLOSED', 'the demo is over');
     const restarted = this.#processes.has(name);
     const peer = new PeerProcess(name, {
       news: (news) => this.#receive(name, news),
-      failed: (error) => this.#listener.failed(error),
+      failed: (error) => {
+        this.view(name).state = 'killed';
+        this.#listener.failed(error, name);
+      },
     });
     this.#processes.set(name, peer);
     const view: PeerView = { name, pid: peer.pid, state: restarted ? 'catching up' : 'starting', shards: [] };
     this.#views.set(name, view);
     await peer.call('open', {
-      ...founding,
+      ...(await this.founding()),
       name,
       settings: this.#settings,
       dir: join(this.dir, name),

@@ -16,6 +16,10 @@ export interface DemoCommandOptions {
   inFlight: number;
   keep?: boolean;
   json?: boolean;
+  /** The port of the console, which makes the demo run until Ctrl-C. */
+  console?: number;
+  /** Whether to open the console in a browser. */
+  open: boolean;
 }
 
 function viewFor(json: boolean): View {
@@ -34,6 +38,13 @@ async function checkReadable(path: string): Promise<void> {
   });
 }
 
+/** Returns the command for the live demo, in the form in which the user has started this one. */
+function liveCommandLine(): string {
+  return process.env.npm_lifecycle_event === 'start'
+    ? 'npm start -- --console'
+    : 'npx holdfast demo --console';
+}
+
 /** Runs the demo and prints its result. Resolves to the exit code. */
 export async function demoCommand(options: DemoCommandOptions): Promise<number> {
   const { rdb, shards, seconds, inFlight, keep = false, json = false } = options;
@@ -46,6 +57,10 @@ export async function demoCommand(options: DemoCommandOptions): Promise<number> 
     abort.abort(new Interrupted(signal));
   });
   try {
+    if (options.console !== undefined) {
+      const { liveCommand } = await import('./live/command.js');
+      return await liveCommand({ rdb, shards, inFlight, keep }, options.console, options.open, abort.signal);
+    }
     const demo = new Demo({ rdb, shards, seconds, inFlight, keep }, viewFor(json), abort.signal);
     const result = await demo.run();
     if (json) printLine(JSON.stringify(result, null, 2));
@@ -54,6 +69,7 @@ export async function demoCommand(options: DemoCommandOptions): Promise<number> 
       printLine(rateExplanation(result, inFlight, availableParallelism()));
       for (const example of result.examples) printLine(example);
       if (keep) printLine(`the data is in ${demo.dir}`);
+      printLine(`\nTo watch the demo in a browser, and to kill its peers yourself: ${liveCommandLine()}`);
     }
     return result.ok ? 0 : 1;
   } finally {

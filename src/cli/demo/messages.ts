@@ -39,6 +39,8 @@ export interface PeerCalls {
   prepare: { params: null; answer: null };
   /** Starts a writer. */
   write: { params: WriterOptions; answer: null };
+  /** Subscribes to the messages of the live demo. */
+  subscribe: { params: null; answer: null };
   /** Stops the oldest writer after its pending writes, and returns the number of writes. */
   stop: { params: null; answer: { writer: string; issued: number } };
   /** Returns the processor time that the process has used, in microseconds. */
@@ -63,6 +65,8 @@ export type PeerEvent =
   /** Sequence numbers below `below` may be used from now on. */
   | { type: 'issuing'; writer: string; below: number }
   | { type: 'written'; writer: string; acknowledged: number[]; refused: number[]; spans: AckSpan[] }
+  /** The process `by` has received a message of the channel that the page shows. */
+  | { type: 'received'; id: string; by: string }
   | { type: 'restored'; keys: number; totalKeys: number }
   | { type: 'status'; shards: ShardView[] }
   | { type: 'failover'; shard: number; leader: string; term: number; unavailableMs: number };

@@ -3,19 +3,17 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
-import { native } from '../../native/addon.js';
 import { open, type Store } from '../../store.js';
 import type { ShardView } from '../status-picture.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerOptions, ToPeer } from './messages.js';
 import { WORKLOAD_KEYS, workloadKeys } from './plan.js';
 import { prepareKeys, readTrace } from './trace.js';
-import { Workload } from './workload.js';
+import { receiveMessages, Workload } from './workload.js';
 
 const STATUS_EVERY_MS = 50;
 const CLOSE_WITHIN_MS = 500;
-const SLOT_BITS = 14;
 
-let opened: { store: Store; shards: number } | undefined;
+let opened: { store: Store; name: string; shards: number } | undefined;
 let orphanedDir: string | undefined;
 /** Two of them run while the live demo changes its round. */
 const workloads: Workload[] = [];
@@ -27,7 +25,7 @@ function send(message: FromPeer): Promise<void> {
   });
 }
 
-function current(): { store: Store; shards: number } {
+function current(): { store: Store; name: string; shards: number } {
   if (opened === undefined) throw new HoldfastError('NOT_READY', 'the store is not open yet');
   return opened;
 }
@@ -53,7 +51,7 @@ async function openStore(options: PeerOptions): Promise<null> {
     hasStarted = true;
   };
   const store = await open({ ...settings, name, peers, secret, shards, dir, on: { peer } });
-  opened = { store, shards };
+  opened = { store, name, shards };
   store.on('failover', ({ shard, leader, term, unavailableMs }) => {
     void send({ type: 'failover', shard, leader, term, unavailableMs });
   });
@@ -83,8 +81,12 @@ const calls: { [C in PeerCall]: (params: PeerCalls[C]['params']) => Promise<Peer
   },
   write: async (options) => {
     const { store, shards } = current();
-    const shardOf = (key: string) => (native.slotOf(key) * shards) >> SLOT_BITS;
-    workloads.push(new Workload(store, options, shardOf, send));
+    workloads.push(new Workload(store, options, shards, send));
+    return null;
+  },
+  subscribe: async () => {
+    const { store, name } = current();
+    await receiveMessages(store, name, send);
     return null;
   },
   stop: async () => {

@@ -1,5 +1,6 @@
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../errors.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
@@ -12,8 +13,8 @@ const STDERR_CHARS_MAX = 4_096;
 export interface PeerListener {
   /** The peer has sent an event. */
   news(news: PeerEvent): void;
-  /** The process ended unexpectedly. */
-  failed(error: HoldfastError): void;
+  /** The process of the peer `name` ended unexpectedly. */
+  failed(error: HoldfastError, name: string): void;
 }
 
 interface Waiting {
@@ -28,6 +29,7 @@ export class PeerProcess {
   readonly #listener: PeerListener;
   readonly #waiting = new Map<number, Waiting>();
   readonly #exited: Promise<unknown>;
+  readonly #ending = new AbortController();
   #nextId = 1;
   #stderr = '';
   #killed = false;
@@ -104,6 +106,12 @@ export class PeerProcess {
     this.#child.kill('SIGCONT');
   }
 
+  /** Waits for `delayMs`. Rejects with `PEER_ENDED` as soon as the process ends. */
+  async idle(delayMs: number): Promise<void> {
+    const { signal } = this.#ending;
+    await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+  }
+
   /** Resolves when the process has ended. */
   async ended(): Promise<void> {
     await this.#exited;
@@ -130,6 +138,7 @@ export class PeerProcess {
     this.#failure = new HoldfastError('PEER_ENDED', text, { cause: this.#stderr });
     for (const { reject } of this.#waiting.values()) reject(this.#failure);
     this.#waiting.clear();
-    if (!this.#killed) this.#listener.failed(this.#failure);
+    this.#ending.abort(this.#failure);
+    if (!this.#killed) this.#listener.failed(this.#failure, this.name);
   }
 }

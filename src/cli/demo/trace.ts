@@ -36,7 +36,9 @@ export async function readTrace(store: Store, keys: WorkloadKeys): Promise<Trace
   const lines = async (key: string) =>
     new Map(Object.entries(await store.hgetall(key)).map(([id, quantity]) => [id, Number(quantity)]));
   const scores = async (key: string) =>
-    new Map((await store.zrange(key, 0, -1, { withScores: true })).map(({ member, score }) => [member, score]));
+    new Map(
+      (await store.zrange(key, 0, -1, { withScores: true })).map(({ member, score }) => [member, score]),
+    );
   const shop = async (stockKey: string, ordersKey: string) => {
     const [stock, orders] = await store.multi().get(stockKey).lrange(ordersKey, 0, -1).exec();
     return { stock: Number(stock) || 0, orders };

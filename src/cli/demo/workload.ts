@@ -1,12 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
+import { native } from '../../native/addon.js';
 import type { Store } from '../../store.js';
 import { AckRecorder, monotonicMs } from './ack-spans.js';
 import type { PeerEvent, WriterOptions } from './messages.js';
-import { type PlannedWrite, POINTS, planWrite, type WorkloadKeys, workloadKeys } from './plan.js';
+import { CHANNELS, type PlannedWrite, POINTS, planWrite, type WorkloadKeys, workloadKeys } from './plan.js';
 
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
+const SLOT_BITS = 14;
+/** The user of the console can publish any text on the channels. */
+const ID_CHARS_MAX = 100;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
 /** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
@@ -21,7 +25,7 @@ export class Workload {
   readonly #writer: string;
   readonly #round: WriterOptions['round'];
   readonly #keys: WorkloadKeys;
-  readonly #shardOf: (key: string) => number;
+  readonly #shards: number;
   readonly #tell: Tell;
   readonly #recorder = new AckRecorder();
   readonly #timer: NodeJS.Timeout;
@@ -35,12 +39,12 @@ export class Workload {
   readonly #lanes: Promise<void>[];
 
   /** Starts to write. */
-  constructor(store: Store, options: WriterOptions, shardOf: (key: string) => number, tell: Tell) {
+  constructor(store: Store, options: WriterOptions, shards: number, tell: Tell) {
     this.#store = store;
     this.#writer = options.writer;
     this.#round = options.round;
     this.#keys = workloadKeys(options.round?.number);
-    this.#shardOf = shardOf;
+    this.#shards = shards;
     this.#tell = tell;
     this.#timer = setInterval(() => void this.#report(), REPORT_EVERY_MS);
     this.#lanes = Array.from({ length: options.inFlight }, () => this.#lane());
@@ -87,7 +91,7 @@ export class Workload {
       await sleep(AFTER_FAILURE_MS);
       return;
     }
-    this.#recorder.note(this.#shardOf(write.key), monotonicMs());
+    this.#recorder.note((native.slotOf(write.key) * this.#shards) >> SLOT_BITS, monotonicMs());
     this.#acknowledged.push(sequence);
   }
 
@@ -99,6 +103,21 @@ export class Workload {
     this.#refused = [];
     await this.#tell({ type: 'written', writer: this.#writer, acknowledged, refused, spans });
   }
+}
+
+/**
+ * Subscribes to the messages of the live demo until the store closes. Only those of the first channel are reported, because
+ * all of them would pass too quickly on the page.
+ */
+export async function receiveMessages(store: Store, by: string, tell: Tell): Promise<void> {
+  const messages = await store.subscribe(CHANNELS);
+  const report = async (): Promise<void> => {
+    for await (const { channel, message } of messages) {
+      if (channel === CHANNELS[0]) void tell({ type: 'received', id: message.slice(0, ID_CHARS_MAX), by });
+    }
+  };
+  // The subscription ends with an error if the store faults, which its process reports in another way.
+  report().catch(() => {});
 }
 
 function perform(store: Store, write: PlannedWrite, publishes: boolean): Promise<unknown> {

@@ -1,4 +1,3 @@
-import type { HoldfastError } from '../../errors.js';
 import { formatAddress } from '../../net/address.js';
 import { optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
 import type { Flag } from '../../options/flags.js';
@@ -7,12 +6,9 @@ import { expandStatefulSet } from '../../options/stateful-set.js';
 import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
 import { incompletePeerTls } from '../credentials.js';
 import { asFileUse, asUsage, UsageError } from '../failure.js';
-import { Interrupted, onInterrupt } from '../interrupt.js';
 import { warn } from '../output.js';
+import { runStore } from './life-cycle.js';
 import { Monitoring, type MonitoringOptions } from './monitoring.js';
-
-/** A Redis client has ended the process. */
-class Shutdown extends Error {}
 
 /**
  * Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. Resolves to the
@@ -26,41 +22,23 @@ export async function serveCommand(
   // The log and the notifications contain the name, which can come from the host name.
   const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
   checkFlags(options);
-  const monitoring = new Monitoring(options.name ?? DEFAULT_NAME, monitoringOptions);
-  const ending = new AbortController();
-  const listening = onInterrupt((signal, times) => {
-    if (times > 1) process.exit(new Interrupted(signal).exitCode);
-    ending.abort(new Interrupted(signal));
-  });
-  try {
-    await serve(options, ending, monitoring);
-  } catch (error) {
-    // Interrupted while waiting for the other peers.
-    if (!(error instanceof Interrupted)) throw error;
-  } finally {
-    await monitoring.close();
-    listening.stop();
-  }
-  return 0;
-}
-
-async function serve(options: OpenOptions, ending: AbortController, monitoring: Monitoring): Promise<void> {
   const { name = DEFAULT_NAME, peers, dir, shards = OPTIONS.shards.default } = options;
+  const monitoring = new Monitoring(name, monitoringOptions);
   const { log } = monitoring;
-  const on = {
-    fault: (error: HoldfastError) => ending.abort(error),
-    shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
-  };
-  const http = await monitoring.listen();
-  log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
-  const store = await asUsage(() => monitoring.open({ ...options, signal: ending.signal, on }));
-  const resp = store.respAddress;
-  log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path });
-  const reason = await reasonOf(ending.signal);
-  log('closing', { name, reason: reason instanceof Error ? reason.message : undefined });
-  await store.close();
-  log('closed', { name });
-  if (!(reason instanceof Shutdown)) throw reason;
+  await runStore({
+    async open(ending) {
+      const http = await monitoring.listen();
+      log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
+      await monitoring.openConsole(dir);
+      return monitoring.open({ ...options, ...ending });
+    },
+    ready: ({ respAddress: resp }) =>
+      log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path }),
+    closing: (reason) => log('closing', { name, reason }),
+    closed: () => log('closed', { name }),
+    cleanUp: () => monitoring.close(),
+  });
+  return 0;
 }
 
 /** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
@@ -77,11 +55,4 @@ function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: Op
     throw new UsageError('--backup-every and --backup-keep need --backup-dir');
   if (isPeer && secret === undefined && tls === undefined)
     warn('no secret and no TLS: every process that reaches the port can act as a peer');
-}
-
-function reasonOf(signal: AbortSignal): Promise<unknown> {
-  return new Promise((resolve) => {
-    if (signal.aborted) resolve(signal.reason);
-    else signal.addEventListener('abort', () => resolve(signal.reason), { once: true });
-  });
 }

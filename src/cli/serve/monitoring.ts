@@ -1,15 +1,16 @@
-/** How operators observe `holdfast serve`: its log, its HTTP port and its notifications. */
+/** How operators observe `holdfast serve`: its log, its HTTP port, its console and its notifications. */
 
 import { HoldfastError } from '../../errors.js';
 import type { OpenOptions } from '../../options/open.js';
 import { open, type Store } from '../../store.js';
 import { UsageError } from '../failure.js';
+import { type ConsoleFlags, checkConsoleFlags, LoggedConsole } from './console.js';
 import { type Log, loggerOf, printingLog } from './event-log.js';
 import { HttpServer } from './http-server.js';
 import { Notifier } from './notifier.js';
 
 /** The flags of `holdfast serve` for monitoring. */
-export interface MonitoringOptions {
+export interface MonitoringOptions extends ConsoleFlags {
   httpPort?: number;
   httpHost?: string;
   notify?: string;
@@ -22,12 +23,14 @@ export class Monitoring {
   readonly log: Log;
   readonly #options: MonitoringOptions;
   readonly #http = new HttpServer();
+  readonly #console = new LoggedConsole();
   readonly #notifier: Notifier | undefined;
 
   constructor(name: string, options: MonitoringOptions) {
     const { httpHost, httpPort, notify, json = false } = options;
     if (httpHost !== undefined && httpPort === undefined)
       throw new UsageError('--http-host needs --http-port');
+    checkConsoleFlags(options);
     const print = printingLog(json);
     this.#options = options;
     this.#notifier = notify ? new Notifier(notify, name, print) : undefined;
@@ -44,6 +47,12 @@ export class Monitoring {
     return httpPort === undefined ? undefined : this.#http.listen(httpPort, httpHost || '127.0.0.1');
   }
 
+  /** Opens the console, if there is one. It shows the cluster while `open` waits. `dir` is the data directory. */
+  async openConsole(dir: string | undefined): Promise<void> {
+    if (this.#options.console === undefined) return;
+    this.log('console', await this.#console.open(this.#http.health, this.#options, dir));
+  }
+
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
@@ -57,6 +66,7 @@ export class Monitoring {
 
   async close(): Promise<void> {
     await this.#notifier?.close();
+    await this.#console.close();
     this.#http.close();
   }
 }

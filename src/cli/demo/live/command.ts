@@ -1,0 +1,33 @@
+/** `holdfast demo --console`: the demo runs until Ctrl-C, and its user causes the faults. */
+import { hasDesktop, openInBrowser } from '../../browser.js';
+import { EXIT } from '../../failure.js';
+import { Interrupted, reasonOf } from '../../interrupt.js';
+import { printLine } from '../../output.js';
+import { startConsole } from '../../serve/console.js';
+import { number } from '../result.js';
+import { LiveDemo, type LiveOptions } from './demo.js';
+
+/** Runs the demo with its console on `port` until `signal` aborts. Resolves to the exit code. */
+export async function liveCommand(
+  options: LiveOptions,
+  port: number,
+  opensBrowser: boolean,
+  signal: AbortSignal,
+): Promise<number> {
+  await using demo = new LiveDemo(options, printLine, signal);
+  await using page = await startConsole(demo.health, { console: port }, { writable: true, demo });
+  printLine(`starting three peers, data in ${demo.dir}`);
+  await demo.start();
+  printLine(
+    `The demo runs until you press Ctrl-C. Kill, pause and restart its peers here:\n\n  ${page.url}\n`,
+  );
+  if (opensBrowser && hasDesktop()) openInBrowser(page.url);
+  const reason = await reasonOf(demo.signal);
+  if (!(reason instanceof Interrupted)) throw reason;
+  const { acknowledged, check } = demo.state();
+  const { checked = 0, lost = 0, duplicated = 0 } = check ?? {};
+  const found = `${number(checked)} checked, ${number(lost)} lost, ${number(duplicated)} duplicated`;
+  printLine(`\n${number(acknowledged)} writes acknowledged, ${found}`);
+  if (options.keep) printLine(`the data is in ${demo.dir}`);
+  return lost + duplicated === 0 ? EXIT.fine : EXIT.failed;
+}

@@ -1,0 +1,105 @@
+/** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { ConsoleServer } from '../../console/index.js';
+import { HoldfastError } from '../../errors.js';
+import { Health } from '../../health.js';
+import { formatAddress, isAnyAddress } from '../../net/address.js';
+import { optionsWithSecrets } from '../../options/environment.js';
+import type { Flag } from '../../options/flags.js';
+import type { OpenOptions } from '../../options/open.js';
+import type { RespAddress } from '../../resp/server/endpoint.js';
+import { open, type Store } from '../../store.js';
+import { hasDesktop, openInBrowser } from '../browser.js';
+import { asFileUse } from '../failure.js';
+import { printLine } from '../output.js';
+import {
+  type ConsoleAddressFlags,
+  startConsole,
+  storedToken,
+  TOKEN_FILE,
+  withoutToken,
+} from '../serve/console.js';
+import { loggerOf, printingLog } from '../serve/event-log.js';
+import { type LifeCycle, runStore } from '../serve/life-cycle.js';
+import { forwardIpv6, isTaken } from './loopback.js';
+import { createDataDir, noteAddresses, projectDataDir, refuseSecondProcess } from './project.js';
+
+/** The flags of `holdfast dev` that are not in the table of options. */
+export interface DevOptions extends ConsoleAddressFlags {
+  respPort: number;
+  console: number;
+  dir?: string;
+  open?: boolean;
+}
+
+/** Runs the store until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. */
+export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevOptions): Promise<number> {
+  const given = await asFileUse(() => optionsWithSecrets(values, {}));
+  const dir = flags.dir ? resolve(flags.dir) : projectDataDir(process.cwd());
+  refuseSecondProcess(dir);
+  await refuseTakenPorts(flags);
+  createDataDir(dir);
+  // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.
+  await runStore(new DevStore({ ...given, fsync: 'everysec' }, dir, flags));
+  return 0;
+}
+
+/** Names both ports in one error, because the `holdfast dev` of another project has both of them. */
+async function refuseTakenPorts({ respPort, console: consolePort }: DevOptions): Promise<void> {
+  const ports = [
+    { port: respPort, purpose: 'Redis clients', flag: '--resp-port' },
+    { port: consolePort, purpose: 'the console', flag: '--console' },
+  ];
+  const areTaken = await Promise.all(ports.map(({ port }) => isTaken(port)));
+  const taken = ports.filter((_, at) => areTaken[at]);
+  if (taken.length === 0) return;
+  const facts = taken.map(({ port, purpose }) => `port ${port} for ${purpose} is in use`).join(', and ');
+  const remedy = taken.map(({ flag }) => `${flag} <port>`).join(' ');
+  throw new HoldfastError('IO', `${facts}; stop the other program, or run holdfast dev ${remedy}`);
+}
+
+class DevStore implements LifeCycle {
+  readonly #options: OpenOptions;
+  readonly #dir: string;
+  readonly #flags: DevOptions;
+  readonly #isFirstStart: boolean;
+  readonly #cleanUps: (() => void)[] = [];
+  #console: ConsoleServer | undefined;
+
+  constructor(options: OpenOptions, dir: string, flags: DevOptions) {
+    this.#options = options;
+    this.#dir = dir;
+    this.#flags = flags;
+    this.#isFirstStart = !existsSync(join(dir, TOKEN_FILE));
+  }
+
+  async open(ending: Parameters<LifeCycle['open']>[0]): Promise<Store> {
+    const [health, dir] = [new Health(), this.#dir];
+    this.#console = await startConsole(health, this.#flags, { token: storedToken(dir), writable: true });
+    // The elections of a single store are of no interest, but a full disk is.
+    const logger = { ...loggerOf(printingLog(false)), info() {} };
+    const resp = { ...this.#options.resp, port: this.#flags.respPort };
+    return open({ ...this.#options, ...ending, dir, resp, health, logger });
+  }
+
+  async ready(store: Store): Promise<void> {
+    const page = this.#console as ConsoleServer;
+    const { host, port } = store.respAddress as RespAddress;
+    const reachable = isAnyAddress(host) ? '127.0.0.1' : host;
+    if (reachable === '127.0.0.1' && host !== '::') this.#cleanUps.push(await forwardIpv6(port));
+    const redis = `redis://${formatAddress({ host: reachable, port })}`;
+    this.#cleanUps.push(noteAddresses(this.#dir, `${redis} and the console at ${withoutToken(page)}`));
+    const lines = [`Redis    ${redis}`, `Console  ${page.url}`, `Data     ${this.#dir}`];
+    printLine(
+      `holdfast is ready. Press Ctrl-C to stop it.\n\n${lines.map((line) => `  ${line}\n`).join('')}`,
+    );
+    // After a restart, the page of the previous start reconnects, and a further tab would be a nuisance.
+    if (this.#flags.open ?? (this.#isFirstStart && hasDesktop())) openInBrowser(page.url);
+  }
+
+  async cleanUp(): Promise<void> {
+    for (const cleanUp of this.#cleanUps) cleanUp();
+    await this.#console?.close();
+  }
+}

@@ -1,0 +1,59 @@
+/** The directory in which `holdfast dev` keeps the data of a project. */
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { HoldfastError } from '../../errors.js';
+import { messageOf } from '../../kinds.js';
+import { DirectoryLock } from '../../log/directory-lock.js';
+import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+
+const DATA_DIR = '.holdfast';
+/** A directory with one of these entries is the root of a project. */
+const ROOT_MARKERS = [DATA_DIR, 'package.json', '.git'];
+/** Contains the addresses of the running process, for the error message of a second one. */
+const ADDRESSES_FILE = 'dev-addresses';
+
+/**
+ * Returns the data directory in the nearest root of a project, so that a start in a subfolder finds the same data.
+ * The search ends below the home directory, because a stray `package.json` or `.git` there would join all projects.
+ */
+export function projectDataDir(cwd: string): string {
+  for (let dir = cwd; dir !== homedir() && dir !== dirname(dir); dir = dirname(dir)) {
+    if (ROOT_MARKERS.some((name) => existsSync(join(dir, name)))) return join(dir, DATA_DIR);
+  }
+  return join(cwd, DATA_DIR);
+}
+
+/**
+ * Creates the data directory. Its own `.gitignore` hides it from git and `npm pack`, so no file of the project changes.
+ * A directory that has content gets none, because `--dir .` would otherwise hide the whole project.
+ */
+export function createDataDir(dir: string): void {
+  makeDirectory(dir);
+  if (readdirSync(dir).length === 0) replaceFile(join(dir, '.gitignore'), '*\n');
+}
+
+/**
+ * Throws `IO` if another process uses `dir`. That is the real reason if its ports are taken, too, and other ports would
+ * not help. The kernel holds the lock, so a process that was killed does not count.
+ */
+export function refuseSecondProcess(dir: string): void {
+  if (!existsSync(dir)) return;
+  try {
+    DirectoryLock.acquire(dir).release();
+  } catch (cause) {
+    const file = join(dir, ADDRESSES_FILE);
+    const [pid, addresses] = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
+    // A process that was killed has left the file, so the holder of the lock can be another one.
+    if (!messageOf(cause).includes(`process ${pid} `)) throw cause;
+    const text = `holdfast dev already runs for ${dir} as process ${pid}, with ${addresses}`;
+    throw new HoldfastError('IO', `${text}; use it, or choose another directory with --dir`, { cause });
+  }
+}
+
+/** Records the addresses of this process. Returns a function that removes them. */
+export function noteAddresses(dir: string, addresses: string): () => void {
+  const file = join(dir, ADDRESSES_FILE);
+  replaceFile(file, `${process.pid}\n${addresses}\n`);
+  return () => rmSync(file, { force: true });
+}

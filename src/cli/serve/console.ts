@@ -1,0 +1,139 @@
+/** The console of `holdfast serve`, and the parts that `dev` and `demo` share with it. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import type { ConsoleServer, ServeConsoleOptions } from '../../console/index.js';
+import { HoldfastError } from '../../errors.js';
+import type { Health } from '../../health.js';
+import { messageOf } from '../../kinds.js';
+import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+import { isLoopback } from '../../net/address.js';
+import { readSecret } from '../../options/environment.js';
+import { SECRET_VARIABLES } from '../arguments.js';
+import { asFileUse, asUsage, UsageError } from '../failure.js';
+import { warn } from '../output.js';
+import type { Fields } from './event-log.js';
+
+/** The file in a data directory that keeps the token, so that an open page still works after a restart. */
+export const TOKEN_FILE = 'console-token';
+const TOKEN_BYTES = 24;
+
+/** The flags that determine where a console can be reached. */
+export interface ConsoleAddressFlags {
+  console?: number;
+  consoleHost?: string;
+  consoleAllowHosts?: string[];
+  consoleAllowOrigins?: string[];
+}
+
+/** The flags of `holdfast serve` for its console. */
+export interface ConsoleFlags extends ConsoleAddressFlags {
+  consoleWritable?: boolean;
+  consoleTokenFile?: string;
+  consoleUser?: string;
+  consolePasswordFile?: string;
+}
+
+/** Refuses flags that lack another one. */
+export function checkConsoleFlags(flags: ConsoleFlags): void {
+  if (flags.consolePasswordFile !== undefined && flags.consoleUser === undefined)
+    throw new UsageError('--console-password-file needs --console-user');
+  // Variables are not refused, because an image can set them for all processes, of which only some have a console.
+  const given = process.argv.find((word) => word.startsWith('--console-'));
+  if (flags.console === undefined && given !== undefined)
+    throw new UsageError(`${given.split('=')[0]} needs --console`);
+}
+
+/** Serves the console of the store that has `health` as its option. Only this call loads the code of the console. */
+export async function startConsole(
+  health: Health,
+  flags: ConsoleAddressFlags,
+  options: ServeConsoleOptions,
+): Promise<ConsoleServer> {
+  const { serveConsole } = await import('../../console/index.js');
+  // Node would listen on all addresses for an empty host.
+  const host = flags.consoleHost || undefined;
+  const address = {
+    port: flags.console,
+    host,
+    hosts: flags.consoleAllowHosts,
+    origins: flags.consoleAllowOrigins,
+  };
+  const server = await asUsage(() => serveConsole(health, { ...address, ...options })).catch((error) => {
+    if (error instanceof UsageError) throw new UsageError(`the console cannot start: ${error.message}`);
+    if (!(error instanceof HoldfastError)) throw error;
+    throw new HoldfastError(error.code, `${error.message}; change the flag --console`, { cause: error });
+  });
+  if (host !== undefined && !isLoopback(host))
+    warn(`the console on ${host} has no TLS: its token and the data are readable on the network`);
+  return server;
+}
+
+/** Returns the token that is stored in `dir`, and first creates one if there is none. */
+export function storedToken(dir: string): string {
+  const file = join(dir, TOKEN_FILE);
+  makeDirectory(dir);
+  if (!existsSync(file)) replaceFile(file, `${randomBytes(TOKEN_BYTES).toString('base64url')}\n`);
+  return readSecret(file, undefined, 'token') as string;
+}
+
+/** Returns the address of a console without its token. */
+export function withoutToken({ url }: ConsoleServer): string {
+  return url.replace(/#.*/, '');
+}
+
+/**
+ * The console of `holdfast serve`. Logs are often shipped to systems with many readers, so they never contain its token.
+ * They name the file of a random token instead. Only a terminal receives the complete address.
+ */
+export class LoggedConsole {
+  #server: ConsoleServer | undefined;
+  /** Contains the random token of a store without a data directory. */
+  #temporaryDir: string | undefined;
+
+  /** Starts the console, and returns the fields for the log. `dir` is the data directory. */
+  async open(health: Health, flags: ConsoleFlags, dir: string | undefined): Promise<Fields> {
+    const { consoleTokenFile, consoleWritable: writable = false } = flags;
+    const user = await userOf(flags);
+    const given = await asFileUse(() =>
+      readSecret(consoleTokenFile, process.env[SECRET_VARIABLES.consoleToken], 'token'),
+    );
+    const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
+    const token = tokenDir === undefined ? given : storedToken(tokenDir);
+    this.#server = await startConsole(health, flags, { token, writable, user });
+    // A container with a terminal also logs what it prints. So a token that the operator has chosen is never printed.
+    if (given === undefined && process.stderr.isTTY) warn(`open the console at ${this.#server.url}`);
+    const tokenFile = tokenDir === undefined ? consoleTokenFile : resolve(tokenDir, TOKEN_FILE);
+    return { url: withoutToken(this.#server), writable, user: user?.username, tokenFile };
+  }
+
+  async close(): Promise<void> {
+    await this.#server?.close();
+    if (this.#temporaryDir !== undefined) rmSync(this.#temporaryDir, { recursive: true, force: true });
+  }
+
+  #makeTemporaryDir(): string {
+    try {
+      this.#temporaryDir = mkdtempSync(join(tmpdir(), 'holdfast-console-'));
+      return this.#temporaryDir;
+    } catch (cause) {
+      const remedy = `set --console-token-file or ${SECRET_VARIABLES.consoleToken}`;
+      throw new HoldfastError('IO', `cannot store a token for the console: ${messageOf(cause)}; ${remedy}`, {
+        cause,
+      });
+    }
+  }
+}
+
+async function userOf({
+  consoleUser,
+  consolePasswordFile,
+}: ConsoleFlags): Promise<ServeConsoleOptions['user']> {
+  if (consoleUser === undefined) return undefined;
+  const variable = SECRET_VARIABLES.consolePassword;
+  const password = await asFileUse(() => readSecret(consolePasswordFile, process.env[variable], 'password'));
+  if (password === undefined)
+    throw new UsageError(`--console-user needs --console-password-file or ${variable}`);
+  return { username: consoleUser, password };
+}

@@ -1,0 +1,57 @@
+/** The start and the end of a process that only runs a store, for `holdfast serve` and `holdfast dev`. */
+import type { HoldfastError } from '../../errors.js';
+import type { OpenOptions } from '../../options/open.js';
+import type { Store } from '../../store.js';
+import { asUsage } from '../failure.js';
+import { Interrupted, onInterrupt, reasonOf } from '../interrupt.js';
+
+/** A Redis client has ended the process. */
+class Shutdown extends Error {}
+
+/** What a command does in each phase of its store. */
+export interface LifeCycle {
+  /** Opens the store. Its options must include `ending`, through which signals, faults and `SHUTDOWN` end it. */
+  open(ending: Required<Pick<OpenOptions, 'signal' | 'on'>>): Promise<Store>;
+  ready(store: Store): void | Promise<void>;
+  closing?(reason: string | undefined): void;
+  closed?(): void;
+  /** Runs last, also if `open` has failed. */
+  cleanUp(): Promise<void>;
+}
+
+/** Runs a store until a signal or `SHUTDOWN` ends it. Rejects after a fault. A second signal ends the process at once. */
+export async function runStore(phases: LifeCycle): Promise<void> {
+  const ending = new AbortController();
+  const listening = onInterrupt((signal, times) => {
+    if (times > 1) process.exit(new Interrupted(signal).exitCode);
+    ending.abort(new Interrupted(signal));
+  });
+  try {
+    await runPhases(phases, ending);
+  } catch (error) {
+    // A signal can also arrive while `open` waits for the other peers.
+    if (!(error instanceof Interrupted || error instanceof Shutdown)) throw error;
+  } finally {
+    await phases.cleanUp();
+    listening.stop();
+  }
+}
+
+/** Always rejects, with the reason for the end. */
+async function runPhases(phases: LifeCycle, ending: AbortController): Promise<never> {
+  const on = {
+    fault: (error: HoldfastError) => ending.abort(error),
+    shutdown: ({ client }: { client: string }) => ending.abort(new Shutdown(`SHUTDOWN from ${client}`)),
+  };
+  const store = await asUsage(() => phases.open({ signal: ending.signal, on }));
+  try {
+    await phases.ready(store);
+  } catch (error) {
+    ending.abort(error);
+  }
+  const reason = await reasonOf(ending.signal);
+  phases.closing?.(reason instanceof Error ? reason.message : undefined);
+  await store.close();
+  phases.closed?.();
+  throw reason;
+}

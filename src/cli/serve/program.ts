@@ -1,0 +1,98 @@
+/** The flags of `holdfast serve`. Its code is imported when it runs, so that `--help` does not load the addon. */
+import { Command, Option } from 'commander';
+import { FLAGS } from '../../options/flags.js';
+import { yesOrNo } from '../../options/syntax.js';
+import { parserOf, port, SECRET_VARIABLES, wordList } from '../arguments.js';
+import { flagValuesOf, withFlags, withVariable } from '../flags.js';
+import { examples, type Finish } from '../help.js';
+import type { MonitoringOptions } from './monitoring.js';
+
+/** Returns the flags with which a console becomes reachable from another machine, or through a proxy. */
+export function consoleAddressFlags(optionOf: (flags: string, description: string) => Option): Option[] {
+  return [
+    optionOf(
+      '--console-host <host>',
+      'host name or IP address on which the console listens (default: 127.0.0.1)',
+    ),
+    optionOf(
+      '--console-allow-hosts <name,...>',
+      'host names under which browsers reach the console (default: only localhost and IP addresses)',
+    ).argParser(wordList),
+    optionOf(
+      '--console-allow-origins <url,...>',
+      'origins of the console in the browser, if a proxy replaces the header Host (default: none)',
+    ).argParser(wordList),
+  ];
+}
+
+function withConsole(command: Command): Command {
+  const options = [
+    // Kubernetes sets HOLDFAST_CONSOLE_PORT to a URL for a Service named `holdfast-console`, and such values are ignored.
+    new Option('--console <port>', 'HTTP port for the console in the browser (default: none)')
+      .env('HOLDFAST_CONSOLE_PORT')
+      .argParser(port),
+    ...consoleAddressFlags(withVariable),
+    withVariable('--console-writable [yes|no]', 'let the console change data and settings (default: no)')
+      .preset('yes')
+      .argParser(parserOf(yesOrNo)),
+    withVariable(
+      '--console-token-file <file>',
+      `file with the token of the console (default: the content of ${SECRET_VARIABLES.consoleToken}, or a random token)`,
+    ),
+    withVariable(
+      '--console-user <name>',
+      'ACL user for all that the console reads or changes (default: none)',
+    ),
+    withVariable(
+      '--console-password-file <file>',
+      `file with the password of --console-user (default: the content of ${SECRET_VARIABLES.consolePassword})`,
+    ),
+  ];
+  for (const option of options) command.addOption(option);
+  return command;
+}
+
+/** Adds the flags of `serve` that are no options of `open()`. */
+function withMonitoring(command: Command): Command {
+  return command
+    .addOption(
+      withVariable(
+        '--http-port <port>',
+        'HTTP port for /metrics, /healthz and /readyz (default: none)',
+      ).argParser(port),
+    )
+    .addOption(
+      withVariable(
+        '--http-host <host>',
+        'host name or IP address on which --http-port listens (default: 127.0.0.1)',
+      ),
+    )
+    .addOption(
+      withVariable(
+        '--notify <command-or-url>',
+        'shell command or URL that is notified of failovers, a lost majority and faults (default: none)',
+      ),
+    )
+    .option('--json', 'print each line of the log as JSON');
+}
+
+/** Defines `holdfast serve`. */
+export function serve(finish: Finish): Command {
+  return withConsole(withMonitoring(withFlags(new Command('serve'), FLAGS)))
+    .description(
+      'run a single store or a peer of a cluster; on SIGTERM, pass on its leadership and exit with 0',
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast serve --resp-port 6379',
+        'holdfast serve --name a --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600 --dir /var/lib/holdfast',
+        'holdfast serve --resp-port 6379 --max-memory 2gb --max-memory-policy allkeys-lru',
+        'holdfast serve --resp-port 6379 --dir data --console 7379',
+      ),
+    )
+    .action(async (options: MonitoringOptions, command: Command) => {
+      const { serveCommand } = await import('./command.js');
+      finish(await serveCommand(flagValuesOf(command), options));
+    });
+}
