@@ -12,7 +12,7 @@ const SLOW = [
   'test/api/refusing.test.ts',
   'test/bench/{faults,harness}.test.ts',
   'test/chaos/*.test.ts',
-  'test/cli/{demo,pipes,rdb-tools}.test.ts',
+  'test/cli/{demo,demo-console,dev,pipes,rdb-tools,serve-console}.test.ts',
   'test/deploy/*.test.ts',
   'test/failover/blocking.test.ts',
   'test/failover/chaos.test.ts',

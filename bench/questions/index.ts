@@ -1,7 +1,8 @@
 /** All questions of the suite. */
 import type { Question } from '../harness/question.js';
 import { clusterQuestions } from './cluster/index.js';
+import { consoleQuestions } from './console/index.js';
 import { processQuestions } from './process/index.js';
 
 /** In the order of the report. */
-export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions];
+export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions, ...consoleQuestions];

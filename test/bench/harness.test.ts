@@ -137,6 +137,13 @@ test('the estimates of the suite fit the durations in its help', () => {
   expect(new Set(suite.map(({ id }) => id)).size).toBe(suite.length);
 });
 
+test('the questions about the console have figures', async () => {
+  const run = start(SUITE, '--tiny', 'console');
+  expect(await run.code, run.output.stdout).toBe(0);
+  expect(run.result().answers.map(({ figures }) => figures.length)).toEqual([2, 1]);
+  expect(run.files()).toEqual([]);
+});
+
 test('each question about one process has figures for holdfast and for a Map', async () => {
   const run = start(SUITE, '--tiny', ...processQuestions.map(({ id }) => id));
   expect(await run.code, run.output.stdout).toBe(0);

@@ -1,14 +1,12 @@
-import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { DEMO_KEYS } from '../../src/cli/demo/data.js';
 import type { DemoResult } from '../../src/cli/demo/result.js';
 import { isAlive } from '../support/processes.js';
-import { type Running, run, start } from './run-cli.js';
+import { childrenOf, type Running, run, start } from './run-cli.js';
 
 const DEMO_WITHIN_MS = 90_000;
 const KEYS = Object.values(DEMO_KEYS).reduce((total, count) => total + count, 0);
@@ -19,15 +17,6 @@ beforeEach(async () => {
   tmp = await mkdtemp(join(tmpdir(), 'holdfast-demo-test-'));
 });
 afterEach(() => rm(tmp, { recursive: true, force: true }));
-
-async function childrenOf(pid: number | undefined): Promise<number[]> {
-  const { stdout } = await promisify(execFile)('ps', ['-e', '-o', 'pid=,ppid=']);
-  const pairs = stdout
-    .trim()
-    .split('\n')
-    .map((line) => line.trim().split(/\s+/).map(Number));
-  return pairs.filter(([, parent]) => parent === pid).map(([child]) => child as number);
-}
 
 async function eventually(condition: () => boolean | Promise<boolean>, what: string): Promise<void> {
   const deadline = performance.now() + 30_000;
@@ -79,7 +68,10 @@ describe('demo', () => {
   });
 
   it('prints its steps as plain lines, and then the result', { timeout: DEMO_WITHIN_MS }, async () => {
-    const { exitCode, stdout } = await run(['demo', '--seconds', '3'], { TMPDIR: tmp });
+    const { exitCode, stdout } = await run(['demo', '--seconds', '3'], {
+      TMPDIR: tmp,
+      npm_lifecycle_event: 'start',
+    });
     expect(exitCode).toBe(0);
     for (const text of [
       'starting three peers',
@@ -92,6 +84,7 @@ describe('demo', () => {
     ]) {
       expect(stdout).toContain(text);
     }
+    expect(stdout).toMatch(/npm start -- --console\n$/);
     expect(stdout).toMatch(/lost +│ +0 /);
     expect(stdout).not.toContain('\u001b');
   });

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,7 +5,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterPicture } from '../../src/cli/status-picture.js';
 import { freeAddress, freePeers } from '../support/cluster.js';
-import { type Running, run, start } from './run-cli.js';
+import { printed, type Running, run, start } from './run-cli.js';
 
 const WITHIN_MS = 60_000;
 const SECRET = 'correct horse battery staple';
@@ -20,13 +19,6 @@ let dir: string;
 let secretFile: string;
 let addresses: string[];
 const peers = new Map<string, Running>();
-
-async function printed(peer: Running, pattern: RegExp): Promise<void> {
-  while (!pattern.test(peer.stdout())) {
-    if (peer.child.exitCode !== null) throw new Error(`serve ended: ${peer.stderr()}`);
-    await Promise.race([once(peer.child.stdout ?? peer.child, 'data'), peer.ended]);
-  }
-}
 
 function serve(name: string, ...more: string[]): Running {
   return start(['serve', '--dir', join(dir, name), '--secret-file', secretFile, ...more], {

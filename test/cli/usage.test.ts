@@ -15,6 +15,7 @@ afterAll(() => rm(dir, { recursive: true, force: true }));
 describe('help', () => {
   it.each([
     ['demo'],
+    ['dev'],
     ['serve'],
     ['exec'],
     ['status'],
@@ -33,7 +34,7 @@ describe('help', () => {
   it('of the whole names every command and the exit codes', async () => {
     const { exitCode, stdout } = await run(['--help']);
     expect(exitCode).toBe(0);
-    for (const command of ['demo', 'serve', 'status', 'rdb'])
+    for (const command of ['demo', 'dev', 'serve', 'status', 'rdb'])
       expect(stdout).toMatch(new RegExp(`^ {2}${command} `, 'm'));
     expect(stdout).toContain('Exit codes: 0 fine, 1 failed, 2 wrong usage, 128 + n ended by signal n.');
   });
@@ -63,6 +64,7 @@ describe('wrong usage', () => {
     ['a number that is none', ['demo', '--shards', 'many'], 'It must be an integer from 1 to 64.'],
     ['a number out of bounds', ['demo', '--shards', '65'], 'It must be an integer from 1 to 64.'],
     ['seconds out of bounds', ['demo', '--seconds', '0'], 'It must be a number from 1 to 600.'],
+    ['an end of the live demo', ['demo', '--console', '--seconds', '5'], 'cannot be used with'],
     ['a peer without address', ['serve', '--name', 'a', '--peers', 'a'], '"a" is not name=host:port.'],
     ['an address without port', ['serve', '--name', 'a', '--peers', 'a=localhost'], 'the port is missing'],
     ['two peers with one name', ['serve', '--name', 'a', '--peers', 'a=h:1,a=h:2'], 'Two peers are named a.'],

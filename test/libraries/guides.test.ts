@@ -14,7 +14,7 @@ const programs = readPages().flatMap(({ path, text }) =>
 test.each(programs)('the program at $place runs to its end', ({ text }) => {
   const cwd = makeProject();
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
-  for (const name of ['redis', 'zod'])
+  for (const name of ['express', 'fastify', 'redis', 'zod'])
     symlinkSync(join(import.meta.dirname, 'node_modules', name), join(cwd, 'node_modules', name));
   const { status, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', text], {
     cwd,

@@ -1,0 +1,47 @@
+/** An application with a large store and a console. It records the delays of its event loop. */
+import { open, type Store } from 'holdfast';
+import { serveConsole } from 'holdfast/console';
+import { fill } from '../../applications/data.js';
+import { serve } from '../../harness/processes.js';
+import type { Entry } from '../../systems/clients/client.js';
+import { valueAt } from '../process/data.js';
+import { LoopWatch } from '../process/loop-watch.js';
+import { FOLDERS, LARGE_KEYS, type Sizes } from './data.js';
+
+const ELEMENT_BYTES = 100;
+
+let watch: LoopWatch | undefined;
+
+async function addLargeValues(store: Store, bytes: number): Promise<void> {
+  await store.set(LARGE_KEYS.string, Buffer.alloc(bytes, valueAt(0)));
+  const elementAt = (at: number): Entry => [`field:${at}`, valueAt(at)];
+  await fill(bytes / ELEMENT_BYTES, elementAt, (entries) =>
+    store.hset(LARGE_KEYS.hash, Object.fromEntries(entries)),
+  );
+}
+
+const functions = {
+  /** Fills a store in memory, and returns the address of its console. */
+  async open({ keys, valueBytes }: Sizes): Promise<string> {
+    const store = await open();
+    const entryAt = (at: number): Entry => [`${FOLDERS[at % FOLDERS.length]}:${at}`, valueAt(at)];
+    await fill(keys, entryAt, (entries) => store.mset(Object.fromEntries(entries)));
+    await addLargeValues(store, valueBytes);
+    // Otherwise the garbage of the filling would count as a delay by the console.
+    globalThis.gc?.();
+    return (await serveConsole(store)).url;
+  },
+  watch(): void {
+    watch = new LoopWatch();
+  },
+  /** Returns the longest time between two ticks since `watch`, in milliseconds. */
+  async longestDelay(): Promise<number> {
+    const { delays } = await (watch as LoopWatch).stop();
+    return Math.max(...delays.map(([, delayMs]) => delayMs));
+  },
+};
+
+/** What the question can call in this process. */
+export type ApplicationFunctions = typeof functions;
+
+serve(functions);

@@ -1,0 +1,161 @@
+/** The questions about the console and `holdfast dev`. */
+import { spawn } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { Redis } from 'ioredis';
+import type { Folder } from '../../../src/console/protocol.js';
+import { ConsoleClient } from '../../../test/support/console-client.js';
+import { expectEqual } from '../../applications/application.js';
+import { compiled } from '../../harness/compile.js';
+import { holdfastVersion } from '../../harness/machine.js';
+import { kill, Script } from '../../harness/processes.js';
+import type { Context, Question } from '../../harness/question.js';
+import type { System } from '../../harness/result.js';
+import { bars, cost } from '../cluster/figures.js';
+import { counted, fits } from '../process/measuring.js';
+import type { ApplicationFunctions } from './application.js';
+import { FOLDERS, LARGE_KEYS, type Sizes } from './data.js';
+
+const CLI = fileURLToPath(new URL('../../../dist/cli/main.js', import.meta.url));
+const LARGE = { keys: 1_000_000, valueBytes: 100e6 };
+const PLANS = {
+  tiny: { keys: 2_000, valueBytes: 1e6, samples: 1 },
+  quick: { ...LARGE, samples: 1 },
+  default: { ...LARGE, samples: 3 },
+  full: { ...LARGE, samples: 10 },
+};
+const IDLE_MS = 500;
+
+const APPLICATION: System = {
+  name: 'holdfast, with a console',
+  version: holdfastVersion(),
+  setup: 'open() without peers or a log, and serveConsole()',
+  acknowledged: 'in the memory of one process',
+};
+const DEV: System = {
+  name: 'holdfast dev',
+  version: holdfastVersion(),
+  setup: 'started with node, without npx',
+  acknowledged: 'in a log, synced within a second',
+};
+
+/** Returns what a user does in the console, by its name in the figures. Each action throws if its result is wrong. */
+function actionsOf(page: ConsoleClient, { keys, valueBytes }: Sizes): Record<string, () => Promise<void>> {
+  const openFolder = async (prefix: string, expected: number) => {
+    const folder = await page.until('tree', { db: 0, prefix }, ({ type }) => type === 'folder');
+    expectEqual(`the number of keys below "${prefix}"`, (folder as Folder).count, expected);
+  };
+  const openValue = async (type: keyof typeof LARGE_KEYS) => {
+    const request = { db: 0, key: LARGE_KEYS[type] };
+    const [details, first] = await Promise.all([page.call('key', request), page.call('value', request)]);
+    expectEqual('the type of the value', details.type, type);
+    expectEqual('whether the value has a further page', first.next !== undefined, true);
+  };
+  const inFolder = keys / FOLDERS.length;
+  return {
+    [`tree of ${counted(keys)} keys`]: () => openFolder('', keys + Object.keys(LARGE_KEYS).length),
+    [`folder of ${counted(inFolder)} keys`]: () => openFolder(`${FOLDERS[0]}:`, inFolder),
+    [`string of ${valueBytes / 1e6} MB`]: () => openValue('string'),
+    [`hash of ${valueBytes / 1e6} MB`]: () => openValue('hash'),
+  };
+}
+
+async function measureKeys(context: Context, application: Script<ApplicationFunctions>): Promise<void> {
+  const plan = PLANS[context.size];
+  const addTime = bars(context, {
+    id: 'time',
+    title: 'Time until the first page',
+    quantity: cost('time', 'ms'),
+  });
+  const addDelay = bars(context, {
+    id: 'delay',
+    title: 'Longest stop of the event loop of the application meanwhile',
+    note: 'The timer that notices a stop fires once a millisecond, so no value is below that.',
+    quantity: cost('longest stop', 'ms'),
+  });
+  context.progress('filling the store');
+  const actions = actionsOf(new ConsoleClient(await application.call('open', plan)), plan);
+  for (let sample = 0; sample < plan.samples; sample++) {
+    await application.call('watch');
+    await sleep(IDLE_MS);
+    addDelay(APPLICATION, 'without a request', await application.call('longestDelay'));
+    for (const [name, action] of Object.entries(actions)) {
+      context.progress(name, sample / plan.samples);
+      await application.call('watch');
+      const startMs = performance.now();
+      await action();
+      addTime(APPLICATION, name, performance.now() - startMs);
+      addDelay(APPLICATION, name, await application.call('longestDelay'));
+    }
+  }
+}
+
+const keys: Question = {
+  id: 'console-keys',
+  title: 'Can I look at a large store without slowing my application?',
+  method:
+    'An application has many small strings, a large string and a large hash. Another process sends the requests of the ' +
+    'page to its console, and checks the replies. The time of the browser is not included. The first sample is cold.',
+  seconds: { default: 15, full: 30 },
+  async run(context) {
+    if (!fits(context, PLANS[context.size].keys)) return;
+    const program = await compiled(new URL('./application.ts', import.meta.url), context.scratch);
+    const application = new Script<ApplicationFunctions>(program, { nodeOptions: ['--expose-gc'] });
+    await context.attempt(APPLICATION.name, () => measureKeys(context, application));
+    await application.stop();
+  },
+};
+
+/** Returns the time until `holdfast dev` has acknowledged a write and served its page. It is the `start`th one in `dir`. */
+async function measureDev(dir: string, start: number): Promise<number> {
+  const startMs = performance.now();
+  const flags = ['dev', '--resp-port', '0', '--console', '0', '--dir', dir];
+  const dev = spawn(process.execPath, [CLI, ...flags], { stdio: ['ignore', 'pipe', 'inherit'] });
+  try {
+    const urls: string[] = [];
+    for await (const line of createInterface({ input: dev.stdout })) {
+      if (urls.push(...(/\w+:\/\/\S+/.exec(line) ?? [])) === 2) break;
+    }
+    const [redisUrl, pageUrl] = urls;
+    if (redisUrl === undefined || pageUrl === undefined)
+      throw new Error('it has ended without its addresses');
+    const redis = new Redis(redisUrl);
+    const [starts, page] = await Promise.all([redis.incr('starts'), fetch(pageUrl)]).finally(() =>
+      redis.disconnect(),
+    );
+    expectEqual('the number of starts', starts, start);
+    expectEqual('the status of the page', page.status, 200);
+    return performance.now() - startMs;
+  } finally {
+    await kill(dev);
+  }
+}
+
+const dev: Question = {
+  id: 'console-dev',
+  title: 'How long does holdfast dev take to start?',
+  method:
+    'The time runs from the start of the process until a Redis client has written a key and the page is loaded. The ' +
+    'process is then killed with SIGKILL, and started again on its data.',
+  seconds: { default: 4, full: 12 },
+  async run(context) {
+    const add = bars(context, {
+      id: 'time',
+      title: 'Time to start holdfast dev',
+      quantity: cost('time', 'ms'),
+    });
+    await context.attempt(DEV.name, async () => {
+      for (let sample = 0; sample < PLANS[context.size].samples; sample++) {
+        const dir = mkdtempSync(join(context.scratch, 'dev-'));
+        add(DEV, 'first start', await measureDev(dir, 1));
+        add(DEV, 'after a kill', await measureDev(dir, 2));
+      }
+    });
+  },
+};
+
+/** In the order of the report. */
+export const consoleQuestions: readonly Question[] = [keys, dev];

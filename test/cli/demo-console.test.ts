@@ -1,0 +1,113 @@
+import { readdirSync } from 'node:fs';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { LiveDemo } from '../../dist/cli/demo/live/demo.js';
+import { serveConsole } from '../../dist/console/index.js';
+import type { DemoAction, DemoState } from '../../src/console/protocol.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { ConsoleClient } from '../support/console-client.js';
+import { isAlive } from '../support/processes.js';
+import { childrenOf, printed, startInTest } from './run-cli.js';
+
+const WITHIN_MS = 180_000;
+const NAMES = ['a', 'b', 'c'];
+
+let tmp: string;
+beforeEach(() => {
+  const dir = temporaryDirectory();
+  tmp = dir.path;
+  return dir.remove;
+});
+
+/** What a user does on the screen of the demo. */
+class DemoPage extends ConsoleClient {
+  async demo(isWanted: (state: DemoState) => unknown = () => true): Promise<DemoState> {
+    return (await this.until('state', {}, ({ demo }) => demo && isWanted(demo))).demo as DemoState;
+  }
+
+  /** Waits until all peers run, and a check has covered writes that are acknowledged after that. */
+  async recovered(): Promise<DemoState> {
+    const { acknowledged } = await this.demo(({ peers }) => peers.every(({ state }) => state === 'running'));
+    return this.demo(({ check }) => check && check.checked > acknowledged);
+  }
+
+  /** Clicks twice on the button of each peer, all at once. The second click may be refused. */
+  async click(action: DemoAction['action'], names: readonly string[]): Promise<void> {
+    await Promise.allSettled([...names, ...names].map((peer) => this.call('demoAction', { peer, action })));
+  }
+}
+
+async function startDemo() {
+  const demo = startInTest(['demo', '--console'], { TMPDIR: tmp });
+  return { demo, page: new DemoPage(await printed(demo, /(http:\S+)\n/)) };
+}
+
+async function expectNothingLeft(processes: readonly number[]): Promise<void> {
+  const left = () => [...processes.filter(isAlive), ...readdirSync(tmp)];
+  await expect.poll(left, { timeout: 60_000 }).toEqual([]);
+}
+
+describe('demo --console', { timeout: WITHIN_MS }, () => {
+  it('loses nothing in any fault, and leaves nothing after Ctrl-C with paused peers', async () => {
+    const { demo, page } = await startDemo();
+    const first = await page.demo(
+      ({ cart, leaderboard, messages, writes, peers }) =>
+        cart.lines.length * leaderboard.length > 0 &&
+        writes.some(({ perSecond }) => perSecond > 0) &&
+        peers.some(({ leads }) => leads.length > 0) &&
+        messages.some(({ receivedBy }) => NAMES.every((name) => receivedBy.includes(name))),
+    );
+    const leader = first.peers.find(({ leads }) => leads.length > 0)?.name as string;
+    await page.click('pause', [leader]);
+    await page.demo(({ peers }) => peers.some(({ name, leads }) => name !== leader && leads.length > 0));
+    await page.click('resume', [leader]);
+    await page.recovered();
+
+    await page.click('pause', ['a']);
+    await page.click('kill', NAMES);
+    await page.until('state', {}, ({ cluster }) =>
+      cluster.problems.some(({ severity }) => severity === 'error'),
+    );
+    await page.click('restart', NAMES);
+    const last = await page.recovered();
+    expect(last.check).toMatchObject({ lost: 0, duplicated: 0 });
+    expect(last.peers.filter(({ pid }, at) => pid === first.peers[at]?.pid)).toEqual([]);
+    expect(await childrenOf(demo.child.pid)).toHaveLength(3);
+    expect(await page.call('key', { db: 0, key: 'product:1' })).toMatchObject({ type: 'string' });
+
+    await page.click('pause', ['b']);
+    const processes = await childrenOf(demo.child.pid);
+    demo.child.kill('SIGINT');
+    const { exitCode, stdout, stderr } = await demo.ended;
+    expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });
+    expect(stdout).toMatch(/ checked, 0 lost, 0 duplicated\n$/);
+    await expectNothingLeft(processes);
+  });
+
+  it('leaves nothing when it is killed itself while all peers are paused', async () => {
+    const { demo, page } = await startDemo();
+    await page.click('pause', NAMES);
+    await page.demo(({ peers }) => peers.every(({ state }) => state === 'paused'));
+    const processes = await childrenOf(demo.child.pid);
+    demo.child.kill('SIGKILL');
+    await expectNothingLeft(processes);
+  });
+
+  it('counts the writes of a key that is overwritten as lost, also after their round is removed', async () => {
+    const options = { rdb: undefined, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
+    await using demo = new LiveDemo(options, () => {}, new AbortController().signal);
+    await demo.start();
+    await using server = await serveConsole(demo.health, { writable: true, ...{ demo } });
+    const page = new DemoPage(server.url);
+    const lineOf = (line: string) => page.until('command', { terminal: 'test', db: 0, line });
+    const feedsOf = (round: string) =>
+      Array.from({ length: 16 }, (_, n) => `holdfast-demo:${round}:feed:${n}`);
+
+    expect((await page.demo(({ check }) => check && check.checked > 100)).check?.lost).toBe(0);
+    for (const key of feedsOf('round-1')) await lineOf(`SET ${key} no-list`);
+    const { check } = await page.demo(({ check }) => check?.lost);
+
+    const keysOfFirstRound = async () => (await lineOf('KEYS holdfast-demo:round-1:*')).reply;
+    await expect.poll(keysOfFirstRound, { timeout: WITHIN_MS, interval: 250 }).toMatchObject({ items: [] });
+    expect((await page.demo()).check?.lost).toBeGreaterThanOrEqual(check?.lost as number);
+  });
+});
