@@ -16,6 +16,7 @@ import { countWording, hardWording, wordingLimits } from './tidy/language.js';
 import {
   clockReads,
   headerPointers,
+  htmlFromText,
   leftovers,
   longFiles,
   longFunctions,
@@ -156,6 +157,16 @@ const RULES: readonly Rule[] = [
     kept: [file('src/log/new.ts', "openSync(path, 'r+');\nopenPrivate(path, 'w'); handle.writeFile(text);")],
   },
   {
+    name: 'the page of the console makes no HTML from text',
+    check: htmlFromText,
+    broken: [
+      file('src/console/page/a.tsx', '<p dangerouslySetInnerHTML={{ __html: key }} />'),
+      file('src/console/page/a.ts', 'cell.innerHTML = key;'),
+      file('src/console/page/a.tsx', '<p style="color: red" />'),
+    ],
+    kept: [file('src/console/page/a.tsx', '<p style={{ width }}>{key}</p>')],
+  },
+  {
     name: 'nothing is left over',
     check: leftovers,
     broken: [
@@ -198,7 +209,11 @@ const RULES: readonly Rule[] = [
   {
     name: 'files can be read',
     check: longFiles,
-    broken: [file('src/store.ts', lines(601)), file('test/a.test.ts', lines(801))],
+    broken: [
+      file('src/store.ts', lines(601)),
+      file('src/a.css', lines(601)),
+      file('test/a.test.ts', lines(801)),
+    ],
     kept: [file('src/store.ts', lines(600)), file('test/a.test.ts', lines(800))],
   },
   {
@@ -206,6 +221,7 @@ const RULES: readonly Rule[] = [
     check: longFunctions,
     broken: [
       file('src/store.ts', `export function long() {\n${lines(60)}}\n`),
+      file('src/a.tsx', `export function Long() {\n${lines(60)}}\n`),
       file('src/store.ts', `  #long(a: number): void {\n${lines(60)}  }\n`),
       file('native/src/lib.rs', `    pub fn long() {\n${lines(60)}    }\n`),
     ],
@@ -293,6 +309,8 @@ test('the tree has been read', () => {
   const paths = tree.map(({ path }) => path);
   for (const path of [
     'src/index.ts',
+    'src/console/page/main.tsx',
+    'src/console/page/styles/main.css',
     'native/src/lib.rs',
     'package-lock.json',
     'native/Cargo.lock',

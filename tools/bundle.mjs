@@ -9,6 +9,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build } from 'rolldown';
+import { bundlePage, PAGE } from './bundle-page.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..');
 const SRC = join(ROOT, 'src');
@@ -89,7 +90,7 @@ const { dependencies, peerDependencies } = manifest;
 const { values } = parseArgs({ options: { package: { type: 'string' } } });
 const dir = values.package ?? join(ROOT, 'dist');
 const files = readdirSync(SRC, { recursive: true });
-const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path));
+const sources = files.filter((path) => /(?<!\.d)\.ts$/.test(path) && !path.startsWith(`${PAGE}/`));
 
 // The names of chunks change with the imports, so files of an earlier build would remain.
 rmSync(dir, { recursive: true, force: true });
@@ -118,6 +119,8 @@ await build({
     sourcemap: values.package === undefined,
   },
 });
+
+await bundlePage(dir);
 
 for (const entry of Object.values(manifest.exports)) if (entry.require !== undefined) writeCommonJs(entry);
 // A `.cjs` file in src/ is copied as it is. It replaces a generated entry point with the same path.

@@ -54,13 +54,14 @@ const ENTRIES = [
   'src/node-redis.ts',
   'src/rdb-tools.ts',
   'src/cli/main.ts',
+  'src/console/page/main.tsx',
   'src/testing/index.ts',
   'src/testing/ioredis-mock/index.ts',
   'src/testing/register.ts',
   'src/testing/vitest.ts',
 ];
 
-const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.ts$/.test(path);
+const isSource = ({ path }: SourceFile): boolean => /^src\/.*\.tsx?$/.test(path);
 
 /** The folder of a source file, or its name if it stands in `src` itself. */
 function areaOf(path: string): string {
@@ -209,7 +210,9 @@ export function unreachable(files: readonly SourceFile[]): string[] {
     if (file === undefined || seen.has(path)) continue;
     seen.add(path);
     const next = [...specifiers(file.text, IMPORT), ...specifiers(file.text, URL_OF_FILE)];
-    waiting.push(...next.filter((specifier) => specifier.startsWith('.')).map((one) => resolved(file, one)));
+    const paths = next.filter((specifier) => specifier.startsWith('.')).map((one) => resolved(file, one));
+    // An import that ends with `.js` can also name a `.tsx` file.
+    waiting.push(...paths.flatMap((one) => [one, `${one}x`]));
   }
   return [...sources.keys()].filter((path) => !seen.has(path)).map((path) => `${path}: nothing imports it`);
 }

@@ -52,7 +52,7 @@ function passages(file: SourceFile): Passage[] {
 
 /** The passages of a file that need other words. */
 export function hardWording(file: SourceFile): string[] {
-  if (!/\.(ts|rs)$/.test(file.path) || EXEMPT.test(file.path)) return [];
+  if (!/\.(tsx?|css|rs)$/.test(file.path) || EXEMPT.test(file.path)) return [];
   return passages(file).flatMap(({ line, text }) => {
     const prose = text.replaceAll(/`[^`]*`/g, 'code');
     const found = WORDING.filter(([pattern]) => pattern.test(prose)).map(

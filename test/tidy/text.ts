@@ -23,10 +23,10 @@ const CLOCK_READERS: Readonly<Record<string, string>> = {
   'src/rdb-tools/remote/index.ts': 'tells how long a backup took',
   'src/rdb-tools/remote/restore-run.ts': 'gives up when too long nothing moves',
 };
-/** The command line measures and shows what it does, beside the store. */
-const isCommandLine = (path: string): boolean => path.startsWith('src/cli/');
+/** The command line and the page of the console do not run in the application's process, so they may use its globals. */
+const isOwnProgram = (path: string): boolean => /^src\/(cli|console\/page)\//.test(path);
 
-const CODE = /\.(ts|mjs|rs)$/;
+const CODE = /\.(tsx?|css|mjs|rs)$/;
 const isTest = (path: string): boolean =>
   /^test\/|^native\/(tests|benches|fuzz|loom)\/|\/tests?(\/|\.rs$)/.test(path);
 /** The rules themselves have to name what they forbid. */
@@ -38,7 +38,7 @@ function linesOf(file: SourceFile): string[] {
 
 /** Clocks and dice that no test can hold. */
 export function clockReads(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path in CLOCK_READERS || isCommandLine(file.path)) return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path in CLOCK_READERS || isOwnProgram(file.path)) return [];
   const found = /\b(Date\.now|Math\.random|performance\.now|process\.hrtime)\b|\bnew Date\(\)/.exec(
     file.text,
   );
@@ -50,8 +50,7 @@ export function clockReads(file: SourceFile): string[] {
  * `setTimeout`. The command line is exempt, because it runs in a process of its own.
  */
 export function replaceableTimers(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/timers.ts' || isCommandLine(file.path))
-    return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/timers.ts' || isOwnProgram(file.path)) return [];
   const ways = [
     /\bDate\.now\b|\bnew Date\(\)/,
     /\bprocess\.(nextTick|hrtime|uptime)\b|\bAbortSignal\.timeout\b/,
@@ -64,7 +63,7 @@ export function replaceableTimers(file: SourceFile): string[] {
 
 /** Checks of a kind that fail for objects of another realm. The command line runs in a realm of its own. */
 export function realmChecks(file: SourceFile): string[] {
-  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/kinds.ts' || isCommandLine(file.path)) return [];
+  if (!/^src\/.*\.ts$/.test(file.path) || file.path === 'src/kinds.ts' || isOwnProgram(file.path)) return [];
   const kinds = 'AbortSignal|ArrayBuffer|Date|Error|Map|RangeError|Set|TypeError|Uint8Array|URL';
   const found = file.text.match(new RegExp(`\\binstanceof (${kinds})\\b`, 'g')) ?? [];
   return found.map((check) => `${file.path}: ${check}; use node:util/types or src/kinds.ts`);
@@ -77,6 +76,17 @@ export function publicFiles(file: SourceFile): string[] {
   const opens = /(?<![.\w])open(?:Sync)?\(.*, (?:'[wa][x+]*'|flags\))/g;
   const found = [...(file.text.match(creators) ?? []), ...(file.text.match(opens) ?? [])];
   return found.map((call) => `${file.path}: ${call}; use src/private-files.ts`);
+}
+
+/**
+ * Ways by which the page of the console could turn text into HTML or code. Keys and values are chosen by strangers. The
+ * content security policy stops scripts, but not a forged form or link.
+ */
+export function htmlFromText(file: SourceFile): string[] {
+  if (!file.path.startsWith('src/console/page/')) return [];
+  const ways =
+    /\b(?:\w*(?:inner|outer|adjacent|set)HTML\w*|DOMParser|srcdoc|document\.write|eval)\b|\bstyle="/gi;
+  return (file.text.match(ways) ?? []).map((way) => `${file.path}: uses ${way}`);
 }
 
 /** Marks of unfinished work. */
@@ -107,7 +117,7 @@ export function headerPointers(file: SourceFile): string[] {
  * line, and so hide the size of a function. A conditional spread starts with a parenthesis, and is allowed.
  */
 export function spreadLiterals(file: SourceFile): string[] {
-  if (!/\.(ts|mjs)$/.test(file.path) || isRule(file.path)) return [];
+  if (!/\.(tsx?|mjs)$/.test(file.path) || isRule(file.path)) return [];
   return linesOf(file).flatMap((line, i) =>
     /\.\.\.\{/.test(line) ? [`${file.path}:${i + 1}: spreads a literal; write its properties out`] : [],
   );

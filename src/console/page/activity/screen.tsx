@@ -1,0 +1,87 @@
+/** The screen "Activity": what this process has done in the last minutes, and what it does now. */
+import { SAMPLES_MAX, type Sample, STATE_EVERY_MS } from '../../protocol.js';
+import { Scroll, type Tone } from '../parts/controls.js';
+import { compact, latency, size } from '../parts/format.js';
+import { Plot } from '../parts/plot.js';
+import { useWatched } from '../parts/watched.js';
+import { live } from '../shell/connection.js';
+import { LiveCommands, PubSub, SlowLog } from './lists.js';
+
+/** A young process fills the plots sooner, because they start with this period and grow with the samples. */
+const SPAN_MS_MIN = 60_000;
+
+interface Chart {
+  readonly title: string;
+  format(value: number): string;
+  readonly lines: readonly (readonly [label: string, field: keyof Sample, tone: Tone])[];
+}
+
+const CHARTS: readonly Chart[] = [
+  {
+    title: 'Commands per second',
+    format: compact,
+    lines: [
+      ['Reads', 'readsPerSecond', 'accent'],
+      ['Writes', 'writesPerSecond', 'good'],
+      ['Errors', 'errorsPerSecond', 'bad'],
+    ],
+  },
+  {
+    title: 'Latency',
+    format: latency,
+    lines: [
+      ['Median', 'p50Ms', 'accent'],
+      ['99th percentile', 'p99Ms', 'warn'],
+    ],
+  },
+  {
+    title: 'Memory',
+    format: size,
+    lines: [
+      ['Data', 'memoryBytes', 'accent'],
+      ['Process', 'residentBytes', 'plain'],
+      ['Limit', 'maxMemory', 'bad'],
+    ],
+  },
+  {
+    title: 'Keys and clients',
+    format: compact,
+    lines: [
+      ['Keys', 'keys', 'accent'],
+      ['Redis clients', 'clients', 'plain'],
+    ],
+  },
+];
+
+function Charts() {
+  const samples = useWatched(live)?.samples ?? [];
+  const times = samples.map(({ atMs }) => atMs);
+  const coveredMs = (times.at(-1) ?? 0) - (times[0] ?? 0);
+  const spanMs = Math.min(SAMPLES_MAX * STATE_EVERY_MS, Math.max(SPAN_MS_MIN, coveredMs));
+  const newest = samples.at(-1);
+  return (
+    <div class="columns">
+      {CHARTS.map(({ title, format, lines }) => {
+        const shown = lines
+          .filter(([, field]) => field !== 'maxMemory' || newest?.maxMemory)
+          .map(([label, field, tone]) => ({ label, tone, values: samples.map((sample) => sample[field]) }));
+        return <Plot key={title} title={title} times={times} lines={shown} format={format} spanMs={spanMs} />;
+      })}
+    </div>
+  );
+}
+
+export function ActivityScreen() {
+  return (
+    <Scroll label="Activity of this process" look="grow">
+      <div class="screen">
+        <Charts />
+        <div class="columns">
+          <SlowLog />
+          <LiveCommands />
+        </div>
+        <PubSub />
+      </div>
+    </Scroll>
+  );
+}

@@ -1,0 +1,125 @@
+/** The screen "Cluster": whether the store is healthy, and otherwise what is wrong and which page helps. */
+import type { ClusterView, Problem } from '../../protocol.js';
+import { Scroll, Stat } from '../parts/controls.js';
+import { counted, date, listed, period } from '../parts/format.js';
+import { Icon } from '../parts/icon.js';
+import { Text } from '../parts/text.js';
+import { useWatched } from '../parts/watched.js';
+import { connection, live } from '../shell/connection.js';
+import { healthOf } from './health.js';
+import { Connections, Events, Peers, Shards } from './tables.js';
+
+/** Describes a store without problems. */
+function summaryOf({ kind, peers, shards }: ClusterView): string {
+  if (kind === 'redis') return 'The data is on a Redis server, so the console knows no peers.';
+  if (kind === 'light-client' && peers.length === 0) return 'This process is a light client of a cluster.';
+  if (kind === 'memory')
+    return 'One store in the memory of this process, without replicas and without a directory.';
+  if (peers.length <= 1) return 'One store without replicas. It is available as long as this process runs.';
+  const up = peers.filter(({ isUp }) => isUp).length;
+  const leaders = shards.length === 1 ? 'the shard has a leader' : 'each shard has a leader';
+  return `${up === peers.length ? 'All' : `${up} of`} ${counted(peers.length, 'peer')} are up, and ${leaders}.`;
+}
+
+function ProblemItem({ problem: { title, detail, page, url } }: { problem: Problem }) {
+  return (
+    <li>
+      <h3>
+        <Text value={title} isBlock />
+      </h3>
+      <p>
+        <Text value={detail} isBlock />
+      </p>
+      <a class="row" href={url} target="_blank" rel="noreferrer">
+        <Icon name="book" />
+        {page}
+      </a>
+    </li>
+  );
+}
+
+function Verdict({ cluster }: { cluster: ClusterView }) {
+  const isLost = useWatched(connection).failure !== undefined;
+  const { tone, label } = healthOf(cluster);
+  const { problems, state } = cluster;
+  return (
+    <section class="verdict" data-tone={isLost ? 'plain' : tone} aria-label="Health">
+      <Icon name={isLost ? 'clock' : tone === 'good' ? 'check' : 'alert'} />
+      <div class="grow">
+        <h2>{isLost ? `Last known state: ${label.toLowerCase()}` : label}</h2>
+        {problems.length === 0 && state === 'ready' && <p class="muted">{summaryOf(cluster)}</p>}
+        <ul>
+          {problems.map((problem) => (
+            <ProblemItem key={problem.title} problem={problem} />
+          ))}
+        </ul>
+      </div>
+    </section>
+  );
+}
+
+function versionNote({
+  current,
+  available,
+  blockedBy,
+  rollbackUntilMs,
+}: NonNullable<ClusterView['version']>): string {
+  if (available <= current) return 'the newest that the peers support';
+  if (blockedBy.length > 0)
+    return `version ${available} waits for ${listed(blockedBy.map(({ name }) => name))}`;
+  return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
+}
+
+function Figures({ peers, shards, version, uptimeMs }: ClusterView) {
+  const up = peers.filter(({ isUp }) => isUp).length;
+  const voters = peers.filter(({ hasVote }) => hasVote).length;
+  const led = shards.filter(({ leader }) => leader !== undefined).length;
+  return (
+    <dl class="stats">
+      {peers.length > 0 && (
+        <Stat
+          label="Peers up"
+          note={voters > 1 ? `a write needs ${Math.floor(voters / 2) + 1} of ${voters} votes` : ''}
+        >
+          {up} of {peers.length}
+        </Stat>
+      )}
+      {shards.length > 0 && (
+        <Stat label="Shards with a leader">
+          {led} of {shards.length}
+        </Stat>
+      )}
+      {version && (
+        <Stat label="Cluster version" note={versionNote(version)}>
+          {version.current}
+        </Stat>
+      )}
+      <Stat label="Uptime" note={`holdfast ${connection.value.session?.release}`}>
+        {period(uptimeMs)}
+      </Stat>
+    </dl>
+  );
+}
+
+export function ClusterScreen() {
+  const state = useWatched(live);
+  if (state === undefined) return null;
+  const { cluster, events } = state;
+  const hasPeers = cluster.peers.length > 1;
+  return (
+    <Scroll label="State of the cluster" look="grow">
+      <div class="screen">
+        <Verdict cluster={cluster} />
+        <Figures {...cluster} />
+        {hasPeers && <Peers {...cluster} />}
+        {hasPeers && (
+          <div class="uneven">
+            {cluster.shards.length > 0 && <Shards {...cluster} />}
+            <Connections {...cluster} />
+          </div>
+        )}
+        <Events events={events} />
+      </div>
+    </Scroll>
+  );
+}

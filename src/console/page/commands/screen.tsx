@@ -1,0 +1,111 @@
+/** The screen "Command line". */
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Session } from '../../protocol.js';
+import { Button, Scroll, State } from '../parts/controls.js';
+import { Dialog } from '../parts/dialog.js';
+import { latency } from '../parts/format.js';
+import { Reason, useLoad } from '../parts/load.js';
+import { Text } from '../parts/text.js';
+import { useWatched } from '../parts/watched.js';
+import { call } from '../shell/api.js';
+import { Prompt } from './prompt.js';
+import { ReplyView } from './reply.js';
+import { clear, type Entry, run, terminal } from './terminal.js';
+
+const EXAMPLES = ['PING', 'DBSIZE', 'SCAN 0', 'INFO keyspace'];
+/** The commands for which `redis-cli` prints a string without quotes. */
+const REPORTS = /^(info|lolwut|client\s+(list|info)|cluster\s+(nodes|info)|(memory|latency)\s+doctor)\b/i;
+/** The arrow keys and Enter repeat a command quickly, so these ask first. */
+const DESTRUCTIVE = /^\W*(flushall|flushdb|shutdown)\b/i;
+
+function EntryView({ entry }: { entry: Entry }) {
+  const { prompt, line, replies, durationMs, failure, isStopped } = entry;
+  // Each new reply renders the whole log. The earlier entries can have thousands of elements, and have not changed.
+  return useMemo(
+    () => (
+      <div class="entry">
+        <div class="asked">
+          <span class="muted">{prompt}</span>
+          <b class="grow">
+            <Text value={line} isBlock />
+          </b>
+          {durationMs !== undefined && <span class="muted number">{latency(durationMs)}</span>}
+        </div>
+        {replies.map((reply, i) => (
+          <div key={i} class="reply">
+            <ReplyView reply={reply} isReport={REPORTS.test(line)} />
+          </div>
+        ))}
+        {failure && (
+          <div class="reply toned" data-tone="bad">
+            <Reason failure={failure} />
+          </div>
+        )}
+        {isStopped && <div class="reply muted">(stopped)</div>}
+      </div>
+    ),
+    [entry],
+  );
+}
+
+function Log({ entries }: { entries: readonly Entry[] }) {
+  const log = useRef<HTMLDivElement>(null);
+  // The area is laid out from its end, so it follows new replies unless the user has scrolled up. A new command returns to the end.
+  useLayoutEffect(() => log.current?.parentElement?.scrollTo(0, 0), [entries.at(-1)?.id]);
+  return (
+    <Scroll label="Replies" look="log">
+      <div ref={log} class="mono" role="log">
+        {entries.map((entry) => (
+          <EntryView key={entry.id} entry={entry} />
+        ))}
+      </div>
+    </Scroll>
+  );
+}
+
+function Welcome({ session: { isWritable, user } }: { session: Session }) {
+  const examples = (
+    <div class="row wrap examples">
+      {EXAMPLES.map((line) => (
+        <Button key={line} onClick={() => run(line)}>
+          <code>{line}</code>
+        </Button>
+      ))}
+    </div>
+  );
+  return (
+    <State icon="terminal" title="Run a command" action={examples}>
+      Commands run as the user <Text value={user} isQuoted />, with quotes as in <code>redis-cli</code>.
+      {!isWritable && ' This console is read-only, so it refuses commands that change something.'}
+    </State>
+  );
+}
+
+export function CommandScreen({ session }: { session: Session }) {
+  const { entries } = useWatched(terminal);
+  const help = useLoad((signal) => call('commands', {}, signal), []);
+  const [doubtful, setDoubtful] = useState<string>();
+  const onRun = (line: string) => {
+    if (/^clear$/i.test(line)) clear();
+    else if (session.isWritable && DESTRUCTIVE.test(line)) setDoubtful(line);
+    else void run(line);
+  };
+  return (
+    <div class="terminal">
+      {entries.length === 0 ? <Welcome session={session} /> : <Log entries={entries} />}
+      <Prompt commands={help.value?.commands ?? []} isWritable={session.isWritable} onRun={onRun} />
+      {doubtful !== undefined && (
+        <Dialog
+          title="Run this command?"
+          action={{ label: 'Run', isDangerous: true, run: () => void run(doubtful) }}
+          onClose={() => setDoubtful(undefined)}
+        >
+          <p class="subject mono">
+            <Text value={doubtful} />
+          </p>
+          <p>It affects all clients of the store, and cannot be undone.</p>
+        </Dialog>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,132 @@
+/** The open key: its name, its facts, its value, and the buttons that change it. */
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { Bytes, Edit, KeyDetails, KeyRequest } from '../../protocol.js';
+import { Button, State } from '../parts/controls.js';
+import { counted, period, size } from '../parts/format.js';
+import { Loaded, useLoad } from '../parts/load.js';
+import { Text } from '../parts/text.js';
+import { call } from '../shell/api.js';
+import { CopyButton } from './copy-button.js';
+import { EditDialog } from './edit-dialog.js';
+import { Elements } from './elements.js';
+import { DELETE_KEY, expiryForm, type Form, renameForm } from './forms.js';
+import { StringValue } from './string-value.js';
+import { isKeyType, TypeBadge, UNITS } from './type-badge.js';
+
+/** Counts down without further requests. */
+function Expiry({ details }: { details: KeyDetails }) {
+  const endMs = useMemo(() => performance.now() + (details.ttlMs ?? 0), [details]);
+  const [, setNowMs] = useState(0);
+  useEffect(() => {
+    const timer = setInterval(() => setNowMs(performance.now()), 1_000);
+    return () => clearInterval(timer);
+  }, []);
+  if (details.ttlMs === undefined) return 'never';
+  return endMs > performance.now() ? `in ${period(endMs - performance.now())}` : 'now';
+}
+
+function Facts({ details }: { details: KeyDetails }) {
+  const { type, length, bytes, encoding } = details;
+  const facts = [
+    ['Length', isKeyType(type) ? counted(length, ...UNITS[type]) : '–'],
+    ['Memory', size(bytes)],
+    ['Encoding', <Text key="encoding" value={encoding} />],
+    ['Expires', <Expiry key="expiry" details={details} />],
+  ] as const;
+  return (
+    <dl class="facts">
+      {facts.map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+/** What the views of values have in common. */
+export interface ValueProps {
+  target: KeyRequest;
+  /** Changes when the value must be loaded again. */
+  revision: number;
+  /** Opens a dialog. Missing in a read-only console. */
+  onEdit: ((form: Form) => void) | undefined;
+}
+
+function Value({ details, ...props }: ValueProps & { details: KeyDetails }) {
+  const { type, length } = details;
+  if (type === 'string') return <StringValue {...props} />;
+  if (isKeyType(type))
+    return <Elements key={type} type={type as Exclude<typeof type, 'string'>} length={length} {...props} />;
+  return <State icon="info" title="The console cannot show this type" />;
+}
+
+function KeyActions({ details, onEdit }: { details: KeyDetails; onEdit(form: Form): void }) {
+  return (
+    <>
+      <Button icon="clock" label="Set the expiry" onClick={() => onEdit(expiryForm(details.ttlMs))} />
+      <Button icon="edit" label="Rename the key" onClick={() => onEdit(renameForm(details.key))} />
+      <Button icon="trash" label="Delete the key" onClick={() => onEdit(DELETE_KEY)} />
+    </>
+  );
+}
+
+interface KeyPaneProps {
+  target: KeyRequest;
+  isWritable: boolean;
+  /** Receives the name of the key after a change, or `undefined` if it was deleted. */
+  onChange(key: Bytes | undefined): void;
+  onBack(): void;
+}
+
+export function KeyPane({ target, isWritable, onChange, onBack }: KeyPaneProps) {
+  const [revision, setRevision] = useState(0);
+  const [form, setForm] = useState<Form>();
+  const load = useLoad((signal) => call('key', target, signal), [revision]);
+  const reload = () => setRevision((earlier) => earlier + 1);
+  const onDone = (edit: Edit) => {
+    if (edit.action === 'delete') return onChange(undefined);
+    if (edit.action === 'rename') return onChange(edit.to);
+    reload();
+    onChange(target.key);
+  };
+  return (
+    <>
+      <header>
+        <span class="row narrow-only">
+          <Button icon="left" label="Back to the keys" onClick={onBack} />
+        </span>
+        {load.value && <TypeBadge type={load.value.type} />}
+        <h2 class="mono grow">
+          <Text value={target.key} />
+        </h2>
+        <div class="actions">
+          <CopyButton label="Copy the name" bytes={target.key} />
+          <Button icon="refresh" label="Refresh the value" onClick={reload} />
+          {isWritable && load.value && <KeyActions details={load.value} onEdit={setForm} />}
+        </div>
+      </header>
+      {load.failure?.code === 'NOT_FOUND' ? (
+        <State icon="search" title="This key does not exist">
+          It may have expired, or it was deleted.
+        </State>
+      ) : (
+        <Loaded load={load} what="this key">
+          {(details) => (
+            <>
+              <Facts details={details} />
+              <Value
+                details={details}
+                target={target}
+                revision={revision}
+                onEdit={isWritable ? setForm : undefined}
+              />
+            </>
+          )}
+        </Loaded>
+      )}
+      {form && <EditDialog target={target} form={form} onDone={onDone} onClose={() => setForm(undefined)} />}
+    </>
+  );
+}

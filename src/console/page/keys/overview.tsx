@@ -1,0 +1,42 @@
+/** What the space for a value shows while no key is open: where the memory goes. */
+import { Meter, State } from '../parts/controls.js';
+import { counted, size } from '../parts/format.js';
+import { Text } from '../parts/text.js';
+import type { TreeModel } from './tree-model.js';
+
+const PREFIXES_MAX = 12;
+
+export function Overview({ model }: { model: TreeModel }) {
+  const { pages } = model.root;
+  const last = pages.at(-1);
+  // The folders precede the keys. Before the last of them has arrived, a larger one could still follow.
+  const hasAllFolders = last !== undefined && (last.next === undefined || last.keys.length > 0);
+  const largest = pages.flatMap(({ folders }) => folders).sort((a, b) => b.bytes - a.bytes);
+  if (!hasAllFolders || largest.length < 2) {
+    return (
+      <State icon="key" title="No key is open">
+        Select a key to see its value.
+      </State>
+    );
+  }
+  return (
+    <div class="overview">
+      <h2>Memory by prefix</h2>
+      <p class="muted">Select a key to see its value.</p>
+      <ul>
+        {largest.slice(0, PREFIXES_MAX).map(({ prefix, count, bytes }) => (
+          <li key={JSON.stringify(prefix)}>
+            <div class="row">
+              <span class="mono clip">
+                <Text value={prefix} />
+              </span>
+              <span class="muted number spread">{counted(count, 'key')}</span>
+              <span class="number">{size(bytes)}</span>
+            </div>
+            <Meter share={bytes / last.bytes} />
+          </li>
+        ))}
+      </ul>
+    </div>
+  );
+}

@@ -1,0 +1,155 @@
+/** The screen "Keys": the tree, and beside it the open key. A phone shows one of them at a time. */
+import { useEffect, useState } from 'preact/hooks';
+import type { Bytes, Session } from '../../protocol.js';
+import { parseHex } from '../parts/bytes.js';
+import { Button, Meter, State } from '../parts/controls.js';
+import { counted, size } from '../parts/format.js';
+import { Failed, useLoad } from '../parts/load.js';
+import { useWatched } from '../parts/watched.js';
+import { call } from '../shell/api.js';
+import { connection } from '../shell/connection.js';
+import { hrefOf, navigate, route } from '../shell/route.js';
+import { NewKeyDialog } from './edit-dialog.js';
+import { Filters, filterOf, NO_SEARCH, SearchField, search } from './filter-bar.js';
+import { KeyPane } from './key-pane.js';
+import { Overview } from './overview.js';
+import { Tree } from './tree.js';
+import { type Filter, TreeModel } from './tree-model.js';
+
+/** The model outlives the screen, so that the folders are still open after a look at another screen. */
+let kept: TreeModel | undefined;
+
+function useModel(filter: Filter): TreeModel {
+  if (kept === undefined || JSON.stringify(kept.filter) !== JSON.stringify(filter)) {
+    kept?.close();
+    kept = new TreeModel(filter);
+  }
+  const model = kept;
+  const { recoveries } = useWatched(connection);
+  useEffect(() => {
+    if (model.root.progress === undefined) model.refresh();
+  }, [recoveries]);
+  return model;
+}
+
+function open(db: number, key?: Bytes): void {
+  const name = typeof key === 'string' ? { key } : key;
+  navigate(hrefOf('keys', { ...(db !== 0 && { db: String(db) }), ...name }));
+}
+
+function useAddress(): { db: number; key: Bytes | undefined } {
+  const { query } = useWatched(route);
+  const hex = query.get('hex');
+  return {
+    db: Number(query.get('db')) || 0,
+    key: query.get('key') ?? (hex === null ? undefined : parseHex(hex)),
+  };
+}
+
+/** What replaces the tree while it has no entries. */
+function NoRows({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | undefined }) {
+  const { failure, pages, progress = 0 } = model.root;
+  if (failure !== undefined)
+    return <Failed what="the keys" failure={failure} retry={() => model.refresh()} />;
+  if (pages.length === 0) {
+    return (
+      <div class="state muted">
+        <span class="spinner" />
+        {progress > 0 && `Reading the keys… ${Math.round(100 * progress)} %`}
+      </div>
+    );
+  }
+  if (model.filter.match !== undefined || model.filter.type !== undefined) {
+    const clear = () => {
+      search.value = NO_SEARCH;
+    };
+    return (
+      <State icon="search" title="No key matches" action={<Button onClick={clear}>Clear the search</Button>}>
+        The search distinguishes upper and lower case.
+      </State>
+    );
+  }
+  const add = onAdd && (
+    <Button look="primary" onClick={onAdd}>
+      Add the first key
+    </Button>
+  );
+  return (
+    <State icon="key" title="No keys yet" action={add}>
+      Write a key from your application, and refresh this list.
+    </State>
+  );
+}
+
+function Totals({ model }: { model: TreeModel }) {
+  const { pages, progress } = model.root;
+  const totals = pages.at(-1);
+  return (
+    <footer>
+      {progress !== undefined && <Meter share={progress} label="Reading the keys" />}
+      <span role="status">{totals && `${counted(totals.count, 'key')} · ${size(totals.bytes)}`}</span>
+    </footer>
+  );
+}
+
+export function KeysScreen({ session: { isWritable } }: { session: Session }) {
+  const { db, key } = useAddress();
+  const model = useModel(filterOf(db, useWatched(search)));
+  const rows = useWatched(model.rows);
+  const databases = useLoad((signal) => call('databases', {}, signal), []);
+  const [isAdding, setAdding] = useState(false);
+  const add = isWritable ? () => setAdding(true) : undefined;
+  const keyId = JSON.stringify([db, key]);
+  useEffect(() => {
+    if (key !== undefined) model.reveal(key);
+  }, [model, keyId]);
+  const refresh = () => {
+    model.refresh();
+    databases.reload();
+  };
+  /** `next` is the key to show after a change of `changed`. */
+  const onChange = (changed: Bytes, next: Bytes | undefined) => {
+    model.refresh(changed, next ?? changed);
+    open(db, next);
+  };
+  return (
+    <div class={key === undefined ? 'keys' : 'keys has-key'}>
+      <section class="browser" aria-label="List of keys">
+        <header>
+          <div class="row">
+            <SearchField />
+            <Button icon="refresh" label="Refresh the keys" onClick={refresh} />
+            {add && (
+              <Button icon="plus" onClick={add}>
+                New key
+              </Button>
+            )}
+          </div>
+          <Filters db={db} databases={databases.value?.databases ?? []} onDatabase={open} />
+        </header>
+        {rows.some(({ kind }) => kind !== 'rest') ? (
+          <Tree model={model} rows={rows} selected={key} onSelect={(next) => open(db, next)} />
+        ) : (
+          <NoRows model={model} onAdd={add} />
+        )}
+        <Totals model={model} />
+      </section>
+      <section class="pane" aria-label="Open key">
+        {key === undefined ? (
+          <Overview model={model} />
+        ) : (
+          <KeyPane
+            key={keyId}
+            target={{ db, key }}
+            isWritable={isWritable}
+            onChange={(next) => onChange(key, next)}
+            onBack={() => open(db)}
+          />
+        )}
+      </section>
+      {isAdding && (
+        <NewKeyDialog db={db} onDone={(added) => onChange(added, added)} onClose={() => setAdding(false)} />
+      )}
+    </div>
+  );
+}

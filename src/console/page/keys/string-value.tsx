@@ -1,0 +1,106 @@
+/** Shows a string or one element, in chunks, as JSON, text or hex. */
+import type { ComponentChildren } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import type { Chunk } from '../../protocol.js';
+import { Button, Choice, Scroll } from '../parts/controls.js';
+import { size, whole } from '../parts/format.js';
+import { Loaded, useLoad } from '../parts/load.js';
+import { Text } from '../parts/text.js';
+import { call } from '../shell/api.js';
+import { CopyButton } from './copy-button.js';
+import { invalid, stringForm } from './forms.js';
+import type { ValueProps } from './key-pane.js';
+import { formatJson, hexDump } from './notations.js';
+import { Pager, type Paging, usePaging } from './pager.js';
+
+/** JSON can only be formatted as a whole. Up to this size, the page loads all of its chunks. */
+const JSON_BYTES_MAX = 512 * 1024;
+
+type ChunkReader = (offset: number, signal: AbortSignal) => Promise<Chunk>;
+
+/** A chunk, and whether it was joined from several. The value can change between them, so it must not be saved. */
+type Shown = Chunk & { readonly isJoined?: true };
+
+async function readShown(read: ChunkReader, offset: number, signal: AbortSignal): Promise<Shown> {
+  const first = await read(offset, signal);
+  let { data, end } = first;
+  if (offset > 0 || end === first.length || first.length > JSON_BYTES_MAX) return first;
+  if (typeof data !== 'string' || !/^\s*[[{]/.test(data)) return first;
+  while (end < first.length) {
+    const next = await read(end, signal);
+    if (typeof next.data !== 'string' || next.length !== first.length) return first;
+    data += next.data;
+    end = next.end;
+  }
+  return { ...first, data, end, isJoined: true };
+}
+
+function ChunkView({
+  chunk,
+  paging,
+  children,
+}: {
+  chunk: Chunk;
+  paging: Paging;
+  children: ComponentChildren;
+}) {
+  const { data, offset, end, length } = chunk;
+  const isWhole = offset === 0 && end === length;
+  const json = useMemo(() => (isWhole && typeof data === 'string' ? formatJson(data) : undefined), [chunk]);
+  const notations = [...(json ? ['JSON'] : []), 'Text', 'Hex'];
+  const [chosen, setChosen] = useState('');
+  const isBinary = typeof data !== 'string' || data.includes('\0');
+  const notation = notations.includes(chosen) ? chosen : json ? 'JSON' : isBinary ? 'Hex' : 'Text';
+  const content = useMemo(() => {
+    if (notation === 'Hex') return <pre class="dump">{hexDump(data, offset, innerWidth < 640 ? 8 : 16)}</pre>;
+    return <pre class="data">{notation === 'JSON' ? json : <Text value={data} isBlock />}</pre>;
+  }, [chunk, notation]);
+  const text = `Bytes ${whole(offset)} to ${whole(end)} of ${size(length)}`;
+  return (
+    <>
+      <div class="toolbar">
+        <Choice label="Notation" options={notations} value={notation} onChange={setChosen} />
+        <span class="grow" />
+        <Pager paging={paging} next={end < length ? String(end) : undefined} text={text} />
+        <CopyButton label={isWhole ? 'Copy the value' : 'Copy this page'} bytes={data} />
+        {children}
+      </div>
+      <Scroll key={offset} label="Value" look="value">
+        {content}
+      </Scroll>
+    </>
+  );
+}
+
+interface ChunksProps extends Partial<Omit<ValueProps, 'target'>> {
+  read: ChunkReader;
+}
+
+/** Shows the bytes that `read` returns. */
+export function Chunks({ read, revision, onEdit }: ChunksProps) {
+  const paging = usePaging();
+  const offset = Number(paging.at.cursor ?? 0);
+  const load = useLoad((signal) => readShown(read, offset, signal), [offset, revision]);
+  return (
+    <Loaded load={load} what="the value">
+      {(chunk) => (
+        <ChunkView chunk={chunk} paging={paging}>
+          {onEdit && chunk.offset === 0 && chunk.end === chunk.length && !chunk.isJoined && (
+            <Button icon="edit" disabled={load.isOutdated} onClick={() => onEdit(stringForm(chunk.data))}>
+              Edit
+            </Button>
+          )}
+        </ChunkView>
+      )}
+    </Loaded>
+  );
+}
+
+export function StringValue({ target, revision, onEdit }: ValueProps) {
+  const read: ChunkReader = async (offset, signal) => {
+    const page = await call('value', { ...target, cursor: String(offset) }, signal);
+    if (page.type !== 'string') throw invalid('The key has another type now. Refresh the value.');
+    return page.chunk;
+  };
+  return <Chunks read={read} revision={revision} onEdit={onEdit} />;
+}

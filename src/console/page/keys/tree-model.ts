@@ -1,0 +1,160 @@
+/** The folders that the page has loaded, and the rows that result from them. */
+import {
+  type Bytes,
+  DELIMITER,
+  type Failure,
+  type Folder,
+  type KeyEntry,
+  type Subfolder,
+  type TreeRequest,
+} from '../../protocol.js';
+import { after, hexOf, startsWith } from '../parts/bytes.js';
+import { Watched } from '../parts/watched.js';
+import { FailureError, failureOf, OFFLINE, stream } from '../shell/api.js';
+
+export type Filter = Omit<TreeRequest, 'prefix' | 'cursor'>;
+
+/** A folder with the pages that have arrived. */
+export interface Listing {
+  readonly prefix: Bytes;
+  pages: readonly Folder[];
+  /** From 0 to 1, while a request is waiting or running. */
+  progress: number | undefined;
+  failure: Failure | undefined;
+}
+
+/** A line of the tree. `rest` stands for the entries of `listing` that have not arrived. */
+export type TreeRow = { readonly id: string; readonly depth: number } & (
+  | { readonly kind: 'folder'; readonly name: Bytes; readonly folder: Subfolder; readonly isOpen: boolean }
+  | { readonly kind: 'key'; readonly name: Bytes; readonly entry: KeyEntry }
+  | { readonly kind: 'rest'; readonly listing: Listing }
+);
+
+/** `JSON.stringify` is enough as an identity, because the server sends text whenever the bytes are valid UTF-8. */
+const idOf = (kind: TreeRow['kind'], bytes: Bytes): string => kind + JSON.stringify(bytes);
+
+export const keyRowId = (key: Bytes): string => idOf('key', key);
+
+/** The tree for one filter. */
+export class TreeModel {
+  readonly filter: Filter;
+  readonly root: Listing;
+  readonly rows = new Watched<readonly TreeRow[]>([]);
+  /** The open folders by the hex digits of their prefix. A closed folder is forgotten, so it is current when it opens. */
+  readonly #open = new Map<string, Listing>();
+  readonly #control = new AbortController();
+  /** Each request reads all keys and occupies one of the browser's six connections, so they run one after the other. */
+  #queue: Promise<void> = Promise.resolve();
+
+  constructor(filter: Filter) {
+    this.filter = filter;
+    this.root = this.#add('');
+    this.loadMore(this.root);
+  }
+
+  /** Aborts all requests. */
+  close(): void {
+    this.#control.abort();
+  }
+
+  toggle(prefix: Bytes): void {
+    if (!this.#open.delete(hexOf(prefix))) this.#add(prefix);
+    this.#publish();
+  }
+
+  /** Opens the folders that contain `key`. */
+  reveal(key: Bytes): void {
+    if (typeof key !== 'string' || this.filter.isFlat) return;
+    for (let at = key.indexOf(DELIMITER); at !== -1; at = key.indexOf(DELIMITER, at + 1)) {
+      const prefix = key.slice(0, at + 1);
+      if (!this.#open.has(hexOf(prefix))) this.#add(prefix);
+    }
+    this.#publish();
+  }
+
+  /** Requests the next page of a folder, unless a request is under way. */
+  loadMore(listing: Listing): void {
+    if (listing.progress === undefined) this.#enqueue(listing, () => this.#extend(listing, listing.pages));
+  }
+
+  /** Loads the open folders again. With `keys`, it loads only those that contain one of them. */
+  refresh(...keys: Bytes[]): void {
+    for (const listing of this.#open.values()) {
+      const isAffected = keys.length === 0 || keys.some((key) => startsWith(key, listing.prefix));
+      const isUnused = listing !== this.root && listing.pages.length === 0 && listing.failure === undefined;
+      if (!isAffected || (isUnused && listing.progress === undefined)) continue;
+      this.#enqueue(listing, async () => {
+        let pages = await this.#extend(listing, []);
+        while (pages.length < listing.pages.length && pages.at(-1)?.next !== undefined)
+          pages = await this.#extend(listing, pages);
+        return pages;
+      });
+    }
+  }
+
+  #add(prefix: Bytes): Listing {
+    const listing = { prefix, pages: [], progress: undefined, failure: undefined };
+    this.#open.set(hexOf(prefix), listing);
+    return listing;
+  }
+
+  #enqueue(listing: Listing, load: () => Promise<readonly Folder[]>): void {
+    listing.progress = 0;
+    listing.failure = undefined;
+    this.#publish();
+    this.#queue = this.#queue.then(async () => {
+      if (this.#open.get(hexOf(listing.prefix)) !== listing) return;
+      try {
+        listing.pages = await load();
+        listing.failure = undefined;
+      } catch (error) {
+        listing.failure = failureOf(error);
+      }
+      listing.progress = undefined;
+      this.#publish();
+    });
+  }
+
+  /** Returns `pages` with the page that follows them. */
+  async #extend(listing: Listing, pages: readonly Folder[]): Promise<readonly Folder[]> {
+    const cursor = pages.at(-1)?.next;
+    if (pages.length > 0 && cursor === undefined) return pages;
+    const request = { ...this.filter, prefix: listing.prefix, ...(cursor !== undefined && { cursor }) };
+    for await (const line of stream('tree', request, this.#control.signal)) {
+      if (line.type === 'folder') return [...pages, line];
+      listing.progress = line.done;
+      this.#publish();
+    }
+    throw new FailureError(OFFLINE);
+  }
+
+  #publish(): void {
+    this.rows.value = [...this.#rowsOf(this.root, 0)];
+  }
+
+  *#rowsOf(listing: Listing, depth: number): Generator<TreeRow> {
+    const { prefix, pages, failure } = listing;
+    for (const { folders, keys } of pages) {
+      for (const folder of folders) {
+        const inner = this.#open.get(hexOf(folder.prefix));
+        const name = after(prefix, folder.prefix);
+        yield {
+          kind: 'folder',
+          id: idOf('folder', folder.prefix),
+          depth,
+          name,
+          folder,
+          isOpen: inner !== undefined,
+        };
+        if (inner !== undefined) yield* this.#rowsOf(inner, depth + 1);
+      }
+      for (const [i, entry] of keys.entries()) {
+        // Two names that are too long to be sent can have the same start.
+        const id = keyRowId(entry.key) + (entry.keyLength === undefined ? '' : i);
+        yield { kind: 'key', id, depth, name: after(prefix, entry.key), entry };
+      }
+    }
+    if (pages.length === 0 || pages.at(-1)?.next !== undefined || failure !== undefined)
+      yield { kind: 'rest', id: idOf('rest', prefix), depth, listing };
+  }
+}

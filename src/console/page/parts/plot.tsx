@@ -1,0 +1,162 @@
+/** A plot of values over time, with a legend that shows the newest values, or those under the pointer. */
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import UPlot from 'uplot';
+import { useTheme } from '../shell/theme.js';
+import { Card, Dot, type Tone } from './controls.js';
+import { clock } from './format.js';
+
+export interface Line {
+  readonly label: string;
+  readonly tone: Tone;
+  /** One value for each time. `null` leaves a gap. */
+  readonly values: readonly (number | null)[];
+}
+
+/** An event that the plot marks with a vertical line. */
+export interface Mark {
+  readonly atMs: number;
+  readonly label: string;
+}
+
+interface PlotProps {
+  title: string;
+  /** Unix times in milliseconds, ascending. */
+  times: readonly number[];
+  lines: readonly Line[];
+  format(value: number): string;
+  /** The period that is shown, up to the newest time. */
+  spanMs: number;
+  marks?: readonly Mark[];
+  isTall?: boolean;
+}
+
+const FONT_PX = 11;
+
+/** Returns the colour that a CSS variable has in the current theme, because a canvas cannot use variables. */
+function colourOf(host: HTMLElement, variable: string): string {
+  host.style.color = `var(--${variable})`;
+  return getComputedStyle(host).color;
+}
+
+function drawMarks(
+  { ctx, bbox, valToPos }: UPlot,
+  marks: readonly Mark[],
+  colour: string,
+  font: string,
+): void {
+  const ratio = UPlot.pxRatio;
+  ctx.save();
+  ctx.strokeStyle = colour;
+  ctx.fillStyle = colour;
+  ctx.lineWidth = ratio;
+  ctx.font = `${FONT_PX * ratio}px ${font}`;
+  ctx.textAlign = 'right';
+  ctx.textBaseline = 'top';
+  ctx.setLineDash([3 * ratio, 3 * ratio]);
+  for (const [i, { atMs, label }] of marks.entries()) {
+    const x = Math.round(valToPos(atMs, 'x', true));
+    if (x < bbox.left || x > bbox.left + bbox.width) continue;
+    ctx.beginPath();
+    ctx.moveTo(x, bbox.top);
+    ctx.lineTo(x, bbox.top + bbox.height);
+    ctx.stroke();
+    // The labels take turns on three lines, so that those of close events do not cover each other.
+    ctx.fillText(label, x - 4 * ratio, bbox.top + (i % 3) * (FONT_PX + 2) * ratio);
+  }
+  ctx.restore();
+}
+
+/** `props` returns the newest properties, because the plot outlives the call of the component that has created it. */
+function createPlot(
+  host: HTMLElement,
+  props: () => PlotProps,
+  onPoint: (at: number | undefined) => void,
+): UPlot {
+  const family = getComputedStyle(host).fontFamily;
+  const muted = colourOf(host, 'muted');
+  const axis = { stroke: muted, font: `${FONT_PX}px ${family}`, ticks: { show: false } };
+  const series = props().lines.map(({ tone }, i): UPlot.Series => {
+    const stroke = colourOf(host, tone === 'plain' ? 'muted' : tone);
+    const fill = stroke.replace(')', ', 0.08)');
+    return { stroke, width: 1.5, points: { show: false }, ...(i === 0 && { fill }) };
+  });
+  const options: UPlot.Options = {
+    width: host.clientWidth,
+    height: host.clientHeight,
+    ms: 1,
+    padding: [10, 16, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
+    scales: {
+      x: { range: (_plot, _min, max) => [max - props().spanMs, max] },
+      y: { range: (_plot, _min, max) => [0, max > 0 ? max * (props().marks ? 1.35 : 1.1) : 1] },
+    },
+    axes: [
+      { ...axis, size: 26, space: 100, grid: { show: false }, values: (_plot, ticks) => ticks.map(clock) },
+      {
+        ...axis,
+        size: 62,
+        space: 32,
+        grid: { stroke: colourOf(host, 'line'), width: 1 },
+        values: (_plot, ticks) => ticks.map(props().format),
+      },
+    ],
+    series: [{}, ...series],
+    hooks: {
+      setCursor: [({ cursor }) => onPoint(cursor.idx ?? undefined)],
+      draw: [(plot) => drawMarks(plot, props().marks ?? [], muted, family)],
+    },
+  };
+  return new UPlot(options, dataOf(props()), host);
+}
+
+function dataOf({ times, lines }: PlotProps): UPlot.AlignedData {
+  return [[...times], ...lines.map(({ values }) => [...values])];
+}
+
+export function Plot(props: PlotProps) {
+  const { title, times, lines, format, isTall } = props;
+  const host = useRef<HTMLDivElement>(null);
+  const plot = useRef<UPlot>(null);
+  const newest = useRef(props);
+  newest.current = props;
+  const [pointed, setPointed] = useState<number>();
+  const theme = useTheme();
+
+  useLayoutEffect(() => {
+    const element = host.current;
+    if (element === null) return;
+    const created = createPlot(element, () => newest.current, setPointed);
+    plot.current = created;
+    const sizes = new ResizeObserver(() =>
+      created.setSize({ width: element.clientWidth, height: element.clientHeight }),
+    );
+    sizes.observe(element);
+    return () => {
+      sizes.disconnect();
+      created.destroy();
+    };
+  }, [theme, lines.length]);
+  useEffect(() => plot.current?.setData(dataOf(props)), [props]);
+
+  const at = pointed ?? times.length - 1;
+  const legend = (
+    <ul class="legend">
+      {pointed !== undefined && <li>{clock(times[at] ?? 0)}</li>}
+      {lines.map(({ label, tone, values }) => {
+        const value = values[at] ?? null;
+        return (
+          <li key={label}>
+            <Dot tone={tone} />
+            {label} <b>{value === null ? '–' : format(value)}</b>
+          </li>
+        );
+      })}
+    </ul>
+  );
+  return (
+    <Card title={title} aside={legend}>
+      <div ref={host} class={isTall ? 'plot tall' : 'plot'} role="img" aria-label={`Plot: ${title}`} />
+    </Card>
+  );
+}

@@ -1,0 +1,114 @@
+/** Keeps the stream `state` open, and connects again after its end. */
+import {
+  type ClusterEvent,
+  type ClusterView,
+  type DemoState,
+  type Failure,
+  SAMPLES_MAX,
+  type Sample,
+  type Session,
+  STATE_EVERY_MS,
+  type StateLine,
+} from '../../protocol.js';
+import { Watched } from '../parts/watched.js';
+import { call, failureOf, OFFLINE, stream } from './api.js';
+import { token } from './token.js';
+
+/** A paused process or a cut network closes no socket, so only silence reveals them. */
+const SILENCE_MS = 5 * STATE_EVERY_MS;
+const RETRY_MS = 1_000;
+/** A refusal ends only when the user acts, and each attempt can cost the application a lookup of a session. */
+const RETRY_REFUSED_MS = 10_000;
+const EVENTS_MAX = 200;
+
+export interface Connection {
+  /** Missing before the first connection. It stays while the connection is lost. */
+  readonly session?: Session | undefined;
+  /** Why there is no connection. */
+  readonly failure?: Failure | undefined;
+  /** Rises when the connection or the store is back after a failure. Screens then load their data again. */
+  readonly recoveries: number;
+}
+
+/** What the stream has delivered. */
+export interface Live {
+  readonly cluster: ClusterView;
+  readonly samples: readonly Sample[];
+  readonly events: readonly ClusterEvent[];
+  readonly demo: DemoState | undefined;
+  /** The time of the browser at which the last line arrived. */
+  readonly receivedAtMs: number;
+}
+
+export const connection = new Watched<Connection>({ recoveries: 0 });
+export const live = new Watched<Live | undefined>(undefined);
+
+/** Whether the server is there, but does not accept this page. */
+export const isRefusal = ({ code }: Failure): boolean => code === 'UNAUTHORIZED' || code === 'FORBIDDEN';
+
+function receive({ cluster, samples, events, demo }: StateLine, session: Session, isFirst: boolean): void {
+  const earlier = isFirst ? undefined : live.value;
+  const isReadyAgain = cluster.state === 'ready' && (live.value?.cluster.state ?? 'ready') !== 'ready';
+  live.value = {
+    cluster,
+    samples: [...(earlier?.samples ?? []), ...samples].slice(-SAMPLES_MAX),
+    events: [...(earlier?.events ?? []), ...events].slice(-EVENTS_MAX),
+    demo,
+    receivedAtMs: Date.now(),
+  };
+  const { failure, recoveries } = connection.value;
+  if (isFirst || isReadyAgain)
+    connection.value = { session, recoveries: recoveries + (failure !== undefined || isReadyAgain ? 1 : 0) };
+}
+
+/** Receives lines until the stream ends, and returns the reason. */
+async function follow(interrupted: AbortSignal): Promise<Failure> {
+  const silence = new AbortController();
+  const signal = AbortSignal.any([interrupted, silence.signal]);
+  const watch = () => setTimeout(() => silence.abort(), SILENCE_MS);
+  let timer = watch();
+  try {
+    const session = await call('session', {}, signal);
+    let isFirst = true;
+    for await (const line of stream('state', {}, signal)) {
+      clearTimeout(timer);
+      timer = watch();
+      receive(line, session, isFirst);
+      isFirst = false;
+    }
+    return OFFLINE;
+  } catch (error) {
+    return failureOf(error);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Resolves when `signal` is aborted, or after `ms`. */
+function pause(signal: AbortSignal, ms?: number): Promise<unknown> {
+  return new Promise((resolve) => {
+    signal.addEventListener('abort', resolve);
+    if (ms !== undefined) setTimeout(resolve, ms);
+  });
+}
+
+/**
+ * Runs as long as the page is open. A hidden tab has no stream: all tabs share six connections to the server, so six
+ * forgotten tabs would block the seventh. The server keeps the samples, so the plots have no gap afterwards.
+ */
+export async function stayConnected(): Promise<never> {
+  let attempt = new AbortController();
+  token.listen(() => attempt.abort());
+  document.addEventListener('visibilitychange', () => attempt.abort());
+  for (;;) {
+    attempt = new AbortController();
+    if (document.hidden) {
+      await pause(attempt.signal);
+      continue;
+    }
+    const failure = await follow(attempt.signal);
+    if (attempt.signal.aborted) continue;
+    connection.value = { ...connection.value, failure };
+    await pause(attempt.signal, isRefusal(failure) ? RETRY_REFUSED_MS : RETRY_MS);
+  }
+}
