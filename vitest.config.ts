@@ -14,6 +14,7 @@ const SLOW = [
   'test/chaos/*.test.ts',
   'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/deploy/*.test.ts',
+  'test/console/browser/*.test.ts',
   'test/failover/blocking.test.ts',
   'test/failover/chaos.test.ts',
   'test/failover/{descriptors,directory,disk-full,fail-fast,network}.test.ts',

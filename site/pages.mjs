@@ -16,7 +16,7 @@ const NOT_LISTED = ['node_modules', 'package-lock.json', 'target'];
 const LANGUAGES = { '.ts': 'ts', '.mjs': 'js', '.cjs': 'js', '.yaml': 'yaml', '.yml': 'yaml' };
 
 const read = (path) => readFileSync(join(ROOT, path), 'utf8');
-const isImage = (path) => path.endsWith('.svg');
+const isImage = (path) => /\.(svg|png)$/.test(path);
 
 /** Writes a file for VitePress. `place` is relative to the root of the site. */
 export function writePage(place, text) {
@@ -70,7 +70,7 @@ export function copyPages(commandPages) {
   const paths = new Set([HOME]);
   for (const path of paths) {
     if (isImage(path)) {
-      writePage(placeOf(path), read(path));
+      writePage(placeOf(path), readFileSync(join(ROOT, path)));
       continue;
     }
     const follow = (link) => {

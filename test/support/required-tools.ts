@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { LINES, nodeOf } from '../lines/lines.js';
+import { chromiumPath } from './chromium.js';
 import { missingServers } from './redis.js';
 
 /** Each command line succeeds if its tool is installed. */
@@ -26,6 +27,7 @@ const PROBES = [
 
 const missing = [
   ...missingServers(),
+  ...(chromiumPath() === undefined ? ['chromium, on the PATH or in HOLDFAST_TEST_CHROMIUM'] : []),
   ...LINES.filter((line) => nodeOf(line) === undefined).map((line) => `Node.js ${line}`),
   ...PROBES.filter((probe) => spawnSync(probe, { shell: true }).status !== 0).map(
     (probe) => `"${probe}" fails`,

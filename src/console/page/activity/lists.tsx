@@ -42,7 +42,7 @@ export function SlowLog() {
         {({ entries }) =>
           entries.length === 0 ? (
             <State icon="clock" title="No slow commands">
-              Commands appear here if they take longer than the setting <code>slowlog-log-slower-than</code>.
+              Commands of Redis clients appear here if they take longer than the setting <code>slowlog-log-slower-than</code>.
             </State>
           ) : (
             <List label="Slow commands">
@@ -101,7 +101,7 @@ export function LiveCommands() {
       <FeedFailure feed={feed} />
       {feed.items.length === 0 ? (
         <State icon="terminal" title={feed.isRunning ? 'Waiting for commands' : 'Not watching'}>
-          Watching shows each command as it runs, like <code>MONITOR</code>. It slows a busy store.
+          Shows the commands of Redis clients as they run, like <code>MONITOR</code>. It slows a busy store.
         </State>
       ) : (
         <List label="Commands">

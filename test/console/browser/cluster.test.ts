@@ -1,0 +1,110 @@
+/** The screens "Cluster" and "Demo" in Chromium, while real processes fail. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { describe, expect, test } from 'vitest';
+import { ROOT } from '../../support/markdown.js';
+import { button, goTo, region, shows } from './browser.js';
+import { NAMES, ServedPeers, startDemo } from './peers.js';
+import { expectAccessible, IN_BROWSER, useBrowser } from './tabs.js';
+
+const isInState = (page: Page, state: string) => shows(region(page, 'Health'), new RegExp(`^${state}`));
+
+/** Waits until the table shows one leader of shard 0 that is not `former`, and returns its name. */
+async function leaderOn(page: Page, former?: string): Promise<string> {
+  for (;;) {
+    const cells = await region(page, 'Table of shards').locator('tbody td').allInnerTexts();
+    const leader = NAMES[cells.indexOf('leader')];
+    if (leader !== undefined && leader !== former) return leader;
+    await page.waitForTimeout(50);
+  }
+}
+
+describe('a cluster in a browser', IN_BROWSER, () => {
+  const openTab = useBrowser();
+
+  test('shows a failover, a lost majority, and the loss of its own peer', async () => {
+    await using peers = await ServedPeers.open(1);
+    const page = await openTab(peers.url('a'));
+    await isInState(page, 'Healthy');
+    const leader = await leaderOn(page);
+    const [own = '', other = ''] = NAMES.filter((name) => name !== leader);
+    await page.goto(peers.url(own));
+    await isInState(page, 'Healthy');
+    const peerRow = (name: string) =>
+      region(page, 'Peers')
+        .getByRole('row')
+        .filter({ has: page.getByText(name, { exact: true }) });
+    await shows(peerRow(own), 'this console', /UpYes/);
+    await region(page, 'Connections').getByLabel('connected', { exact: true }).nth(5).waitFor();
+    await expectAccessible(page);
+
+    await peers.kill(leader);
+    await leaderOn(page, leader);
+    await isInState(page, 'Degraded');
+    await shows(peerRow(leader), 'Down');
+    await shows(peerRow(other), /UpNo/);
+    await region(page, 'Connections').getByLabel('not connected').nth(1).waitFor();
+    await shows(region(page, 'Recent events'), /leader|failover/);
+
+    await peers.kill(other);
+    await isInState(page, 'No quorum');
+    const help = await region(page, 'Health').getByRole('link').first().innerText();
+    expect(existsSync(join(ROOT, help.replace(/#.*/, ''))), help).toBe(true);
+    await expectAccessible(page);
+
+    // The peer starts again without a majority, so its `open()` does not resolve. The page must work nevertheless.
+    await peers.kill(own);
+    await shows(page.getByRole('alert'), `Peer ${own} does not reply`, 'Reconnecting');
+    await isInState(page, 'Last known state');
+    await expectAccessible(page);
+    peers.start(own);
+    await isInState(page, 'Starting');
+    await goTo(page, 'Keys');
+    peers.start(other);
+    await page.getByText('No keys yet').waitFor();
+    await goTo(page, 'Cluster');
+
+    // A paused process closes no connection.
+    peers.signal(own, 'SIGSTOP');
+    await shows(page.getByRole('alert'), 'does not reply');
+    await peers.kill(own);
+    const token = 'the-token-of-the-second-start';
+    peers.start(own, token);
+    peers.start(leader);
+    await page.getByText('restarted with a new token').waitFor();
+    await page.goto(peers.url(own, token));
+    await isInState(page, 'Healthy');
+    expect(page.url()).toMatch(/#\/cluster$/);
+  });
+
+  test('the demo loses no write when its peers are killed and paused', async () => {
+    await using demo = await startDemo();
+    const page = await openTab(demo.url);
+    const figure = (label: string) => page.locator('.stats > div', { hasText: label });
+    const numberIn = async (label: string, part: string) =>
+      Number((await figure(label).locator(part).innerText()).replaceAll(/\D/g, ''));
+    await shows(region(page, 'Cart'), '×');
+    await region(page, 'Leaderboard').getByRole('listitem').nth(2).waitFor();
+    await region(page, 'Message push').getByLabel('received by a, b, c').first().waitFor();
+
+    const leader = (
+      await page.locator('.peer', { hasText: 'leader' }).first().getAttribute('aria-label')
+    )?.at(-1);
+    await button(page, `Kill ${leader}`).click();
+    await shows(region(page, `Peer ${leader}`), 'killed');
+    await shows(page.locator('.peer', { hasNotText: `Peer ${leader}` }), 'leader');
+    await expectAccessible(page);
+    await button(page, `Restart ${leader}`).click();
+    await shows(region(page, `Peer ${leader}`), 'running');
+    await button(page, 'Pause b').click();
+    await shows(region(page, 'Peer b'), 'paused');
+    await button(page, 'Resume b').click();
+    await shows(figure('Peers running'), '3 of 3');
+
+    const acknowledged = await numberIn('Acknowledged writes', 'strong');
+    await expect.poll(() => numberIn('Lost writes', 'small'), IN_BROWSER).toBeGreaterThan(acknowledged);
+    expect(await figure('Lost writes').locator('strong').innerText()).toBe('0');
+    await shows(region(page, 'Acknowledged writes per second'), /Writes [1-9]/);
+  });
+});

@@ -1,0 +1,291 @@
+/** The screens "Keys", "Activity" and "Command line" in Chromium, on a real store. */
+import { type OpenOptions, open } from 'holdfast';
+import { serveConsole } from 'holdfast/console';
+import type { Page } from 'playwright-core';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { button, goTo, NARROW, openKey, region, runCommand, shows, treeRow } from './browser.js';
+import { fillShop } from './shop.js';
+import { expectAccessible, IN_BROWSER, useBrowser } from './tabs.js';
+
+async function writableConsole(options: OpenOptions = {}) {
+  const store = await open(options);
+  const server = await serveConsole(store, { writable: true });
+  onTestFinished(async () => {
+    await server.close();
+    await store.close();
+  });
+  return { store, url: server.url };
+}
+
+/** Fills in the open dialog, submits it, and waits until it has closed. */
+async function submit(page: Page, verb: string, fields: Record<string, string> = {}): Promise<void> {
+  const dialog = page.getByRole('dialog');
+  for (const [label, text] of Object.entries(fields))
+    await dialog.getByLabel(label, { exact: true }).fill(text);
+  await button(dialog, verb).click();
+  await page.locator('dialog').waitFor({ state: 'detached' });
+}
+
+describe('the console in a browser', IN_BROWSER, () => {
+  const openTab = useBrowser();
+
+  test('browses the tree by mouse and keyboard, and searches it', async () => {
+    const { store, url } = await writableConsole({ shards: 2 });
+    await fillShop(store);
+    const page = await openTab(url);
+    const list = region(page, 'List of keys');
+    await shows(list, '1,473 keys');
+    await shows(treeRow(page, 'session:'), '1,200');
+    await shows(treeRow(page, 'motd'), 'string', /expires in [12] h/);
+    await shows(region(page, 'Open key'), 'Memory by prefix', '1,200 keys');
+    await expectAccessible(page);
+
+    // The folder has three pages. Each one is requested when the end of the previous one comes into view.
+    await treeRow(page, 'session:').click();
+    await treeRow(page, '1000').waitFor();
+    while (!(await treeRow(page, '2199').isVisible())) await page.keyboard.press('PageDown');
+    expect(await page.getByRole('treeitem').count()).toBeLessThan(60);
+    for (const key of ['Home', 'ArrowDown', 'ArrowRight']) await page.keyboard.press(key);
+    await treeRow(page, '10').waitFor();
+    for (const key of ['ArrowRight', 'ArrowDown', 'Enter']) await page.keyboard.press(key);
+    await shows(region(page, 'Open key'), 'product:11', '"priceCents": 6550');
+    await page.reload();
+    await shows(page.getByRole('treeitem', { selected: true }), '11');
+
+    await page.keyboard.press('/');
+    await page.keyboard.type('profile');
+    await shows(list, /\D8 keys/, 'user:8:profile');
+    await page.getByRole('searchbox').fill('user:1:*');
+    await page.getByLabel('Type').selectOption('set');
+    await shows(list, /\D1 key /, 'user:1:tags');
+    await page.getByRole('searchbox').fill('[none');
+    await button(page, 'Clear the search').click();
+    await shows(list, '1,473 keys');
+  });
+
+  test('shows each type, in pages', async () => {
+    const { store, url } = await writableConsole();
+    await fillShop(store);
+    await store.set('large', `${'a'.repeat(65_536)}second page${'b'.repeat(5_000_000)}`);
+    await store.set('exact', `{"id":12345678901234567890,"empty":[],"pad":"${'c'.repeat(100_000)}"}`);
+    await store.hset('notes', { long: `${'d'.repeat(5_000)}the end` });
+    const page = await openTab(url);
+    const value = region(page, 'Value');
+    const pages = {
+      large: [/^a+$/, /^second pageb+$/],
+      leaderboard: [/Ada 00\.5/, /Emil 1001000\.5/],
+      'queue:mail': [/"user:0"/, /"user:100"/],
+    } as const;
+    for (const [key, [first, second]] of Object.entries(pages)) {
+      await openKey(page, key);
+      await shows(value, first);
+      await button(page, 'Next page').click();
+      await shows(value, second);
+      await button(page, 'Previous page').click();
+      await shows(value, first);
+    }
+    const singles = {
+      exact: /^\{\n {2}"id": 12345678901234567890,\n {2}"empty": \[\],/,
+      'logo.png': /^00000000 {2}89 50 4e 47 .* \.PNG/,
+      'user:1:tags': /newsletter/,
+      orders: /1760000000000-0itembrass compassbuyerAda/,
+      notes: /d… \(5\.01 kB\)/,
+    };
+    for (const [key, content] of Object.entries(singles)) {
+      await openKey(page, key);
+      await shows(value, content);
+    }
+    await expectAccessible(page);
+    await value.getByRole('button', { name: 'ddd' }).click();
+    await shows(page.getByRole('dialog'), /d{5000}the end/);
+    await page.keyboard.press('Escape');
+    await openKey(page, 'missing');
+    await page.getByText('This key does not exist').waitFor();
+  });
+
+  test('creates, renames, expires and deletes a key', async () => {
+    const { store, url } = await writableConsole();
+    const page = await openTab(url);
+    await button(page, 'Add the first key').click();
+    await expectAccessible(page);
+    await submit(page, 'Create', { Name: 'app:greeting', Value: 'hello\nworld' });
+    expect(await store.get('app:greeting')).toBe('hello\nworld');
+    await treeRow(page, 'greeting').waitFor();
+
+    await button(page, 'New key').click();
+    await page.getByLabel('Name', { exact: true }).fill('app:greeting');
+    await page.keyboard.press('Enter');
+    await shows(page.getByRole('alert'), 'exists');
+    await page.keyboard.press('Escape');
+
+    await button(page, 'Set the expiry').click();
+    await submit(page, 'Save', { 'Seconds from now': '90000' });
+    await shows(region(page, 'Open key'), /Expiresin 1 d/);
+    await button(page, 'Rename the key').click();
+    await submit(page, 'Rename', { 'New name': 'hello' });
+    await treeRow(page, 'hello').waitFor();
+
+    // A text field would drop the carriage return, so the dialog offers hex.
+    await store.set('hello', 'a\r\n', { keepTtl: true });
+    await button(page, 'Refresh the value').click();
+    await shows(region(page, 'Value'), 'a\\r');
+    await button(page, 'Edit').click();
+    expect(await page.getByRole('dialog').getByLabel('Value').inputValue()).toBe('61 0d 0a');
+    await submit(page, 'Save', { Value: '61 0d 0a ff' });
+    expect(await store.bytes.get('hello')).toEqual(Buffer.from('610d0aff', 'hex'));
+    expect(await store.call('TTL', 'hello')).toBeGreaterThan(80_000);
+
+    await button(page, 'Delete the key').click();
+    await submit(page, 'Cancel');
+    expect(await store.call('EXISTS', 'hello')).toBe(1);
+    await button(page, 'Delete the key').click();
+    await submit(page, 'Delete');
+    await page.getByText('No keys yet').waitFor();
+    expect(await store.call('DBSIZE')).toBe(0);
+  });
+
+  test('adds, changes and deletes the elements of each type', async () => {
+    const { store, url } = await writableConsole();
+    const cases = [
+      {
+        create: ['HSET', 'hash', 'old', '1'],
+        add: { Field: 'new', Value: '2' },
+        edit: { Value: '3' },
+        read: ['HVALS', 'hash'],
+        left: ['3'],
+      },
+      {
+        create: ['RPUSH', 'list', 'old'],
+        add: { Value: 'new' },
+        edit: { Value: 'newer' },
+        read: ['LRANGE', 'list', '0', '-1'],
+        left: ['newer'],
+      },
+      { create: ['SADD', 'set', 'old'], add: { Member: 'new' }, read: ['SMEMBERS', 'set'], left: ['new'] },
+      {
+        create: ['ZADD', 'zset', '1', 'old'],
+        add: { Member: 'new', Score: '2' },
+        edit: { Score: '7' },
+        read: ['ZRANGEBYSCORE', 'zset', '-inf', '(7'],
+        left: [],
+      },
+      {
+        create: ['XADD', 'stream', '*', 'old', '1'],
+        add: { Field: 'new', Value: '2' },
+        read: ['XRANGE', 'stream', '-', '+'],
+        left: [[expect.any(String), ['new', '2']]],
+      },
+    ];
+    const call = ([name = '', ...words]: string[]) => store.call(name, ...words);
+    const page = await openTab(url);
+    const row = (hasText: string) => page.getByRole('row').filter({ hasText });
+    for (const { create, add, edit, read, left } of cases) {
+      await call(create);
+      await openKey(page, create[1] ?? '');
+      await region(page, 'Open key').getByRole('button', { name: /^Add/ }).click();
+      await submit(page, 'Add', add as Record<string, string>);
+      if (edit !== undefined) {
+        await button(row('new'), 'Edit').click();
+        await submit(page, 'Save', edit as Record<string, string>);
+      }
+      await row('new').waitFor();
+      await button(row('old'), 'Delete').click();
+      await submit(page, 'Delete');
+      await row('old').waitFor({ state: 'detached' });
+      expect(await call(read)).toEqual(left);
+    }
+  });
+
+  test('plots the activity, and shows slow commands, live commands and messages', async () => {
+    const { store, url } = await writableConsole({ resp: { port: 0 } });
+    await using client = await open({ connect: `127.0.0.1:${store.respAddress?.port}` });
+    const page = await openTab(url);
+    await goTo(page, 'Activity');
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+    await client.set('slow', 'two words');
+    await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '-1');
+    await shows(region(page, 'Slow log'), 'SET slow "two words"');
+    await shows(region(page, 'Keys and clients'), /Keys 1\D/);
+    await shows(region(page, 'Memory'), /Process [\d.]+ MB/);
+
+    await button(page, 'Watch').click();
+    await region(page, 'Live commands').getByText('Live', { exact: true }).waitFor();
+    await client.get('watched');
+    await shows(region(page, 'Live commands'), 'GET watched');
+
+    await client.subscribe('news[1]');
+    await button(page, 'news[1]').click();
+    await region(page, 'Messages').getByText('Live', { exact: true }).waitFor();
+    await store.publish('news1', 'for another channel');
+    await store.publish('news[1]', 'first edition');
+    await shows(region(page, 'Messages'), 'first edition');
+    expect(await region(page, 'Received messages').getByRole('listitem').count()).toBe(1);
+    await expectAccessible(page);
+  });
+
+  test('runs commands, with completion, syntax and history', async () => {
+    const { store, url } = await writableConsole();
+    const page = await openTab(url);
+    await goTo(page, 'Command line');
+    const field = page.getByRole('combobox');
+    await field.fill('hincr');
+    await shows(page.getByRole('option'), 'HINCRBYFLOAT');
+    await page.keyboard.press('Tab');
+    await shows(page.locator('#syntax'), 'HINCRBY key field amount');
+    expect(await field.inputValue()).toBe('HINCRBY ');
+
+    const replies = [
+      ['RPUSH list "a b" "\\xff"', '(integer) 2'],
+      ['LRANGE list 0 -1', '1) "a b"2) "\\xff"'],
+      ['GET list', '(error) WRONGTYPE'],
+      ['GET nothing', '(nil)'],
+      ['SELECT 1', 'OK'],
+      ['MULTI', 'OK'],
+      ['SET k v', /^\[1\]\(TX\)>.*QUEUED/],
+      ['EXEC', '1) OK'],
+      ['AUTH secret', '(error)'],
+    ] as const;
+    for (const [line, reply] of replies) await shows(await runCommand(page, line), reply);
+    await field.fill('s');
+    await expectAccessible(page);
+
+    const subscription = await runCommand(page, 'SUBSCRIBE news');
+    await store.publish('news', 'extra');
+    await shows(subscription, '"extra"');
+    await page.keyboard.press('Escape');
+    await shows(subscription, '(stopped)');
+
+    await field.fill('FLUSHALL');
+    await page.keyboard.press('Enter');
+    await submit(page, 'Cancel');
+    expect(await store.call('EXISTS', 'list')).toBe(1);
+
+    // The history survives a reload, and lacks the command with a password.
+    await page.reload();
+    for (const key of ['ArrowUp', 'ArrowUp']) await field.press(key);
+    await expect.poll(() => field.inputValue(), IN_BROWSER).toBe('EXEC');
+    await goTo(page, 'Keys');
+    await page.getByLabel('Database').selectOption('1');
+    await treeRow(page, 'k').waitFor();
+  });
+
+  test('fits a phone, and keeps the chosen theme', async () => {
+    const { store, url } = await writableConsole();
+    await fillShop(store);
+    const page = await openTab(url, { viewport: NARROW, hasTouch: true, isMobile: true });
+    await treeRow(page, 'leaderboard').tap();
+    await region(page, 'Value').waitFor();
+    expect(await page.getByRole('tree').isVisible()).toBe(false);
+    await expectAccessible(page);
+    await button(page, 'Back to the keys').tap();
+    await page.getByRole('tree').waitFor();
+    for (const screen of ['Cluster', 'Activity', 'Command line', 'Keys']) {
+      await goTo(page, screen);
+      const widths = '[...document.querySelectorAll("html, main, main > *")].map((one) => one.scrollWidth)';
+      expect(Math.max(...(await page.evaluate<number[]>(widths))), screen).toBe(NARROW.width);
+    }
+    await button(page, 'Switch between light and dark').tap();
+    await page.reload();
+    await page.locator('html[data-theme=dark]').waitFor();
+  });
+});
