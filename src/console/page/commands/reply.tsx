@@ -1,31 +1,22 @@
 /** Shows a reply as `redis-cli` prints it. */
+import { Fragment } from 'preact';
 import type { Reply } from '../../protocol.js';
 import { whole } from '../parts/format.js';
 import { Text } from '../parts/text.js';
 
-type Collection = Extract<Reply, { items: unknown }>;
-
 /** The grid indents the lines of a nested reply, also those that wrap. */
-function Items({ type, items, omitted }: Collection) {
-  if (items.length === 0 && !omitted)
-    return <span class="muted">(empty {type === 'map' ? 'hash' : type})</span>;
-  const step = type === 'map' ? 2 : 1;
-  const sign = { array: ')', set: '~', map: '#' }[type];
-  const rows = items.flatMap((item, i) => {
-    if (i % step !== 0) return [];
-    const value = type === 'map' ? items[i + 1] : undefined;
-    return [
-      <span key={`n${i}`} class="muted number">{`${i / step + 1}${sign} `}</span>,
-      <div key={i} class={value && 'pair'}>
-        <ReplyView reply={item} />
-        {value && <span class="muted"> =&gt; </span>}
-        {value && <ReplyView reply={value} />}
-      </div>,
-    ];
-  });
+function Items({ items, omitted }: Extract<Reply, { items: unknown }>) {
+  if (items.length === 0 && !omitted) return <span class="muted">(empty array)</span>;
   return (
     <div class="items">
-      {rows}
+      {items.map((item, i) => (
+        <Fragment key={i}>
+          <span class="muted number">{`${i + 1}) `}</span>
+          <div>
+            <ReplyView reply={item} />
+          </div>
+        </Fragment>
+      ))}
       {omitted && <span class="muted omitted">and {whole(omitted)} more</span>}
     </div>
   );

@@ -2,6 +2,7 @@
 import type { Failure, Reply } from '../../protocol.js';
 import { Watched } from '../parts/watched.js';
 import { failureOf, OFFLINE, stream } from '../shell/api.js';
+import { connection } from '../shell/connection.js';
 import { saved } from '../shell/saved.js';
 
 const ENTRIES_MAX = 100;
@@ -32,8 +33,9 @@ interface TerminalState {
 
 export const terminal = new Watched<TerminalState>({ entries: [], db: 0, isInTransaction: false });
 
-/** Names the connection of this page on the server. `randomUUID` would need HTTPS. */
-const name = crypto.getRandomValues(new Uint32Array(4)).join('-');
+/** Returns a name for the connection of this page on the server. `randomUUID` would need HTTPS. */
+const newName = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
+let name = newName();
 const storedHistory = saved('sessionStorage', 'history');
 let lastId = 0;
 
@@ -48,6 +50,16 @@ export function promptOf({ db, isInTransaction }: TerminalState): string {
 function update(change: Partial<TerminalState>): void {
   terminal.value = { ...terminal.value, ...change };
 }
+
+// A server that has restarted knows nothing of a `MULTI`. It would run the next command at once, while the prompt
+// promises to queue it. So the page leaves the transaction when it loses the server.
+connection.listen(({ failure }) => {
+  const { entries, isInTransaction } = terminal.value;
+  if (failure === undefined || !isInTransaction) return;
+  name = newName();
+  const lost = { code: failure.code, message: 'The connection was lost, and with it the transaction.' };
+  update({ isInTransaction: false, entries: entries.map((one) => (one === entries.at(-1) ? { ...one, failure: lost } : one)) });
+});
 
 export const clear = (): void =>
   update({ entries: terminal.value.running ? terminal.value.entries.slice(-1) : [] });
