@@ -1,5 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../../errors.js';
 import type { FromPeer, PeerCall, PeerCalls, PeerEvent } from './messages.js';
@@ -12,8 +13,8 @@ const STDERR_CHARS_MAX = 4_096;
 export interface PeerListener {
   /** The peer has sent an event. */
   news(news: PeerEvent): void;
-  /** The process ended unexpectedly. */
-  failed(error: HoldfastError): void;
+  /** The process of the peer `name` ended unexpectedly. */
+  failed(error: HoldfastError, name: string): void;
 }
 
 interface Waiting {
@@ -28,9 +29,12 @@ export class PeerProcess {
   readonly #listener: PeerListener;
   readonly #waiting = new Map<number, Waiting>();
   readonly #exited: Promise<unknown>;
+  readonly #ending = new AbortController();
   #nextId = 1;
   #stderr = '';
   #killed = false;
+  /** While the peer is paused: the shell that continues it. */
+  #pause: ChildProcess | undefined;
   #failure: HoldfastError | undefined;
 
   constructor(name: string, listener: PeerListener) {
@@ -77,6 +81,37 @@ export class PeerProcess {
     this.#child.kill('SIGKILL');
   }
 
+  get isPaused(): boolean {
+    return this.#pause !== undefined;
+  }
+
+  /**
+   * Stops the process with SIGSTOP, which resembles a frozen machine. A stopped peer cannot notice that the demo was
+   * killed, and would stay forever. So a shell waits for the end of a pipe from this process, and then continues the peer.
+   */
+  pause(): void {
+    if (this.#killed || this.#failure !== undefined) return;
+    this.#pause ??= spawn('/bin/sh', ['-c', `read line; kill -CONT ${this.pid}`], {
+      stdio: ['pipe', 'ignore', 'ignore'],
+      // Otherwise, Ctrl-C or a closed terminal would end the shell first.
+      detached: true,
+    }).on('error', () => {});
+    this.#child.kill('SIGSTOP');
+  }
+
+  /** Ends a pause. */
+  resume(): void {
+    this.#pause?.kill('SIGKILL');
+    this.#pause = undefined;
+    this.#child.kill('SIGCONT');
+  }
+
+  /** Waits for `delayMs`. Rejects with `PEER_ENDED` as soon as the process ends. */
+  async idle(delayMs: number): Promise<void> {
+    const { signal } = this.#ending;
+    await sleep(delayMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+  }
+
   /** Resolves when the process has ended. */
   async ended(): Promise<void> {
     await this.#exited;
@@ -95,6 +130,7 @@ export class PeerProcess {
 
   #fail(how: string): void {
     if (this.#failure !== undefined) return;
+    if (this.isPaused) this.resume();
     const said = this.#stderr.trim().split('\n');
     // In a stack trace, the line with the error is the most helpful.
     const line = said.findLast((text) => /^\S*(Error|error)\b.*:/.test(text)) ?? said.at(-1) ?? '';
@@ -102,6 +138,7 @@ export class PeerProcess {
     this.#failure = new HoldfastError('PEER_ENDED', text, { cause: this.#stderr });
     for (const { reject } of this.#waiting.values()) reject(this.#failure);
     this.#waiting.clear();
-    if (!this.#killed) this.#listener.failed(this.#failure);
+    this.#ending.abort(this.#failure);
+    if (!this.#killed) this.#listener.failed(this.#failure, this.name);
   }
 }
