@@ -92,22 +92,27 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
     await expectNothingLeft(processes);
   });
 
-  it('counts the writes of a key that is overwritten as lost, also after their round is removed', async () => {
+  it('counts the writes of deleted and overwritten keys as lost, also after their round is removed', async () => {
     const options = { rdb: undefined, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
     await using demo = new LiveDemo(options, () => {}, new AbortController().signal);
     await demo.start();
     await using server = await serveConsole(demo.health, { writable: true, ...{ demo } });
     const page = new DemoPage(server.url);
     const lineOf = (line: string) => page.until('command', { terminal: 'test', db: 0, line });
-    const feedsOf = (round: string) =>
-      Array.from({ length: 16 }, (_, n) => `holdfast-demo:${round}:feed:${n}`);
 
-    expect((await page.demo(({ check }) => check && check.checked > 100)).check?.lost).toBe(0);
-    for (const key of feedsOf('round-1')) await lineOf(`SET ${key} no-list`);
-    const { check } = await page.demo(({ check }) => check?.lost);
+    let state = await page.demo(({ check }) => check && check.checked > 100);
+    expect(state.check?.lost).toBe(0);
+    // On a slow machine, a round can end before its keys are overwritten.
+    while (state.check?.lost === 0) {
+      const { key } = state.cart;
+      await lineOf(`SET ${key} no-hash`);
+      await lineOf(`DEL ${key.replace('cart:0', 'feed:0')}`);
+      state = await page.demo(({ check, cart }) => check?.lost || cart.key !== key);
+    }
 
-    const keysOfFirstRound = async () => (await lineOf('KEYS holdfast-demo:round-1:*')).reply;
-    await expect.poll(keysOfFirstRound, { timeout: WITHIN_MS, interval: 250 }).toMatchObject({ items: [] });
-    expect((await page.demo()).check?.lost).toBeGreaterThanOrEqual(check?.lost as number);
+    const stockKey = state.cart.key.replace('cart:0', '{shop:0}:stock');
+    const stockExists = async () => (await lineOf(`EXISTS ${stockKey}`)).reply;
+    await expect.poll(stockExists, { timeout: WITHIN_MS, interval: 250 }).toMatchObject({ text: '0' });
+    expect((await page.demo()).check?.lost).toBeGreaterThanOrEqual(state.check?.lost as number);
   });
 });
