@@ -13,6 +13,7 @@ const SLOW = [
   'test/bench/{faults,harness}.test.ts',
   'test/chaos/*.test.ts',
   'test/cli/{demo,demo-console,dev,pipes,rdb-tools,serve-console}.test.ts',
+  'test/console/{cluster,keys,security}.test.ts',
   'test/deploy/*.test.ts',
   'test/console/browser/*.test.ts',
   'test/failover/blocking.test.ts',
