@@ -2,9 +2,9 @@ import { readdirSync } from 'node:fs';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { LiveDemo } from '../../dist/cli/demo/live/demo.js';
 import { serveConsole } from '../../dist/console/index.js';
-import type { DemoAction, DemoState } from '../../src/console/protocol.js';
+import type { DemoAction, DemoState } from '../../dist/console/protocol.js';
+import { Client } from '../console/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { ConsoleClient } from '../support/console-client.js';
 import { isAlive } from '../support/processes.js';
 import { childrenOf, printed, startInTest } from './run-cli.js';
 
@@ -19,9 +19,10 @@ beforeEach(() => {
 });
 
 /** What a user does on the screen of the demo. */
-class DemoPage extends ConsoleClient {
+class DemoPage extends Client {
   async demo(isWanted: (state: DemoState) => unknown = () => true): Promise<DemoState> {
-    return (await this.until('state', {}, ({ demo }) => demo && isWanted(demo))).demo as DemoState;
+    for await (const { demo } of await this.stream('state')) if (demo && isWanted(demo)) return demo;
+    throw new Error('the stream has ended');
   }
 
   /** Waits until all peers run, and a check has covered writes that are acknowledged after that. */
@@ -60,13 +61,12 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
     await page.click('pause', [leader]);
     await page.demo(({ peers }) => peers.some(({ name, leads }) => name !== leader && leads.length > 0));
     await page.click('resume', [leader]);
+    await page.click('restart', [leader]);
     await page.recovered();
 
     await page.click('pause', ['a']);
     await page.click('kill', NAMES);
-    await page.until('state', {}, ({ cluster }) =>
-      cluster.problems.some(({ severity }) => severity === 'error'),
-    );
+    await page.cluster(({ problems }) => problems.some(({ severity }) => severity === 'error'));
     await page.click('restart', NAMES);
     const last = await page.recovered();
     expect(last.check).toMatchObject({ lost: 0, duplicated: 0 });
@@ -96,23 +96,23 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
     const options = { rdb: undefined, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
     await using demo = new LiveDemo(options, () => {}, new AbortController().signal);
     await demo.start();
-    await using server = await serveConsole(demo.health, { writable: true, ...{ demo } });
+    const settings = { writable: true, demo };
+    await using server = await serveConsole(demo.health, settings);
     const page = new DemoPage(server.url);
-    const lineOf = (line: string) => page.until('command', { terminal: 'test', db: 0, line });
 
     let state = await page.demo(({ check }) => check && check.checked > 100);
     expect(state.check?.lost).toBe(0);
     // On a slow machine, a round can end before its keys are overwritten.
     while (state.check?.lost === 0) {
       const { key } = state.cart;
-      await lineOf(`SET ${key} no-hash`);
-      await lineOf(`DEL ${key.replace('cart:0', 'feed:0')}`);
+      await page.run(`SET ${key} no-hash`);
+      await page.run(`DEL ${key.replace('cart:0', 'feed:0')}`);
       state = await page.demo(({ check, cart }) => check?.lost || cart.key !== key);
     }
 
     const stockKey = state.cart.key.replace('cart:0', '{shop:0}:stock');
-    const stockExists = async () => (await lineOf(`EXISTS ${stockKey}`)).reply;
-    await expect.poll(stockExists, { timeout: WITHIN_MS, interval: 250 }).toMatchObject({ text: '0' });
+    const stockExists = () => page.run(`EXISTS ${stockKey}`);
+    await expect.poll(stockExists, { timeout: WITHIN_MS, interval: 250 }).toBe('0');
     expect((await page.demo()).check?.lost).toBeGreaterThanOrEqual(state.check?.lost as number);
   });
 });

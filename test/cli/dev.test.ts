@@ -14,8 +14,8 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { Client } from '../console/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
-import { ConsoleClient } from '../support/console-client.js';
 import { freePort } from '../support/ports.js';
 import { printed, startInTest } from './run-cli.js';
 
@@ -65,7 +65,7 @@ describe('dev', { timeout: 60_000 }, () => {
       HOLDFAST_DIR: 'other',
       HOLDFAST_RESP_PASSWORD: 'other',
     });
-    await new ConsoleClient(dev.url).call('edit', {
+    await new Client(dev.url).call('edit', {
       db: 0,
       key: 'greeting',
       action: 'setString',
@@ -81,7 +81,7 @@ describe('dev', { timeout: 60_000 }, () => {
     expect(status).toBe('?? package.json\n');
 
     // Neither the clients nor an open page delay the end.
-    await new ConsoleClient(dev.url).stream('state', {}).next();
+    await (await new Client(dev.url).stream('state')).next();
     dev.child.kill('SIGINT');
     expect(await dev.ended).toMatchObject({ exitCode: 0, stderr: '' });
   });
@@ -94,7 +94,7 @@ describe('dev', { timeout: 60_000 }, () => {
     await first.ended;
 
     await startDev(ports, subfolder);
-    const page = await new ConsoleClient(first.url).call('value', { db: 0, key: 'greeting' });
+    const page = await new Client(first.url).call('value', { db: 0, key: 'greeting' });
     expect(page).toMatchObject({ chunk: { data: 'ahoy' } });
   });
 

@@ -2,8 +2,8 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
+import { Client } from '../console/support.js';
 import { freeAddress, temporaryDirectory } from '../support/cluster.js';
-import { ConsoleClient } from '../support/console-client.js';
 import { printed, run, startInTest } from './run-cli.js';
 
 const TOKEN = 'a-token-that-the-operator-has-chosen';
@@ -34,8 +34,8 @@ describe('serve --console', { timeout: 60_000 }, () => {
     const [url, file] = [await printed(serve, /console url=(\S+)/), await printed(serve, /tokenFile=(\S+)/)];
     const token = readFileSync(file, 'utf8').trim();
     expect(statSync(file).mode & 0o077).toBe(0);
-    await expect(new ConsoleClient(url).call('session', {})).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
-    const page = new ConsoleClient(`${url}#token=${token}`);
+    await expect(new Client(url).call('session', {})).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
+    const page = new Client(`${url}#token=${token}`);
     await expect(page.call('edit', WRITE)).rejects.toMatchObject({ code: 'READONLY' });
 
     serve.child.kill('SIGTERM');
@@ -60,11 +60,10 @@ describe('serve --console', { timeout: 60_000 }, () => {
     ]);
     const url = await printed(serve, /console url=(\S+)/);
     const token = readFileSync(join(dir, 'x', 'console-token'), 'utf8').trim();
-    const page = new ConsoleClient(`${url}#token=${token}`);
-    const { cluster } = await page.until('state', {}, (line) => line.cluster.peers.length === 3);
+    const page = new Client(`${url}#token=${token}`);
+    const cluster = await page.cluster(({ peers, problems }) => peers.length === 3 && problems.length > 0);
     expect(cluster.state).toBe('opening');
     expect(cluster.peers.filter(({ isUp }) => !isUp).map(({ name }) => name)).toEqual(['y', 'z']);
-    expect(cluster.problems).not.toEqual([]);
     serve.child.kill('SIGTERM');
     expect(await serve.ended).toMatchObject({ exitCode: 0 });
   });
@@ -87,7 +86,7 @@ describe('serve --console', { timeout: 60_000 }, () => {
     });
     await printed(serve, / ready /);
     const url = await printed(serve, /console url=(\S+)/);
-    const page = new ConsoleClient(`${url}#token=${TOKEN}`);
+    const page = new Client(`${url}#token=${TOKEN}`);
     await page.call('edit', WRITE);
     await expect(page.call('edit', { ...WRITE, key: 'stock' })).rejects.toMatchObject({ code: 'NOPERM' });
     expect(await statusWithHost(url, 'two.test')).toBe(200);

@@ -6,8 +6,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
-import type { Folder } from '../../../src/console/protocol.js';
-import { ConsoleClient } from '../../../test/support/console-client.js';
+import type { Client } from '../../../test/console/support.js';
 import { expectEqual } from '../../applications/application.js';
 import { compiled } from '../../harness/compile.js';
 import { holdfastVersion } from '../../harness/machine.js';
@@ -43,10 +42,10 @@ const DEV: System = {
 };
 
 /** Returns what a user does in the console, by its name in the figures. Each action throws if its result is wrong. */
-function actionsOf(page: ConsoleClient, { keys, valueBytes }: Sizes): Record<string, () => Promise<void>> {
+function actionsOf(page: Client, { keys, valueBytes }: Sizes): Record<string, () => Promise<void>> {
   const openFolder = async (prefix: string, expected: number) => {
-    const folder = await page.until('tree', { db: 0, prefix }, ({ type }) => type === 'folder');
-    expectEqual(`the number of keys below "${prefix}"`, (folder as Folder).count, expected);
+    const folder = await page.folder({ prefix });
+    expectEqual(`the number of keys below "${prefix}"`, folder.count, expected);
   };
   const openValue = async (type: keyof typeof LARGE_KEYS) => {
     const request = { db: 0, key: LARGE_KEYS[type] };
@@ -76,8 +75,10 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
     note: 'The timer that notices a stop fires once a millisecond, so no value is below that.',
     quantity: cost('longest stop', 'ms'),
   });
+  // The process of each question loads this file, and only this question needs the package itself.
+  const { Client } = await import('../../../test/console/support.js');
   context.progress('filling the store');
-  const actions = actionsOf(new ConsoleClient(await application.call('open', plan)), plan);
+  const actions = actionsOf(new Client(await application.call('open', plan)), plan);
   for (let sample = 0; sample < plan.samples; sample++) {
     await application.call('watch');
     await sleep(IDLE_MS);

@@ -95,6 +95,18 @@ class Random {
   }
 }
 
+/** Returns a product of the shop, for the live demo. */
+export function anyProduct(seed: number): string {
+  const random = new Random(seed);
+  return `${random.pick(MATERIALS)} ${random.pick(GOODS)}`;
+}
+
+/** Returns the text of a message, for the live demo. */
+export function anyRemark(seed: number): string {
+  const random = new Random(seed);
+  return `${random.pick(REMARKS)} ${random.pick(HARBOURS)}`;
+}
+
 function* products(random: Random): Iterable<DemoRequest> {
   for (let id = 0; id < PRODUCTS; id++) {
     const name = `${random.pick(MATERIALS)} ${random.pick(GOODS)}`;

@@ -67,7 +67,7 @@ export type PeerEvent =
   | { type: 'issuing'; writer: string; below: number }
   | { type: 'written'; writer: string; acknowledged: number[]; refused: number[]; spans: AckSpan[] }
   /** The process `by` has received a message of the channel that the page shows. */
-  | { type: 'received'; id: string; by: string }
+  | { type: 'received'; text: string; by: string }
   | { type: 'restored'; keys: number; totalKeys: number }
   | { type: 'status'; shards: ShardView[] }
   | { type: 'failover'; shard: number; leader: string; term: number; unavailableMs: number };

@@ -67,6 +67,16 @@ export function writeId(writer: string, sequence: number): string {
   return `${writer}-${sequence}`;
 }
 
+/** Returns a field or a message for the page of the live demo. The id makes it unique, and is all that the check reads. */
+export function withId(text: string, id: string): string {
+  return `${text} #${id}`;
+}
+
+/** Returns the id in a result of {@link withId}. A plain id is returned unchanged. */
+export function idIn(text: string): string {
+  return text.slice(text.lastIndexOf('#') + 1);
+}
+
 /** Parses an id. Returns `undefined` if it is invalid. */
 export function parseWriteId(id: string): { writer: string; sequence: number } | undefined {
   const match = /^([a-z]+\d+)-(\d{1,15})$/.exec(id);

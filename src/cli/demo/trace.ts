@@ -1,7 +1,7 @@
 import { codeOf } from '../../kinds.js';
 import type { Store } from '../../store.js';
 import type { Trace } from './check.js';
-import { STOCK_AT_START, type WorkloadKeys } from './plan.js';
+import { idIn, STOCK_AT_START, type WorkloadKeys } from './plan.js';
 
 /** Deletes the keys of a workload. */
 export async function deleteKeys(store: Store, { carts, boards, feeds, shops }: WorkloadKeys): Promise<void> {
@@ -34,7 +34,9 @@ async function mapOf<V>(reads: readonly (readonly [string, Promise<V>])[]): Prom
  */
 export async function readTrace(store: Store, keys: WorkloadKeys): Promise<Trace> {
   const lines = async (key: string) =>
-    new Map(Object.entries(await store.hgetall(key)).map(([id, quantity]) => [id, Number(quantity)]));
+    new Map(
+      Object.entries(await store.hgetall(key)).map(([field, quantity]) => [idIn(field), Number(quantity)]),
+    );
   const scores = async (key: string) =>
     new Map(
       (await store.zrange(key, 0, -1, { withScores: true })).map(({ member, score }) => [member, score]),

@@ -1,16 +1,26 @@
+import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import type { Store } from '../../store.js';
 import { AckRecorder, monotonicMs } from './ack-spans.js';
+import { anyProduct, anyRemark } from './data.js';
 import type { PeerEvent, WriterOptions } from './messages.js';
-import { CHANNELS, type PlannedWrite, POINTS, planWrite, type WorkloadKeys, workloadKeys } from './plan.js';
+import {
+  CHANNELS,
+  type PlannedWrite,
+  POINTS,
+  planWrite,
+  type WorkloadKeys,
+  withId,
+  workloadKeys,
+} from './plan.js';
 
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
 const SLOT_BITS = 14;
 /** The user of the console can publish any text on the channels. */
-const ID_CHARS_MAX = 100;
+const TEXT_CHARS_MAX = 100;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
 /** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
@@ -84,7 +94,7 @@ export class Workload {
   async #write(sequence: number): Promise<void> {
     const write = planWrite(this.#writer, sequence, this.#keys);
     try {
-      await perform(this.#store, write, this.#round !== undefined);
+      await (this.#round === undefined ? perform : performLive)(this.#store, write);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       if (!error.mayTakeEffect) this.#refused.push(sequence);
@@ -113,22 +123,32 @@ export async function receiveMessages(store: Store, by: string, tell: Tell): Pro
   const messages = await store.subscribe(CHANNELS);
   const report = async (): Promise<void> => {
     for await (const { channel, message } of messages) {
-      if (channel === CHANNELS[0]) void tell({ type: 'received', id: message.slice(0, ID_CHARS_MAX), by });
+      if (channel === CHANNELS[0])
+        void tell({ type: 'received', text: message.slice(0, TEXT_CHARS_MAX), by });
     }
   };
   // The subscription ends with an error if the store faults, which its process reports in another way.
   report().catch(() => {});
 }
 
-function perform(store: Store, write: PlannedWrite, publishes: boolean): Promise<unknown> {
+/** Like {@link perform}, but a cart contains the names of products, and each entry of a feed is also published. */
+function performLive(store: Store, write: PlannedWrite): Promise<unknown> {
+  const { key, id } = write;
+  const seed = randomInt(2 ** 32);
+  if (write.kind === 'cart') return store.hincrby(key, withId(anyProduct(seed), id), write.quantity);
+  if (write.kind !== 'feed') return perform(store, write);
+  const message = withId(anyRemark(seed), id);
+  return store.multi().lpush(key, id).publish(write.channel, message).exec();
+}
+
+function perform(store: Store, write: PlannedWrite): Promise<unknown> {
   switch (write.kind) {
     case 'cart':
       return store.hincrby(write.key, write.id, write.quantity);
     case 'score':
       return store.zincrby(write.key, POINTS, write.member);
     case 'feed':
-      if (!publishes) return store.lpush(write.key, write.id);
-      return store.multi().lpush(write.key, write.id).publish(write.channel, write.id).exec();
+      return store.lpush(write.key, write.id);
     case 'order':
       return store.multi().decr(write.stockKey).rpush(write.key, write.id).exec();
   }

@@ -193,7 +193,7 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
 
   #receive(news: PeerEvent): void {
     if (news.type === 'issuing' || news.type === 'written') this.#rounds.record(news);
-    if (news.type === 'received') this.#history.received(news.id, news.by);
+    if (news.type === 'received') this.#history.received(news.text, news.by);
   }
 
   /** After Ctrl-Z and `fg`, the shell continues all processes of the demo, including the paused ones. */

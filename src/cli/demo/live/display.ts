@@ -2,7 +2,7 @@
 import type { DemoState } from '../../../console/protocol.js';
 import type { Store } from '../../../store.js';
 import { monotonicMs } from '../ack-spans.js';
-import type { WorkloadKeys } from '../plan.js';
+import { idIn, type WorkloadKeys } from '../plan.js';
 
 /** The period that the plot shows. */
 const PLOT_MS = 60_000;
@@ -38,11 +38,10 @@ export class History {
   }
 
   /**
-   * Records that the process `by` has received the message with the id of a write. A peer that continues after a pause
+   * Records that the process `by` has received a message. A peer that continues after a pause
    * receives old messages. These are ignored, because all processes receive the messages in the same order.
    */
-  received(id: string, by: string): void {
-    const text = `message ${id}`;
+  received(text: string, by: string): void {
     const known = this.#messages.find((message) => message.text === text);
     const newest = this.#messages[0];
     if (known !== undefined) known.receivedBy = [...new Set([...known.receivedBy, by])].sort();
@@ -51,7 +50,7 @@ export class History {
       newest.receivedBy.includes(by) ||
       Date.now() - newest.atMs > SILENCE_MS
     ) {
-      const message = { atMs: Date.now(), text, from: id.replace(/\d.*/s, ''), receivedBy: [by] };
+      const message = { atMs: Date.now(), text, from: idIn(text).replace(/\d.*/s, ''), receivedBy: [by] };
       this.#messages = [message, ...this.#messages].slice(0, ROWS);
     }
   }

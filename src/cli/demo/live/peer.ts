@@ -12,9 +12,9 @@ type PeerState = DemoState['peers'][number];
 
 const ACTIONS: Record<PeerState['state'], PeerState['actions']> = {
   starting: [],
-  running: ['kill', 'pause'],
+  running: ['kill', 'pause', 'restart'],
   'catching up': ['kill', 'pause'],
-  paused: ['kill', 'resume'],
+  paused: ['kill', 'resume', 'restart'],
   killed: ['restart'],
 };
 
@@ -64,9 +64,9 @@ export class LivePeer {
   act(action: DemoAction['action']): boolean {
     if (!this.state().actions.includes(action)) return false;
     const { cluster } = this.#stage;
-    if (action === 'kill') void cluster.kill(this.name);
-    else if (action === 'restart') this.#life = this.#restart(this.#life);
-    else cluster.peer(this.name)[action]();
+    if (action === 'pause' || action === 'resume') cluster.peer(this.name)[action]();
+    else void cluster.kill(this.name);
+    if (action === 'restart') this.#life = this.#restart(this.#life);
     return true;
   }
 
