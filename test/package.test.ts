@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
+import { HELP } from '../dist/console/cluster/problems.js';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
@@ -20,6 +21,8 @@ test('the tarball contains the compiled code and the documentation only', { time
   const expected =
     /^package\/(dist\/.*\.(c?js|d\.c?ts)|docs\/.*\.(md|svg|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
   expect(paths.filter((path) => !expected.test(path))).toEqual([]);
+  // The console serves these sections of the documentation from the installed package.
+  for (const section of Object.values(HELP)) expect(paths).toContain(`package/${section.split('#')[0]}`);
 
   const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
   const licenses = execFileSync('tar', ['xOf', addon, 'package/LICENSE'], { encoding: 'utf8' });

@@ -9,6 +9,7 @@ import type { Store } from '../store.js';
 import { Connection, isDenial } from './connection.js';
 import type { ConsoleOptions } from './options.js';
 
+/** The parts of a store that the console reads. */
 export type Inside = StoreInside<Store>;
 
 /** Returns the newest store of `health`, which may still be opening. */
@@ -24,6 +25,7 @@ export async function readsAllKeys(connection: Connection): Promise<boolean> {
   return !isDenial(reply);
 }
 
+/** Opens connections as the user of a console, and looks up what this user may see. It keeps no state of the store. */
 export class Access {
   readonly #health: Health;
   readonly #user: ConsoleOptions['user'];

@@ -22,6 +22,7 @@ const { version } = createRequire(import.meta.url)('../../package.json') as { ve
 /** `signal` is aborted when the request has ended in any way, which closes its connections to the store. */
 type Route<Result> = (input: Input, signal: AbortSignal) => Result;
 
+/** The routes of one console, with the state that its requests share. */
 export class Api {
   readonly #options: ConsoleOptions;
   readonly #username: string;
@@ -95,6 +96,6 @@ export class Api {
   /** Releases what outlives a request. All requests must have ended. */
   close(): void {
     this.#terminals.close();
-    this.#watcher.forget();
+    this.#watcher.close();
   }
 }

@@ -138,7 +138,8 @@ async function listen(
   server.maxConnections = CONNECTIONS_MAX;
   // A connection that cannot be accepted must not end the process.
   server.on('error', () => {});
-  await once(server.listen(address), 'listening').catch((cause) => {
+  await once(server.listen(address), 'listening').catch(async (cause) => {
+    await router.close();
     const reason = `cannot listen for the console on ${formatAddress(address)}: ${messageOf(cause)}`;
     throw new HoldfastError('IO', reason, { cause });
   });

@@ -33,7 +33,8 @@ export interface ConsoleOptions {
 export interface ConsoleHandlerOptions<Request = IncomingMessage> extends ConsoleOptions {
   /**
    * Returns whether a request may use the console, for example after a look at its session. It receives the request of
-   * the framework. Only `true` allows the request, and an exception refuses it.
+   * the framework. Only `true` allows the request, and an exception refuses it. While a page
+   * receives live updates, it is called again every 5 s with the same request. Such a request ends after 15 minutes.
    */
   authorize(request: Request): boolean | Promise<boolean>;
   /** The path of the console, such as `/admin/store`. Omit it if Express mounts the handler at a path. Default: `/`. */

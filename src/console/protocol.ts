@@ -25,7 +25,7 @@ export const DELIMITER = ':';
 /** The time between two lines of the stream `state`. A page that receives none for several intervals should reconnect. */
 export const STATE_EVERY_MS = 1_000;
 
-/** The number of samples that the server keeps, one for each interval. */
+/** The number of samples that the server keeps. It takes one in each interval, and fewer while no page is open. */
 export const SAMPLES_MAX = 300;
 
 /** The largest body of a request. It limits the size of a value that can be edited. */
@@ -75,7 +75,10 @@ export interface Calls {
   readonly demoAction: { request: DemoAction; reply: Empty };
 }
 
-/** The requests with a stream of lines. A browser has only six connections to a server, so abort unused streams. */
+/**
+ * The requests with a stream of lines. A browser has only six connections to a server, so abort unused streams. A mounted
+ * handler ends each stream with the failure `TIMEOUT` after 15 minutes.
+ */
 export interface Streams {
   /** Ends by itself only after a line with the state `closing`. */
   readonly state: { request: Empty; line: StateLine };
@@ -268,7 +271,7 @@ export interface Problem {
   readonly title: string;
   /** The effect, and what to do. */
   readonly detail: string;
-  /** The page of the documentation in the package, such as `docs/operations/failures.md#...`, and its relative URL. */
+  /** The page of the documentation in the package, such as `docs/operations/failures.md#...`, and the relative URL of that section. */
   readonly page: string;
   readonly url: string;
 }

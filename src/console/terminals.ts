@@ -1,14 +1,17 @@
 /** The command line. Each terminal of a page has a connection, so that `MULTI` and `WATCH` work as in `redis-cli`. */
 import { HoldfastError } from '../errors.js';
+import { stopwatchMs } from '../histogram.js';
 import { codeOf, messageOf } from '../kinds.js';
 import type { ReplyValue } from '../native/addon.js';
+import type { Permissions } from '../resp/acl/permissions.js';
 import { nameOf } from '../resp-codec/arguments.js';
 import { splitInline } from '../resp-codec/inline.js';
-import { clearTimeout, performance, setTimeout } from '../timers.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 import type { Access } from './access.js';
 import { excerptOf } from './bytes.js';
 import type { Connection } from './connection.js';
 import type { Input } from './input.js';
+import { heavyReadRefusal } from './keys/heavy-reads.js';
 import type { CommandLine, Reply } from './protocol.js';
 import { refusalOf } from './read-only.js';
 
@@ -81,6 +84,7 @@ class Terminal {
   }
 }
 
+/** The terminals of all pages of a console. It keeps a limited number of their connections between two commands. */
 export class Terminals {
   readonly #access: Access;
   readonly #isWritable: boolean;
@@ -104,16 +108,16 @@ export class Terminals {
       input.db,
       input.bytes('line', LINE_BYTES_MAX),
     ];
-    const startedAtMs = performance.now();
+    const startedAtMs = stopwatchMs();
     const lineOf = (reply: ReplyValue, terminal: Terminal | undefined, isStreaming = false): CommandLine => ({
       type: 'reply',
       reply: replyOf(reply),
-      durationMs: performance.now() - startedAtMs,
+      durationMs: stopwatchMs() - startedAtMs,
       db: terminal?.connection.db ?? db,
       isInTransaction: terminal?.isInTransaction ?? false,
       isStreaming,
     });
-    const argv = this.#parse(text, name);
+    const argv = this.#parse(text, name, db, await this.#access.permissions());
     if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
     const terminal = this.#take(name) ?? new Terminal(await this.#access.open(signal));
     const close = () => terminal.connection.close();
@@ -134,7 +138,13 @@ export class Terminals {
   }
 
   /** Returns the request, or the error reply with which the console refuses it. */
-  #parse(line: Buffer, name: string): Buffer[] | HoldfastError {
+  #parse(
+    line: Buffer,
+    name: string,
+    db: number,
+    permissions: Permissions | undefined,
+  ): Buffer[] | HoldfastError {
+    const { data } = this.#access.opened().engine;
     const refuse = (text: string) => new HoldfastError('ERR', text);
     let argv: Buffer[];
     try {
@@ -148,7 +158,11 @@ export class Terminals {
     if (!this.#idle.has(name) && this.#transactional.delete(name)) return refuse(LOST);
     if (terminal?.isInTransaction && STREAMS.includes(nameOf(argv[0])))
       return refuse('ERR Command not allowed inside a transaction');
-    const refusal = refusalOf(argv, this.#isWritable);
+    // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
+    const isEstimated = data !== undefined && permissions?.denialOf(argv) === undefined;
+    const refusal =
+      refusalOf(argv, this.#isWritable) ??
+      (isEstimated ? heavyReadRefusal(argv, db, data.keyspaces) : undefined);
     return refusal === undefined ? argv : refuse(refusal);
   }
 

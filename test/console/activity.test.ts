@@ -48,7 +48,7 @@ describe('the command line', () => {
     await using store = await open();
     await store.rpush('list', Array<string>(5_000).fill('item'));
     await store.call('MSET', 'long', 'x'.repeat(100_000), 'huge', 'x'.repeat(3_000_000));
-    const client = await consoleOf(store);
+    const client = await consoleOf(store, { writable: true });
     expect((await client.command('LRANGE list 0 -1')).reply).toMatchObject({
       items: { length: 1_000 },
       omitted: 4_000,
@@ -58,8 +58,40 @@ describe('the command line', () => {
       data: 'x'.repeat(65_536),
       length: 100_000,
     });
-    expect(await client.run('GET huge')).toMatch(/^TOO_LARGE the command has run/);
+    expect(await client.run('GETDEL huge')).toMatch(/^TOO_LARGE the command has run/);
     expect(await client.run('PING')).toBe('PONG');
+  });
+
+  test('does not run reads that would stall the application', { timeout: 60_000 }, async () => {
+    await using store = await open();
+    const words = Array.from({ length: 3_000 }, (_, at) => String(at).padEnd(1_000, 'x'));
+    await store.call('MSET', ...Array.from({ length: 10_001 }, (_, at) => [`key:${at}`, 'v']).flat());
+    await store.call('MSET', 'string', words.join(), 'short', 'x'.repeat(10_000));
+    await store.rpush('list', words);
+    await store.sadd('set', words);
+    await store.call('HSET', 'hash', ...words.flatMap((word, at) => [at, word]));
+    await store.call('ZADD', 'zset', ...words.flatMap((word, at) => [at, word]));
+    await Promise.all(words.map((word) => store.call('XADD', 'stream', '*', 'word', word)));
+    await store.sadd('small', 'member');
+    const client = await consoleOf(store);
+    const heavy = [
+      'KEYS *; SCAN 0 COUNT 1 count 1000000000; GET string; MGET key:1 string; GETRANGE string 0 -1; DUMP list',
+      'LCS short short; LRANGE list 0 -1; LPOS list x COUNT 1; SORT_RO list LIMIT 0 1 ALPHA; SORT_RO small GET *',
+      'SMEMBERS set; SUNION small set; SRANDMEMBER small -100000000; SSCAN set 0 COUNT 5000; HGETALL hash; HVALS hash',
+      'ZRANGE zset 0 -1; ZRANGE zset 0 1 BYSCORE; ZRANGEBYSCORE zset 0 +inf LIMIT 0 -1; XRANGE stream - +',
+      'XREAD COUNT 0 STREAMS stream 0',
+    ].flatMap((line) => line.split('; '));
+    for (const line of heavy)
+      expect(await client.run(line), line).toMatch(/^TOO_LARGE the command has not run/);
+    expect((await store.metrics()).commands.filter(({ source }) => source === 'resp')).toEqual([]);
+    const light = [
+      'SCAN 0 COUNT 100; STRLEN string; GETRANGE string -10 -1; BITCOUNT string; LRANGE list -5 -1; LINDEX list 7',
+      'SCARD set; SSCAN set 0; SRANDMEMBER set 5; SMEMBERS small; HGET hash 1; HSCAN hash 0 COUNT 50; TTL hash',
+      'ZRANGE zset 0 9 WITHSCORES; ZRANGE zset 0 +inf BYSCORE LIMIT 0 9; XREVRANGE stream + - COUNT 9; MEMORY USAGE zset',
+      'XREAD COUNT 2 STREAMS stream 0; XINFO STREAM stream; XPENDING stream group; EXISTS list set',
+    ].flatMap((line) => line.split('; '));
+    for (const line of light) expect(String(await client.run(line)), line).not.toMatch(/^(TOO_LARGE|ERR)/);
+    expect(await client.run('KEYS *', 1)).toEqual([]);
   });
 
   test('ends a blocking command and a subscription with their requests', async () => {

@@ -1,7 +1,6 @@
 /** The cluster screen, against real peers. */
-import { readFileSync } from 'node:fs';
 import { Health, open } from 'holdfast';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { HELP } from '../../dist/console/cluster/problems.js';
 import type { ClusterView } from '../../dist/console/protocol.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
@@ -109,12 +108,29 @@ test('a store near its memory limit has a warning', async () => {
   await expect(async () => {
     for (let key = 0; ; key++) await store.set(`key:${key}`, 'x'.repeat(10_000));
   }).rejects.toMatchObject({ code: 'OOM' });
-  expect((await (await consoleOf(store)).cluster()).problems).toMatchObject([{ page: HELP.memory }]);
+  expect((await (await consoleOf(store)).cluster()).problems).toMatchObject([
+    { page: HELP.memory, url: 'help/memory' },
+  ]);
 });
 
-test.each(Object.values(HELP))('%s exists', (section) => {
-  const [page = '', anchor] = section.split('#');
-  const headings =
-    readFileSync(new URL(`../../${page}`, import.meta.url), 'utf8').match(/(?<=^#+ ).*/gm) ?? [];
-  expect(headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))).toContain(anchor);
+test('each link of a problem shows only its section of the documentation', async () => {
+  const { url } = await consoleOf(new Health());
+  for (const [name, section] of Object.entries(HELP)) {
+    const headings = (await (await fetch(`${url}help/${name}`)).text()).match(/(?<=^#+ ).*/gm) ?? [];
+    expect(headings.map((heading) => heading.toLowerCase().replaceAll(' ', '-'))).toEqual([
+      section.split('#')[1],
+    ]);
+  }
+});
+
+test('the plots have samples from before the first page', { timeout: 60_000 }, async () => {
+  await using store = await open();
+  const metrics = vi.spyOn(store, 'metrics');
+  const client = await consoleOf(store);
+  await store.set('key', 'v');
+  await expect.poll(() => metrics.mock.settledResults.length, { timeout: 50_000 }).toBeGreaterThan(1);
+  const openedAtMs = Date.now();
+  const [first] = (await (await client.stream('state')).next()).value?.samples ?? [];
+  expect(first?.writesPerSecond).toBeGreaterThan(0);
+  expect(first?.atMs).toBeLessThanOrEqual(openedAtMs + 1);
 });

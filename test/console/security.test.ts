@@ -14,8 +14,9 @@ import { REQUEST_BYTES_MAX, TOKEN_HEADER } from '../../dist/console/protocol.js'
 import { CATALOG } from '../../dist/resp/reference/catalog.js';
 import { Client, consoleOf, itemsUntil } from './support.js';
 
-const { calls, streams } = new Api(new Health(), {});
-const ROUTES = Object.keys({ ...calls, ...streams });
+const api = new Api(new Health(), {});
+const ROUTES = Object.keys({ ...api.calls, ...api.streams });
+api.close();
 
 /** Sends a request with headers and paths that `fetch` would change. */
 async function send(
@@ -93,7 +94,7 @@ describe('requests', () => {
   test('responses forbid framing and foreign content, and only listed files are served', async () => {
     await using store = await open();
     const client = await consoleOf(store);
-    for (const path of ['/', '/main.js', '/main.css', '/icon.svg', '/docs/operations/alerts.md']) {
+    for (const path of ['/', '/main.js', '/main.css', '/icon.svg', '/help/quorum']) {
       const { status, headers } = await send(client, path, {}, 'GET');
       expect([status, headers['x-frame-options'], headers['x-content-type-options']]).toEqual([
         200,
@@ -164,6 +165,19 @@ describe('a mounted handler', () => {
     }
     for (const path of ['/', '/admin/storefront', '/api/session'])
       expect((await send(admin, path)).body).toBe('next');
+  });
+
+  test('ends its streams when authorize no longer allows them', { timeout: 60_000 }, async () => {
+    await using store = await open();
+    let isAdmin = true;
+    const client = new Client(`${await mounted(store, { authorize: () => isAdmin, writable: true })}/`);
+    const lines = await client.stream('monitor');
+    const blocked = client.run('BLPOP jobs 0').catch((error) => error);
+    await expect.poll(async () => (await store.metrics()).clients?.blocked).toBe(1);
+    isAdmin = false;
+    await expect(itemsUntil(lines, () => false)).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
+    expect(await blocked).toMatchObject({ status: 401 });
+    await expect.poll(async () => (await store.metrics()).clients?.connected).toBe(0);
   });
 
   test('misuse throws at once', async () => {

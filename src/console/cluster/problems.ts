@@ -12,7 +12,7 @@ const MEMORY_SHARE_MAX = 0.9;
 const CERTIFICATE_MS_MIN = 14 * 86_400_000;
 const FAILOVERS = { max: 5, withinMs: 15 * 60_000 } as const;
 
-/** The sections of the documentation. The console serves these files of the package, and no others. */
+/** The sections of the documentation. The console serves each at `help/NAME`, from the files of the package. */
 export const HELP = {
   fault: 'docs/operations/alerts.md#holdfastfaulted',
   quorum: 'docs/operations/alerts.md#holdfastnoquorum',
@@ -37,7 +37,7 @@ function problem(
   title: string,
   detail: string,
 ): Problem {
-  return { severity, title, detail, page: HELP[help], url: HELP[help] };
+  return { severity, title, detail, page: HELP[help], url: `help/${help}` };
 }
 
 const namesOf = (peers: readonly PeerView[]): string => peers.map(({ name }) => name).join(', ');

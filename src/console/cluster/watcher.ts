@@ -1,10 +1,11 @@
-/** The stream `state`. All pages share one survey, and without a page the console asks nothing. */
+/** The stream `state`. All pages share one survey, and without a page the console asks no other peer. */
 import type { Health } from '../../health.js';
+import { stopwatchMs } from '../../histogram.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
 import { native } from '../../native/addon.js';
-import { clearTimeout, performance, setTimeout, sleep } from '../../timers.js';
-import { insideOf } from '../access.js';
+import { clearInterval, setInterval, sleep } from '../../timers.js';
+import { type Inside, insideOf } from '../access.js';
 import type { DemoControl } from '../options.js';
 import { type ClusterView, SAMPLES_MAX, type Sample, STATE_EVERY_MS, type StateLine } from '../protocol.js';
 import { clusterEventOf } from './event-texts.js';
@@ -13,14 +14,15 @@ import { Survey } from './survey.js';
 import { clusterViewOf } from './view.js';
 
 const DEMO_EVERY_MS = 250;
-/** The samples outlive the last page by this time, so that the plots survive a reload. */
-const KEEP_SAMPLES_MS = 60_000;
+/** The time between two samples while no page is open. An operator opens the console only after something has happened. */
+const IDLE_SAMPLE_MS = 5_000;
 /** Timers are not exact, so a survey can come a little before the end of an interval. */
 const SAMPLE_MS_MIN = 0.9 * STATE_EVERY_MS;
 
 /** Returns the items after `last`, or all items if it is no longer among them. */
 const after = <T>(items: readonly T[], last: T | undefined): T[] => items.slice(items.indexOf(last as T) + 1);
 
+/** Looks at the store of a console at intervals, and keeps the samples for the plots. */
 export class Watcher {
   readonly #health: Health;
   readonly #demo: DemoControl | undefined;
@@ -29,20 +31,20 @@ export class Watcher {
   #survey: Survey | undefined;
   #newest: { readonly atMs: number; readonly view: Promise<ClusterView> } | undefined;
   #samples: Sample[] = [];
-  /** The metrics at the end of the last sample. */
-  #sampled: StoreMetrics | undefined;
-  #forgetting: NodeJS.Timeout | undefined;
+  /** The metrics at the end of the last sample, and their store. */
+  #sampled: { readonly inside: Inside; readonly metrics: StoreMetrics } | undefined;
+  readonly #idleTimer = setInterval(() => void this.#sampleWhileIdle(), IDLE_SAMPLE_MS).unref();
 
   constructor(health: Health, demo: DemoControl | undefined) {
     this.#health = health;
     this.#demo = demo;
     this.#everyMs = demo === undefined ? STATE_EVERY_MS : DEMO_EVERY_MS;
+    void this.#sampleWhileIdle();
   }
 
   /** Ends after a line with the state `closing`, because an open stream would delay the end of the HTTP server. */
   async *lines(signal: AbortSignal): AsyncIterable<StateLine> {
     this.#pages++;
-    clearTimeout(this.#forgetting);
     let [lastSample, lastEvent]: [Sample | undefined, PastEvent | undefined] = [undefined, undefined];
     try {
       for (;;) {
@@ -56,7 +58,7 @@ export class Watcher {
         [lastSample, lastEvent] = [this.#samples.at(-1), recent.at(-1)];
         yield { type: 'state', cluster, samples, events, ...(this.#demo && { demo: this.#demo.state() }) };
         if (cluster.state === 'closing') return;
-        await sleep(Math.max(0, atMs + this.#everyMs - performance.now()), undefined, { signal });
+        await sleep(Math.max(0, atMs + this.#everyMs - stopwatchMs()), undefined, { signal });
       }
     } finally {
       if (--this.#pages === 0) await this.#rest();
@@ -65,7 +67,7 @@ export class Watcher {
 
   /** Returns the newest view, or starts the next one if that is due. */
   #current() {
-    const atMs = performance.now();
+    const atMs = stopwatchMs();
     if (this.#newest === undefined || atMs - this.#newest.atMs > this.#everyMs / 2)
       this.#newest = { atMs, view: this.#look() };
     return this.#newest;
@@ -76,31 +78,38 @@ export class Watcher {
     // While `open()` repairs a directory, it replaces its store.
     if (inside !== this.#survey?.inside) {
       void this.#survey?.close();
-      [this.#survey, this.#sampled] = [inside && new Survey(inside), undefined];
+      this.#survey = inside && new Survey(inside);
     }
     const survey = this.#survey;
     await survey?.refresh();
-    if (survey?.metrics !== undefined) this.#sample(survey.metrics);
+    if (survey?.metrics !== undefined) this.#sample(survey.inside, survey.metrics);
     return clusterViewOf(this.#health, survey);
   }
 
-  #sample(metrics: StoreMetrics): void {
-    this.#sampled ??= metrics;
-    if (metrics.uptimeMs - this.#sampled.uptimeMs < SAMPLE_MS_MIN) return;
-    this.#samples = [...this.#samples, sampleOf(native.wallMs(), this.#sampled, metrics)].slice(-SAMPLES_MAX);
-    this.#sampled = metrics;
+  async #sampleWhileIdle(): Promise<void> {
+    // Otherwise the timer would keep a closed store in memory, if the application never closes its handler.
+    if (this.#health.state === 'closing') return clearInterval(this.#idleTimer);
+    const inside = insideOf(this.#health);
+    if (this.#pages === 0 && inside !== undefined) this.#sample(inside, await inside.store.metrics());
+  }
+
+  #sample(inside: Inside, metrics: StoreMetrics): void {
+    const earlier = this.#sampled?.inside === inside ? this.#sampled.metrics : undefined;
+    if (earlier !== undefined && metrics.uptimeMs - earlier.uptimeMs < SAMPLE_MS_MIN) return;
+    this.#sampled = { inside, metrics };
+    if (earlier !== undefined)
+      this.#samples = [...this.#samples, sampleOf(native.wallMs(), earlier, metrics)].slice(-SAMPLES_MAX);
   }
 
   async #rest(): Promise<void> {
     const survey = this.#survey;
-    [this.#survey, this.#newest, this.#sampled] = [undefined, undefined, undefined];
-    this.#forgetting = setTimeout(() => this.forget(), KEEP_SAMPLES_MS).unref();
+    [this.#survey, this.#newest] = [undefined, undefined];
     await survey?.close();
   }
 
-  /** Releases the samples. */
-  forget(): void {
-    clearTimeout(this.#forgetting);
+  /** Stops sampling. The streams of the pages must have ended. */
+  close(): void {
+    clearInterval(this.#idleTimer);
     this.#samples = [];
   }
 }

@@ -27,6 +27,7 @@ const STATUS_OF: Readonly<Record<string, number>> = {
   BUSY: 429,
 };
 
+/** Reads the body of a request and writes its response. It disconnects a browser that stalls. */
 export class Exchange {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
@@ -91,7 +92,8 @@ export class Exchange {
   /** Sends each line after the browser has read the earlier ones. A failure before the first line still has its status. */
   async stream(lines: AsyncIterable<unknown>): Promise<void> {
     for await (const line of lines) {
-      this.signal.throwIfAborted();
+      // `fail` can end the response while a line is being prepared.
+      if (this.signal.aborted || this.#response.writableEnded) return;
       if (!this.#isStreaming) this.#start(200, 'application/x-ndjson');
       this.#isStreaming = true;
       if (!this.#response.write(`${JSON.stringify(line)}\n`))
@@ -100,6 +102,7 @@ export class Exchange {
     await this.#end('');
   }
 
+  /** Ends the response with an error, unless it has already ended. */
   fail(error: unknown): Promise<void> {
     const failure: Failure = { code: codeOf(error) ?? 'FAULTED', message: messageOf(error) };
     if (this.#isStreaming)
@@ -121,7 +124,7 @@ export class Exchange {
   }
 
   async #end(body: string | Buffer): Promise<void> {
-    if (this.signal.aborted) return;
+    if (this.signal.aborted || this.#response.writableEnded) return;
     this.#response.end(body);
     if (!this.signal.aborted) await this.#unlessStalled(once(this.signal, 'abort'));
   }

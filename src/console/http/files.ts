@@ -5,26 +5,39 @@ import { HELP } from '../cluster/problems.js';
 
 const pageFile = (name: string, type: string) => ({ path: `../page/${name}`, type });
 
-const FILES = new Map([
+const FILES = new Map<string, { path: string; type: string; section?: string }>([
   ['', pageFile('index.html', 'text/html')],
   ['main.js', pageFile('main.js', 'text/javascript')],
   ['main.css', pageFile('main.css', 'text/css')],
   ['icon.svg', pageFile('icon.svg', 'image/svg+xml')],
-  ...Object.values(HELP).map((section) => {
-    const [page = ''] = section.split('#');
-    return [page, { path: `../../../${page}`, type: 'text/plain' }] as const;
+  ...Object.entries(HELP).map(([name, section]) => {
+    return [
+      `help/${name}`,
+      { path: `../../../${section.split('#')[0]}`, type: 'text/plain', section },
+    ] as const;
   }),
 ]);
 
 /** Whether the console has a file at this path, which is relative to the page. */
 export const isFile = (path: string): boolean => FILES.has(path);
 
-export async function fileAt(path: string): Promise<{ type: string; content: Buffer }> {
+/** Returns one section of a page of the documentation. A browser shows Markdown as plain text, which has no anchors. */
+function sectionOf(markdown: string, section: string): string {
+  const anchorOf = (part: string) => /^## (.*)/.exec(part)?.[1]?.toLowerCase().replaceAll(' ', '-');
+  const text = markdown.split(/^(?=## )/m).find((part) => section.endsWith(`#${anchorOf(part)}`)) ?? markdown;
+  return `${text.trim()}\n\nFrom ${section} in the package holdfast. Links are relative to that file.\n`;
+}
+
+/** Rejects with `IO` if the package lacks the file. */
+export async function fileAt(path: string): Promise<{ type: string; content: string }> {
   const file = FILES.get(path);
   if (file === undefined) throw new HoldfastError('NOT_FOUND', 'the console has no such file');
-  const content = await readFile(new URL(file.path, import.meta.url)).catch((cause) => {
+  const content = await readFile(new URL(file.path, import.meta.url), 'utf8').catch((cause) => {
     const advice = 'if a bundler builds the application, keep the package holdfast external';
     throw new HoldfastError('IO', `a file of the console cannot be read; ${advice}`, { cause });
   });
-  return { type: file.type, content };
+  return {
+    type: file.type,
+    content: file.section === undefined ? content : sectionOf(content, file.section),
+  };
 }

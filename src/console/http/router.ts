@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
+import { sleep } from '../../timers.js';
 import { Api } from '../api.js';
 import { Input } from '../input.js';
 import type { ConsoleOptions } from '../options.js';
@@ -13,6 +14,8 @@ import { checkSite, checkToken } from './guard.js';
 
 /** Requests to the API at the same time, including streams. A page has up to six. */
 const REQUESTS_MAX = 64;
+/** How often `authorize` is asked again for a stream, and the time after which the stream needs a new request. */
+const AUTHORIZED = { againMs: 5_000, streamMs: 15 * 60_000 } as const;
 
 /** A request of `node:http`, Express or Fastify. */
 export interface AnyRequest {
@@ -41,6 +44,7 @@ const routeOf = <Route>(routes: Readonly<Record<string, Route>>, path: string): 
   return path.startsWith(API_PATH) && Object.hasOwn(routes, name) ? routes[name] : undefined;
 };
 
+/** The HTTP side of one console, on its own port or mounted. It knows the running requests, to limit and to end them. */
 export class Router {
   readonly #options: RouterOptions;
   readonly #api: Api;
@@ -104,11 +108,35 @@ export class Router {
     throw new HoldfastError('UNAUTHORIZED', 'the application does not allow this request; log in first');
   }
 
+  /**
+   * Ends a stream when its administrator has logged out or was removed. Asking `authorize` again is not enough, because it
+   * may read a session that a middleware has loaded once for this request. So the stream also has a time limit.
+   */
+  #keepAuthorized(request: AnyRequest, exchange: Exchange): void {
+    const { signal } = exchange;
+    const ask = async (): Promise<never> => {
+      for (;;) {
+        await sleep(AUTHORIZED.againMs, undefined, { signal });
+        await this.#authorize(request);
+      }
+    };
+    const expire = async (): Promise<never> => {
+      await sleep(AUTHORIZED.streamMs, undefined, { signal });
+      throw new HoldfastError('TIMEOUT', 'the application has to authorize this stream anew; start it again');
+    };
+    Promise.race([ask(), expire()])
+      .catch((error) => exchange.fail(error))
+      .catch(() => exchange.destroy());
+  }
+
   async #call(path: string, request: AnyRequest, exchange: Exchange): Promise<void> {
     const input = new Input(await exchange.body(request.body));
     exchange.signal.throwIfAborted();
     const stream = routeOf<Api['streams'][keyof Api['streams']]>(this.#api.streams, path);
-    if (stream !== undefined) return exchange.stream(stream(input, exchange.signal));
+    if (stream !== undefined) {
+      if (this.#options.authorize !== undefined) this.#keepAuthorized(request, exchange);
+      return exchange.stream(stream(input, exchange.signal));
+    }
     const call = routeOf<Api['calls'][keyof Api['calls']]>(this.#api.calls, path);
     return exchange.json(await call?.(input, exchange.signal));
   }

@@ -1,12 +1,13 @@
 /** Reads keys from the memory of this process. That needs no majority, so the data can be as old as that of `store.local`. */
 import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
+import { stopwatchMs } from '../../histogram.js';
 import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
 import { describeDenial } from '../../resp/acl/gate.js';
 import type { Permissions } from '../../resp/acl/permissions.js';
-import { nextTurn, performance } from '../../timers.js';
+import { nextTurn } from '../../timers.js';
 import { badRequest } from '../input.js';
 import type { Database, KeyType } from '../protocol.js';
 import {
@@ -27,7 +28,8 @@ import {
 const SLICE_MS = 1;
 const KEYS_PER_CALL = 256;
 const FACTS_PER_KEY = 4;
-const NO_ROWS: ValueWindow = { fromId: '0-0', skip: 0, rows: 0, offset: 0, cellBytes: 0 };
+/** Selects only the facts about a key. */
+export const NO_ROWS: ValueWindow = { fromId: '0-0', skip: 0, rows: 0, offset: 0, cellBytes: 0 };
 
 let lastTurn: Promise<void> = Promise.resolve();
 
@@ -47,7 +49,21 @@ function visitBatch({ names, facts }: KeyBatch, types: readonly string[], visit:
   }
 }
 
-/** Its reads bypass the commands, so it asks the ACL about a command that would return the same data. */
+/** Returns a part of a value from its shard, without a check of the ACL, or `null` if the key does not exist. */
+export function partOf(
+  keyspaces: readonly number[],
+  { db, name }: Key,
+  window: ValueWindow,
+): ValuePart | null {
+  return native.browseValue(
+    keyspaces[shardOfSlot(native.slotOf(name), keyspaces.length)] ?? 0,
+    db,
+    name,
+    window,
+  );
+}
+
+/** The keys in this process. Its reads bypass the commands, so it asks the ACL about a command with the same result. */
 export class LocalSource implements KeySource {
   readonly #keyspaces: readonly number[];
   readonly #permissions: Permissions;
@@ -85,11 +101,11 @@ export class LocalSource implements KeySource {
       let batch: KeyBatch | undefined;
       while (batch?.cursor !== 0) {
         await ownTurn();
-        const endMs = performance.now() + SLICE_MS;
+        const endMs = stopwatchMs() + SLICE_MS;
         do {
           batch = native.browseKeys(id, batch?.cursor ?? 0, query);
           visitBatch(batch, query.types, visit);
-        } while (batch.cursor !== 0 && performance.now() < endMs);
+        } while (batch.cursor !== 0 && stopwatchMs() < endMs);
         yield (shard + batch.done) / this.#keyspaces.length;
       }
     }
@@ -122,8 +138,7 @@ export class LocalSource implements KeySource {
   #read({ db, name }: Key, window: ValueWindow): ValuePart {
     // The second check needs the type. Without the first one, `NOT_FOUND` would reveal which foreign keys exist.
     this.#require(db, 'TYPE', name);
-    const shard = shardOfSlot(native.slotOf(name), this.#keyspaces.length);
-    const part = native.browseValue(this.#keyspaces[shard] ?? 0, db, name, window);
+    const part = partOf(this.#keyspaces, { db, name }, window);
     if (part === null) throw missingKey();
     const [command, ...rest] = READS[part.typeName as KeyType].content;
     this.#require(db, command, name, ...rest);

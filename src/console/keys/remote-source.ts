@@ -42,6 +42,7 @@ function startingWith(prefix: Buffer): Buffer {
   return Buffer.from(`${prefix.toString('latin1').replace(/[*?[\]\\]/g, '\\$&')}*`, 'latin1');
 }
 
+/** The keys of another process, read through a connection that belongs to one request. */
 export class RemoteSource implements KeySource {
   readonly #connection: Connection;
 

@@ -2,7 +2,7 @@
  * One page of a folder of the prefix tree. Each request reads all keys, and keeps only the entries of its page. So the
  * counts are complete, and the memory does not depend on the number of keys, even if each has a folder of its own.
  */
-import { performance } from '../../timers.js';
+import { stopwatchMs } from '../../histogram.js';
 import { toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
 import { DELIMITER, type Folder, type KeyEntry, type TreeProgress } from '../protocol.js';
@@ -129,8 +129,8 @@ export async function* tree(
   let reportedAtMs = Number.NEGATIVE_INFINITY;
   for await (const done of source.scan(selection, visit)) {
     signal.throwIfAborted();
-    if (performance.now() - reportedAtMs < PROGRESS_EVERY_MS) continue;
-    reportedAtMs = performance.now();
+    if (stopwatchMs() - reportedAtMs < PROGRESS_EVERY_MS) continue;
+    reportedAtMs = stopwatchMs();
     yield { type: 'progress', done };
   }
   const { entries, next } = pageOf([...(folders?.sorted() ?? []), ...keys.sorted()]);

@@ -42,7 +42,8 @@ export function SlowLog() {
         {({ entries }) =>
           entries.length === 0 ? (
             <State icon="clock" title="No slow commands">
-              Commands of Redis clients appear here if they take longer than the setting <code>slowlog-log-slower-than</code>.
+              Commands of Redis clients appear here if they take longer than the setting{' '}
+              <code>slowlog-log-slower-than</code>.
             </State>
           ) : (
             <List label="Slow commands">

@@ -58,7 +58,10 @@ connection.listen(({ failure }) => {
   if (failure === undefined || !isInTransaction) return;
   name = newName();
   const lost = { code: failure.code, message: 'The connection was lost, and with it the transaction.' };
-  update({ isInTransaction: false, entries: entries.map((one) => (one === entries.at(-1) ? { ...one, failure: lost } : one)) });
+  update({
+    isInTransaction: false,
+    entries: entries.map((one) => (one === entries.at(-1) ? { ...one, failure: lost } : one)),
+  });
 });
 
 export const clear = (): void =>

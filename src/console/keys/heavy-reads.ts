@@ -1,0 +1,94 @@
+/**
+ * Refuses reads of the command line that would stall the application.
+ *
+ * A command of an in-process client runs on the application's thread, and the limit of a reply applies only after it is
+ * built. So `KEYS *` or `HGETALL` on a large value would block a production process for seconds, even from a read-only
+ * console. Another thread would not help, because the application would wait for the locks of the keys instead.
+ *
+ * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
+ * reading its whole value. The estimate assumes that the elements of a value have similar sizes.
+ */
+import { native } from '../../native/addon.js';
+import type { ValuePart } from '../../native/addon-browse.js';
+import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
+import type { Description } from '../../resp/reference/catalog.js';
+import { REPLY_BYTES_MAX } from '../connection.js';
+import { NO_ROWS, partOf } from './local-source.js';
+
+/** The number of keys that a command may visit. */
+const KEYS_MAX = 10_000;
+/** `BITCOUNT` and `BITPOS` copy nothing, so they read this number of bytes in the time of one byte of a reply. */
+const BITS_SPEEDUP = 16;
+
+const WALKS_KEYS = /^(keys|cluster\|(count|get)keysinslot)$/;
+const RANGE = /^(getrange|substr|lrange|zrange|zrevrange)$/;
+/** Commands in which `COUNT` or `LIMIT` bounds the work. `SORT` and `GEOSEARCH` apply it only at their end. */
+const COUNTED = /^([hsz]scan|x(rev)?range|xread|z(rev)?range(byscore|bylex)?)$/;
+const RANDOM = /^[hsz]rand/;
+/** Commands without the flag `fast` that read at most a few elements. */
+const SHORT = /^(lindex|geo(dist|hash|pos)|xpending|memory\|usage|object\|.*|xinfo\|(groups|consumers))$/;
+
+/** Returns the greatest number that is `distance` words after `token`, because an option can be repeated. */
+function optionOf(argv: readonly Buffer[], token: string, distance: number): number | undefined {
+  const numbers = argv.flatMap((word, at) =>
+    at > 0 && nameOf(word) === token ? Number(String(argv[at + distance])) : [],
+  );
+  // `COUNT 0` and a negative `LIMIT` can mean all elements.
+  return numbers.length === 0
+    ? undefined
+    : Math.max(...numbers.map((count) => (count > 0 ? count : Infinity)));
+}
+
+/** Returns the number of elements, or bytes of a string, that a command reads of a value. */
+function elementsOf(
+  { name, flags }: Description,
+  argv: readonly Buffer[],
+  { typeName, length }: ValuePart,
+): number {
+  const [first = 1, second = 0] = argv.slice(2, 4).map((word) => Number(String(word)) || 0);
+  // Only a negative count repeats elements.
+  if (RANDOM.test(name)) return first < 0 ? -first : Math.min(first, length);
+  const isByIndex = RANGE.test(name) && !argv.slice(4).some((word) => nameOf(word).startsWith('BY'));
+  const indexOf = (index: number) => Math.min(length, Math.max(0, index < 0 ? length + index : index));
+  if (isByIndex) return indexOf(second) - indexOf(first) + 1;
+  if (COUNTED.test(name)) {
+    const count = optionOf(argv, 'COUNT', 1) ?? optionOf(argv, 'LIMIT', 2);
+    return Math.min(length, count ?? (name.endsWith('scan') ? 1 : length));
+  }
+  // Without `FULL`, the reply is a summary.
+  if (name === 'xinfo|stream' && argv.length === 3) return 0;
+  if (name === 'bitcount' || name === 'bitpos') return length / BITS_SPEEDUP;
+  if (name === 'get' || name === 'mget' || !(flags.includes('fast') || SHORT.test(name))) return length;
+  // A command that names no element, such as `HLEN`, reads none.
+  return typeName === 'string' || name === 'exists' || name.startsWith('memory') ? 0 : argv.length - 2;
+}
+
+/** Returns the text of an error reply if a request reads too much of `keyspaces`. Writes are never refused. */
+export function heavyReadRefusal(
+  argv: readonly Buffer[],
+  db: number,
+  keyspaces: readonly number[],
+): string | undefined {
+  const command = descriptionOf(argv);
+  if (command === undefined || command.flags.includes('write') || command.categories.includes('@scripting'))
+    return undefined;
+  const { name } = command;
+  const refusal = (advice: string) =>
+    `TOO_LARGE the command has not run, because it would stall this process. ${advice}`;
+  const keyCount = () => keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
+  const visited = WALKS_KEYS.test(name) ? Infinity : name === 'scan' ? (optionOf(argv, 'COUNT', 1) ?? 0) : 0;
+  if (visited > KEYS_MAX && keyCount() > KEYS_MAX)
+    return refusal(`Search on the keys screen, or use SCAN with a COUNT of up to ${KEYS_MAX}`);
+  // `GET pattern` can return any key for each element.
+  if (name === 'sort_ro' && argv.slice(2).some((word) => nameOf(word) === 'GET')) return refusal('Omit GET');
+  const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
+  const bytesOf = (value: ValuePart) =>
+    (value.memory * elementsOf(command, argv, value)) / Math.max(1, value.length);
+  const bytes =
+    name === 'lcs'
+      ? values.reduce((product, { length }) => product * (length + 1), 1)
+      : values.reduce((sum, value) => sum + bytesOf(value), 0);
+  return bytes > REPLY_BYTES_MAX
+    ? refusal('Open the key on the keys screen, or ask for a small range or COUNT')
+    : undefined;
+}
