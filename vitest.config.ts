@@ -13,7 +13,6 @@ const SLOW = [
   'test/bench/{faults,harness}.test.ts',
   'test/chaos/*.test.ts',
   'test/cli/{demo,demo-console,dev,pipes,rdb-tools,serve-console}.test.ts',
-  'test/cli/{demo,pipes,rdb-tools}.test.ts',
   'test/console/{cluster,keys,security}.test.ts',
   'test/deploy/*.test.ts',
   'test/console/browser/*.test.ts',

@@ -103,7 +103,9 @@ export interface Session {
 
 // Keys
 
-export type KeyType = 'string' | 'list' | 'set' | 'zset' | 'hash' | 'stream';
+export const KEY_TYPES = ['string', 'hash', 'list', 'set', 'zset', 'stream'] as const;
+
+export type KeyType = (typeof KEY_TYPES)[number];
 
 export interface Database {
   readonly db: number;
@@ -210,7 +212,15 @@ export interface ElementRequest extends ValueRequest {
   readonly offset: number;
 }
 
-export type EditRequest = KeyRequest & Edit;
+export type EditRequest = KeyRequest & Edit & Expectation;
+
+/** What the user has seen before an edit. If the key differs by now, the edit fails with `CONFLICT` and changes nothing. */
+export interface Expectation {
+  /** The present content of the string, field, item or score that the edit sets. */
+  readonly old?: Bytes;
+  /** What must not exist yet: the key, or the field or member that the edit sets. */
+  readonly absent?: 'key' | 'element';
+}
 
 /** A change of a key. Those that add something also create the key. */
 export type Edit =
@@ -403,10 +413,10 @@ export interface CommandLine {
 
 /** A reply of RESP. The console uses RESP2, as `redis-cli` does. `omitted` counts the items that were left out. */
 export type Reply =
-  | { readonly type: 'status' | 'error' | 'integer' | 'double'; readonly text: string }
+  | { readonly type: 'status' | 'error' | 'integer'; readonly text: string }
   | { readonly type: 'null' }
   | ({ readonly type: 'bulk' } & Excerpt)
-  | { readonly type: 'array' | 'set' | 'map'; readonly items: readonly Reply[]; readonly omitted?: number };
+  | { readonly type: 'array'; readonly items: readonly Reply[]; readonly omitted?: number };
 
 // Demo
 

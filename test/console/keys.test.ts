@@ -1,7 +1,7 @@
 /** The keys screen, with the same expectations for each kind of store. */
 import { open, type Store } from 'holdfast';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import type { Edit, Folder, Row, TreeRequest } from '../../dist/console/protocol.js';
+import type { Edit, Expectation, Folder, Row, TreeRequest } from '../../dist/console/protocol.js';
 import { TestCluster } from '../support/cluster.js';
 import { startRedis } from '../support/redis.js';
 import { type Client, consoleOf } from './support.js';
@@ -172,6 +172,28 @@ describe.each(Object.entries(KINDS))('%s', { timeout: 60_000 }, (_, start) => {
     });
     const chunk = await client.call('element', { db: 0, key: 'list', row: 1, cell: 1, offset: 149_995 });
     expect(chunk).toEqual({ data: '€€', offset: 149_995, end: 150_001, length: 150_001 });
+  });
+
+  test('an edit with an expectation changes nothing if the key differs', async () => {
+    const edit = (key: string, request: Edit & Expectation) =>
+      client.call('edit', { db: 3, key, ...request });
+    const edits = {
+      s: (value: string): Edit => ({ action: 'setString', value }),
+      h: (value: string): Edit => ({ action: 'setField', field: 'f', value }),
+      l: (value: string): Edit => ({ action: 'setItem', index: 0, value }),
+      z: (score: string): Edit => ({ action: 'setScore', member: 'm', score }),
+    };
+    const conflict = { code: 'CONFLICT' };
+    for (const [key, set] of Object.entries(edits)) {
+      await expect(edit(key, { ...set('1'), old: '1' })).rejects.toMatchObject(conflict);
+      await edit(key, key === 'l' ? { action: 'pushItem', value: '1' } : { ...set('1'), absent: 'key' });
+      for (const stale of [{ absent: 'key' }, { absent: 'element' }, { old: '0' }] as const)
+        await expect(edit(key, { ...set('3'), ...stale })).rejects.toMatchObject(conflict);
+      await edit(key, { ...set('2'), old: '1' });
+      await expect(edit(key, { ...set('3'), old: '1' })).rejects.toMatchObject(conflict);
+      await edit(key, { ...set('3'), old: '2' });
+      await edit(key, { action: 'delete' });
+    }
   });
 
   test('each edit has its effect', async () => {

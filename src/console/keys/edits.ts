@@ -1,15 +1,19 @@
 /** The request `edit`. Each change is one command of a Redis client, so the ACL applies. */
 import { HoldfastError } from '../../errors.js';
-import type { Argument } from '../../native/addon.js';
-import type { Connection } from '../connection.js';
-import type { Input } from '../input.js';
+import type { Argument, ReplyValue } from '../../native/addon.js';
+import { bufferOf, type Connection, itemsOf } from '../connection.js';
+import { badRequest, type Input } from '../input.js';
 import type { Edit } from '../protocol.js';
 import { missingKey } from './source.js';
 
 const ENTRY_WORDS_MAX = 2_000;
+/** A write to any element of the key cancels a conditional edit, which is then tried again. */
+const ATTEMPTS_MAX = 10;
 
-/** For each action: the command, and its arguments after the key. */
-const COMMANDS: Readonly<Record<Edit['action'], (input: Input) => readonly [string, ...Argument[]]>> = {
+/** A command, and its arguments after the key. */
+type Words = readonly [string, ...Argument[]];
+
+const COMMANDS: Readonly<Record<Edit['action'], (input: Input) => Words>> = {
   delete: () => ['UNLINK'],
   rename: (input) => ['RENAMENX', input.bytes('to')],
   // A time of 0 would delete the key.
@@ -28,13 +32,76 @@ const COMMANDS: Readonly<Record<Edit['action'], (input: Input) => readonly [stri
   deleteEntry: (input) => ['XDEL', input.bytes('id')],
 };
 
+/** For the actions that replace something: the command that reads it. */
+const REPLACED: Readonly<Partial<Record<Edit['action'], (input: Input) => Words>>> = {
+  setString: () => ['GET'],
+  setField: (input) => ['HGET', input.bytes('field')],
+  setItem: (input) => ['LINDEX', input.whole('index')],
+  setScore: (input) => ['ZSCORE', input.bytes('member')],
+};
+
 export const EDIT_ACTIONS = Object.keys(COMMANDS) as Edit['action'][];
 
+/** A read, what it must return for the edit to run, and the message if it returns something else. */
+interface Condition {
+  readonly read: Words;
+  holds(reply: ReplyValue): boolean;
+  readonly refusal: string;
+}
+
+function conditionOf(input: Input, action: Edit['action']): Condition | undefined {
+  const absent = input.has('absent') ? input.oneOf('absent', ['key', 'element']) : undefined;
+  if (absent === 'key')
+    return { read: ['EXISTS'], holds: (count) => count === 0, refusal: 'a key with this name exists' };
+  if (absent === undefined && !input.has('old')) return undefined;
+  const read = REPLACED[action]?.(input);
+  if (read === undefined) throw badRequest(`${action} replaces nothing`);
+  if (absent !== undefined)
+    return { read, holds: (reply) => reply === null, refusal: 'an element with this name exists' };
+  const old = input.bytes('old');
+  // One score has several spellings.
+  const isSameScore = (reply: ReplyValue) =>
+    action === 'setScore' && Number(String(reply)) === Number(String(old));
+  return {
+    read,
+    holds: (reply) => reply !== null && (old.equals(bufferOf(reply)) || isSameScore(reply)),
+    refusal: 'the value has changed or expired since it was loaded; refresh it',
+  };
+}
+
+/**
+ * Runs `request` only while `condition` holds. A dialog can be open for minutes. Meanwhile a worker pops a job, so that an
+ * index means another item, or a session expires, so that `SET` would create it again without an expiry.
+ */
+async function runIf(
+  connection: Connection,
+  key: Buffer,
+  condition: Condition,
+  request: Argument[],
+): Promise<ReplyValue> {
+  const [read, ...rest] = condition.read;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    await connection.call('WATCH', key);
+    if (!condition.holds(await connection.call(read, key, ...rest)))
+      throw new HoldfastError('CONFLICT', condition.refusal);
+    // These are not sent together: if the ACL refused `MULTI`, the request would run without the condition.
+    await connection.call('MULTI');
+    await connection.call(...request);
+    const [reply] = itemsOf(await connection.call('EXEC'));
+    if (reply instanceof HoldfastError) throw reply;
+    if (reply !== undefined) return reply;
+  }
+  throw new HoldfastError('CONFLICT', 'the key changes too often for a safe edit; use the command line');
+}
+
 export async function edit(input: Input, connection: Connection): Promise<void> {
-  const [command, ...rest] = COMMANDS[input.oneOf('action', EDIT_ACTIONS)](input);
+  const action = input.oneOf('action', EDIT_ACTIONS);
+  const [command, ...rest] = COMMANDS[action](input);
   const key = input.bytes('key');
+  const condition = conditionOf(input, action);
   await connection.select(input.db);
-  const reply = await connection.call(command, key, ...rest);
+  const request = [command, key, ...rest];
+  const reply = await (condition ? runIf(connection, key, condition, request) : connection.call(...request));
   if (reply === 0 && command === 'RENAMENX') throw new HoldfastError('ERR', 'a key with the new name exists');
   if (reply === 0 && command === 'PEXPIRE') throw missingKey();
 }

@@ -8,9 +8,8 @@ import { describeDenial } from '../../resp/acl/gate.js';
 import type { Permissions } from '../../resp/acl/permissions.js';
 import { nextTurn, performance } from '../../timers.js';
 import { badRequest } from '../input.js';
-import type { Database, KeyType } from '../protocol.js';
+import { type Database, KEY_TYPES, type KeyType } from '../protocol.js';
 import {
-  KEY_TYPES,
   type Key,
   type KeySource,
   missingKey,

@@ -4,9 +4,8 @@ import type { ReplyValue } from '../../native/addon.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import { readsAllKeys } from '../access.js';
 import { bufferOf, type Connection, isDenial, itemsOf } from '../connection.js';
-import type { Database, KeyType } from '../protocol.js';
+import { type Database, KEY_TYPES, type KeyType } from '../protocol.js';
 import {
-  KEY_TYPES,
   type Key,
   type KeyFacts,
   type KeySource,

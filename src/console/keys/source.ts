@@ -3,7 +3,6 @@ import { HoldfastError } from '../../errors.js';
 import type { ValueRow } from '../../native/addon-browse.js';
 import type { Database, KeyType } from '../protocol.js';
 
-export const KEY_TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const satisfies KeyType[];
 /** Longer names are cut, so that a page of a folder has a limited size. */
 export const NAME_BYTES_MAX = 4_096;
 export const PAGE_ROWS = 100;

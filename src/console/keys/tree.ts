@@ -5,8 +5,8 @@
 import { performance } from '../../timers.js';
 import { toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
-import { DELIMITER, type Folder, type KeyEntry, type TreeProgress } from '../protocol.js';
-import { KEY_TYPES, type KeySource, NAME_BYTES_MAX, type Selection, type Visit } from './source.js';
+import { DELIMITER, type Folder, KEY_TYPES, type KeyEntry, type TreeProgress } from '../protocol.js';
+import { type KeySource, NAME_BYTES_MAX, type Selection, type Visit } from './source.js';
 
 const ENTRIES_MAX = 500;
 /** A page ends early when its names have this length together. */

@@ -2,8 +2,15 @@
 import { HoldfastError } from '../../errors.js';
 import { excerptOf, toBytes, wholeCharacters } from '../bytes.js';
 import type { Input } from '../input.js';
-import type { Chunk, KeyDetails, KeyType, Row, ValuePage } from '../protocol.js';
-import { KEY_TYPES, type Key, type KeySource, NAME_BYTES_MAX } from './source.js';
+import {
+  type Chunk,
+  KEY_TYPES,
+  type KeyDetails,
+  type KeyType,
+  type Row,
+  type ValuePage,
+} from '../protocol.js';
+import { type Key, type KeySource, NAME_BYTES_MAX } from './source.js';
 
 const CHUNK_BYTES = 64 * 1024;
 const CELL_BYTES = 1_024;

@@ -1,4 +1,4 @@
-/** Attacks on the console, from a real browser. Each test also shows that the same steps work without the defence. */
+/** Attacks on the console, from a real browser. */
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -9,7 +9,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { TOKEN_HEADER } from '../../../dist/console/protocol.js';
 import { button, goTo, openKey, region, runCommand, shows, treeRow, WIDE } from './browser.js';
 import { fillHostile, HOSTILE } from './shop.js';
-import { expectAccessible, IN_BROWSER, useBrowser } from './tabs.js';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
 
 const TOKEN = 'a-token-that-has-leaked';
 const DELETE = JSON.stringify({ db: 0, key: 'secret', action: 'delete' });
@@ -117,7 +117,7 @@ describe('attacks in a browser', IN_BROWSER, () => {
 
     await page.goto(`http://127.0.0.1:${await site(`<iframe src="${base}/"></iframe>`)}`);
     expect(page.frames().map((frame) => frame.url())[1]).toMatch(/^chrome-error:/);
-    await expect.poll(() => page.defects.join(), IN_BROWSER).toContain('frame-ancestors');
+    await expect.poll(() => page.defects.join(), POLL).toContain('frame-ancestors');
     page.defects.length = 0;
 
     await page.goto(base);
@@ -218,9 +218,12 @@ describe('attacks in a browser', IN_BROWSER, () => {
       window.refused = new Set();
       addEventListener('securitypolicyviolation', (event) => refused.add(event.effectiveDirective));
       const add = (tag, properties) => document.body.appendChild(Object.assign(document.createElement(tag), properties));
+      // The page's own code has no such policy. With it, the scripts below reach the second defence, script-src.
+      const trusted = trustedTypes.createPolicy('test', { createScript: String, createScriptURL: String });
       const attempts = [
-        () => add('script', { text: 'window.hacked = 1' }),
-        () => add('script', { src: '${other}/script.js' }),
+        () => add('div', { innerHTML: '<b>forged</b>' }),
+        () => add('script', { text: trusted.createScript('window.hacked = 1') }),
+        () => add('script', { src: trusted.createScriptURL('${other}/script.js') }),
         () => add('style', { textContent: 'main { display: none }' }),
         () => add('img', { src: '${other}/image' }),
         () => add('base', { href: '${other}/' }),
@@ -230,8 +233,10 @@ describe('attacks in a browser', IN_BROWSER, () => {
       Promise.allSettled(attempts.map(async (attempt) => attempt())).then(() => {});
     `);
     await expect
-      .poll(() => page.evaluate<string>('[...refused].sort().join()'), IN_BROWSER)
-      .toMatch(/base-uri,connect-src,form-action,img-src,.*script.*,style-src/);
+      .poll(() => page.evaluate<string>('[...refused].sort().join()'), POLL)
+      .toBe(
+        'base-uri,connect-src,form-action,img-src,require-trusted-types-for,script-src-elem,style-src-elem',
+      );
     expect(await page.evaluate('window.hacked')).toBeUndefined();
     expect(received).toEqual([]);
     page.removeAllListeners('console');

@@ -1,23 +1,20 @@
 /** The screens "Cluster" and "Demo" in Chromium, while real processes fail. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Page } from 'playwright-core';
-import { describe, expect, test } from 'vitest';
-import { ROOT } from '../../support/markdown.js';
+import { describe, expect, test, vi } from 'vitest';
 import { button, goTo, region, shows } from './browser.js';
 import { NAMES, ServedPeers, startDemo } from './peers.js';
-import { expectAccessible, IN_BROWSER, useBrowser } from './tabs.js';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
 
 const isInState = (page: Page, state: string) => shows(region(page, 'Health'), new RegExp(`^${state}`));
 
 /** Waits until the table shows one leader of shard 0 that is not `former`, and returns its name. */
 async function leaderOn(page: Page, former?: string): Promise<string> {
-  for (;;) {
+  const shown = async () => {
     const cells = await region(page, 'Table of shards').locator('tbody td').allInnerTexts();
     const leader = NAMES[cells.indexOf('leader')];
-    if (leader !== undefined && leader !== former) return leader;
-    await page.waitForTimeout(50);
-  }
+    return leader !== former && leader;
+  };
+  return vi.waitUntil(shown, POLL);
 }
 
 describe('a cluster in a browser', IN_BROWSER, () => {
@@ -45,12 +42,17 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await shows(peerRow(leader), 'Down');
     await shows(peerRow(other), /UpNo/);
     await region(page, 'Connections').getByLabel('not connected').nth(1).waitFor();
-    await shows(region(page, 'Recent events'), /leader|failover/);
+    // A slow machine can have had an election before the kill. That also counts as a failover.
+    await shows(region(page, 'Recent events'), 'has taken over shard 0', `${leader} is disconnected`);
 
     await peers.kill(other);
     await isInState(page, 'No quorum');
-    const help = await region(page, 'Health').getByRole('link').first().innerText();
-    expect(existsSync(join(ROOT, help.replace(/#.*/, ''))), help).toBe(true);
+    const [help] = await Promise.all([
+      page.context().waitForEvent('page'),
+      region(page, 'Health').getByRole('link').first().click(),
+    ]);
+    await shows(help.locator('body'), 'HoldfastNoQuorum', 'start the stopped peers');
+    await help.close();
     await expectAccessible(page);
 
     // The peer starts again without a majority, so its `open()` does not resolve. The page must work nevertheless.
@@ -79,7 +81,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
   });
 
   test('the demo loses no write when its peers are killed and paused', async () => {
-    await using demo = await startDemo();
+    await using demo = await startDemo('--in-flight', '2');
     const page = await openTab(demo.url);
     const figure = (label: string) => page.locator('.stats > div', { hasText: label });
     const numberIn = async (label: string, part: string) =>
@@ -103,7 +105,7 @@ describe('a cluster in a browser', IN_BROWSER, () => {
     await shows(figure('Peers running'), '3 of 3');
 
     const acknowledged = await numberIn('Acknowledged writes', 'strong');
-    await expect.poll(() => numberIn('Lost writes', 'small'), IN_BROWSER).toBeGreaterThan(acknowledged);
+    await expect.poll(() => numberIn('Lost writes', 'small'), POLL).toBeGreaterThan(acknowledged);
     expect(await figure('Lost writes').locator('strong').innerText()).toBe('0');
     await shows(region(page, 'Acknowledged writes per second'), /Writes [1-9]/);
   });

@@ -73,8 +73,8 @@ export class ServedPeers implements AsyncDisposable {
 }
 
 /** Starts `holdfast demo --console`. Disposing it ends the demo in order, so that it ends its peers. */
-export async function startDemo(): Promise<{ url: string } & AsyncDisposable> {
-  const running = start(['demo', '--console', '--no-open', '--in-flight', '2']);
+export async function startDemo(...flags: string[]): Promise<{ url: string } & AsyncDisposable> {
+  const running = start(['demo', '--console', '--no-open', ...flags]);
   const url = await printed(running, /(http:\S+)\n/);
   const end = async () => {
     running.child.kill('SIGINT');

@@ -3,9 +3,10 @@ import { type OpenOptions, open } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../support/ports.js';
 import { button, goTo, NARROW, openKey, region, runCommand, shows, treeRow } from './browser.js';
 import { fillShop } from './shop.js';
-import { expectAccessible, IN_BROWSER, useBrowser } from './tabs.js';
+import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
 
 async function writableConsole(options: OpenOptions = {}) {
   const store = await open(options);
@@ -43,7 +44,9 @@ describe('the console in a browser', IN_BROWSER, () => {
     // The folder has three pages. Each one is requested when the end of the previous one comes into view.
     await treeRow(page, 'session:').click();
     await treeRow(page, '1000').waitFor();
-    while (!(await treeRow(page, '2199').isVisible())) await page.keyboard.press('PageDown');
+    await expect
+      .poll(() => page.keyboard.press('End').then(() => treeRow(page, '2199').count()), POLL)
+      .toBe(1);
     expect(await page.getByRole('treeitem').count()).toBeLessThan(60);
     for (const key of ['Home', 'ArrowDown', 'ArrowRight']) await page.keyboard.press(key);
     await treeRow(page, '10').waitFor();
@@ -135,6 +138,15 @@ describe('the console in a browser', IN_BROWSER, () => {
     expect(await store.bytes.get('hello')).toEqual(Buffer.from('610d0aff', 'hex'));
     expect(await store.call('TTL', 'hello')).toBeGreaterThan(80_000);
 
+    // The application changes the key while the dialog is open.
+    await shows(region(page, 'Value'), '61 0d 0a ff');
+    await button(page, 'Edit').click();
+    await store.set('hello', 'newer');
+    await button(page, 'Save').click();
+    await shows(page.getByRole('alert'), 'has changed');
+    await submit(page, 'Cancel');
+    expect(await store.get('hello')).toBe('newer');
+
     await button(page, 'Delete the key').click();
     await submit(page, 'Cancel');
     expect(await store.call('EXISTS', 'hello')).toBe(1);
@@ -205,8 +217,8 @@ describe('the console in a browser', IN_BROWSER, () => {
     await client.set('slow', 'two words');
     await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '-1');
     await shows(region(page, 'Slow log'), 'SET slow "two words"');
-    await shows(region(page, 'Keys and clients'), /Keys 1\D/);
-    await shows(region(page, 'Memory'), /Process [\d.]+ MB/);
+    await shows(region(page, 'Keys'), /Stored 1$/);
+    await shows(region(page, 'Memory of the process'), /Resident [\d.]+ MB/);
 
     await button(page, 'Watch').click();
     await region(page, 'Live commands').getByText('Live', { exact: true }).waitFor();
@@ -255,6 +267,13 @@ describe('the console in a browser', IN_BROWSER, () => {
     await page.keyboard.press('Escape');
     await shows(subscription, '(stopped)');
 
+    await page.context().grantPermissions(['clipboard-write']);
+    await page.evaluate('navigator.clipboard.writeText("DEL a\\nGET list")');
+    await field.fill('');
+    await page.keyboard.press('ControlOrMeta+v');
+    await page.locator('input:invalid').waitFor();
+    expect(await field.inputValue()).toBe('');
+
     await field.fill('FLUSHALL');
     await page.keyboard.press('Enter');
     await submit(page, 'Cancel');
@@ -263,10 +282,33 @@ describe('the console in a browser', IN_BROWSER, () => {
     // The history survives a reload, and lacks the command with a password.
     await page.reload();
     for (const key of ['ArrowUp', 'ArrowUp']) await field.press(key);
-    await expect.poll(() => field.inputValue(), IN_BROWSER).toBe('EXEC');
+    await expect.poll(() => field.inputValue(), POLL).toBe('EXEC');
     await goTo(page, 'Keys');
     await page.getByLabel('Database').selectOption('1');
     await treeRow(page, 'k').waitFor();
+  });
+
+  test('runs no command of a transaction that a restart has lost, also in a hidden tab', async () => {
+    await using store = await open();
+    const options = { writable: true, port: await freePort(), token: 'the-same-for-both-starts' };
+    await using first = await serveConsole(store, options);
+    const page = await openTab(first.url);
+    await goTo(page, 'Command line');
+    await runCommand(page, 'MULTI');
+    // A browser without a screen never hides a tab.
+    const setHidden = (value: boolean) =>
+      page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true });
+        document.dispatchEvent(new Event('visibilitychange'))`);
+    const streams = new Set<unknown>();
+    page.on('request', (request) => request.url().endsWith('/state') && streams.add(request));
+    const ended = page.waitForEvent('requestfailed', (request) => streams.has(request));
+    await setHidden(true);
+    await ended;
+    await first.close();
+    await using _second = await serveConsole(store, options);
+    await setHidden(false);
+    await shows(await runCommand(page, 'SET queued 1'), /^\(TX\)>/, 'has not run');
+    await shows(await runCommand(page, 'EXISTS queued'), /^>/, '(integer) 0');
   });
 
   test('fits a phone, and keeps the chosen theme', async () => {

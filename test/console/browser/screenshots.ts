@@ -114,7 +114,7 @@ async function traffic(store: Store): Promise<AsyncDisposable> {
       );
       await Promise.all([
         ...reads,
-        client.set(`views:${n}`, 'x'.repeat(200)),
+        client.set(`views:${n}`, n),
         client.call('HINCRBY', 'cart:100', 'hemp rope', 1),
       ]);
       if (n % 4 === 0) await client.publish('orders:new', `{"order":${n},"item":"oak tiller"}`);

@@ -8,6 +8,9 @@ import { launch, STEP_MS, WIDE } from './browser.js';
 /** The options for a `describe` of tests in the browser. */
 export const IN_BROWSER = { skip: chromiumPath() === undefined, timeout: 4 * STEP_MS };
 
+/** The options for `expect.poll`. */
+export const POLL = { timeout: STEP_MS };
+
 /** A tab, and the exceptions and the violations of the content security policy that have occurred in it. */
 export type Tab = Page & { readonly defects: string[] };
 

@@ -42,7 +42,8 @@ export function SlowLog() {
         {({ entries }) =>
           entries.length === 0 ? (
             <State icon="clock" title="No slow commands">
-              Commands of Redis clients appear here if they take longer than the setting <code>slowlog-log-slower-than</code>.
+              Commands of Redis clients appear here if they take longer than the setting{' '}
+              <code>slowlog-log-slower-than</code>.
             </State>
           ) : (
             <List label="Slow commands">
@@ -101,7 +102,8 @@ export function LiveCommands() {
       <FeedFailure feed={feed} />
       {feed.items.length === 0 ? (
         <State icon="terminal" title={feed.isRunning ? 'Waiting for commands' : 'Not watching'}>
-          Shows the commands of Redis clients as they run, like <code>MONITOR</code>. It slows a busy store.
+          Shows the commands of this process and its clients as they run, like <code>MONITOR</code>. It slows
+          a busy store.
         </State>
       ) : (
         <List label="Commands">

@@ -1,7 +1,7 @@
 /** The screen "Activity": what this process has done in the last minutes, and what it does now. */
 import { SAMPLES_MAX, type Sample, STATE_EVERY_MS } from '../../protocol.js';
 import { Scroll, type Tone } from '../parts/controls.js';
-import { compact, latency, size } from '../parts/format.js';
+import { compact, latency, size, whole } from '../parts/format.js';
 import { Plot } from '../parts/plot.js';
 import { useWatched } from '../parts/watched.js';
 import { live } from '../shell/connection.js';
@@ -13,10 +13,11 @@ const SPAN_MS_MIN = 60_000;
 interface Chart {
   readonly title: string;
   format(value: number): string;
+  readonly isCount?: true;
   readonly lines: readonly (readonly [label: string, field: keyof Sample, tone: Tone])[];
 }
 
-const CHARTS: readonly Chart[] = [
+const CALLS: readonly Chart[] = [
   {
     title: 'Commands per second',
     format: compact,
@@ -34,38 +35,35 @@ const CHARTS: readonly Chart[] = [
       ['99th percentile', 'p99Ms', 'warn'],
     ],
   },
+];
+
+const LEVELS: readonly Chart[] = [
+  { title: 'Keys', format: whole, isCount: true, lines: [['Stored', 'keys', 'accent']] },
   {
-    title: 'Memory',
+    title: 'Memory of the data',
     format: size,
     lines: [
-      ['Data', 'memoryBytes', 'accent'],
-      ['Process', 'residentBytes', 'plain'],
+      ['Used', 'memoryBytes', 'accent'],
       ['Limit', 'maxMemory', 'bad'],
     ],
   },
-  {
-    title: 'Keys and clients',
-    format: compact,
-    lines: [
-      ['Keys', 'keys', 'accent'],
-      ['Redis clients', 'clients', 'plain'],
-    ],
-  },
+  { title: 'Memory of the process', format: size, lines: [['Resident', 'residentBytes', 'accent']] },
+  { title: 'Redis clients', format: whole, isCount: true, lines: [['Connected', 'clients', 'accent']] },
 ];
 
-function Charts() {
+function Charts({ charts, look }: { charts: readonly Chart[]; look: string }) {
   const samples = useWatched(live)?.samples ?? [];
   const times = samples.map(({ atMs }) => atMs);
   const coveredMs = (times.at(-1) ?? 0) - (times[0] ?? 0);
   const spanMs = Math.min(SAMPLES_MAX * STATE_EVERY_MS, Math.max(SPAN_MS_MIN, coveredMs));
   const newest = samples.at(-1);
   return (
-    <div class="columns">
-      {CHARTS.map(({ title, format, lines }) => {
+    <div class={look}>
+      {charts.map(({ lines, ...chart }) => {
         const shown = lines
           .filter(([, field]) => field !== 'maxMemory' || newest?.maxMemory)
           .map(([label, field, tone]) => ({ label, tone, values: samples.map((sample) => sample[field]) }));
-        return <Plot key={title} title={title} times={times} lines={shown} format={format} spanMs={spanMs} />;
+        return <Plot key={chart.title} {...chart} times={times} lines={shown} spanMs={spanMs} />;
       })}
     </div>
   );
@@ -75,7 +73,8 @@ export function ActivityScreen() {
   return (
     <Scroll label="Activity of this process" look="grow">
       <div class="screen">
-        <Charts />
+        <Charts charts={CALLS} look="columns" />
+        <Charts charts={LEVELS} look="columns four" />
         <div class="columns">
           <SlowLog />
           <LiveCommands />

@@ -17,22 +17,34 @@ function summaryOf({ kind, peers, shards }: ClusterView): string {
     return 'One store in the memory of this process, without replicas and without a directory.';
   if (peers.length <= 1) return 'One store without replicas. It is available as long as this process runs.';
   const up = peers.filter(({ isUp }) => isUp).length;
-  const leaders = shards.length === 1 ? 'the shard has a leader' : 'each shard has a leader';
+  const isElecting = shards.some(({ leader }) => leader === undefined);
+  const leaders = isElecting
+    ? 'an election is under way'
+    : `${shards.length === 1 ? 'the' : 'each'} shard has a leader`;
   return `${up === peers.length ? 'All' : `${up} of`} ${counted(peers.length, 'peer')} are up, and ${leaders}.`;
 }
 
-function ProblemItem({ problem: { title, detail, page, url } }: { problem: Problem }) {
+/** `verdict` is the heading above the list, which a title need not repeat. */
+function ProblemItem({
+  problem: { title, detail, page, url },
+  verdict,
+}: {
+  problem: Problem;
+  verdict: string;
+}) {
   return (
     <li>
-      <h3>
-        <Text value={title} isBlock />
-      </h3>
+      {title !== verdict && (
+        <h3>
+          <Text value={title} isBlock />
+        </h3>
+      )}
       <p>
         <Text value={detail} isBlock />
       </p>
       <a class="row" href={url} target="_blank" rel="noreferrer">
         <Icon name="book" />
-        {page}
+        {page.replace(/#.*/, '')}
       </a>
     </li>
   );
@@ -50,7 +62,7 @@ function Verdict({ cluster }: { cluster: ClusterView }) {
         {problems.length === 0 && state === 'ready' && <p class="muted">{summaryOf(cluster)}</p>}
         <ul>
           {problems.map((problem) => (
-            <ProblemItem key={problem.title} problem={problem} />
+            <ProblemItem key={problem.title} problem={problem} verdict={label} />
           ))}
         </ul>
       </div>
@@ -64,7 +76,7 @@ function versionNote({
   blockedBy,
   rollbackUntilMs,
 }: NonNullable<ClusterView['version']>): string {
-  if (available <= current) return 'the newest that the peers support';
+  if (available <= current) return 'up to date';
   if (blockedBy.length > 0)
     return `version ${available} waits for ${listed(blockedBy.map(({ name }) => name))}`;
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
@@ -79,13 +91,14 @@ function Figures({ peers, shards, version, uptimeMs }: ClusterView) {
       {peers.length > 0 && (
         <Stat
           label="Peers up"
+          tone={up < peers.length ? 'warn' : undefined}
           note={voters > 1 ? `a write needs ${Math.floor(voters / 2) + 1} of ${voters} votes` : ''}
         >
           {up} of {peers.length}
         </Stat>
       )}
       {shards.length > 0 && (
-        <Stat label="Shards with a leader">
+        <Stat label="Shards with a leader" tone={led < shards.length ? 'bad' : undefined}>
           {led} of {shards.length}
         </Stat>
       )}

@@ -79,7 +79,7 @@ function Replica({ shard, peer }: { shard: ShardRow; peer: string }) {
   const { role, lag } = replica;
   const tone = role === 'leader' ? 'accent' : role.includes('candidate') ? 'warn' : 'plain';
   return (
-    <span class="row">
+    <span class="row replica">
       <Badge tone={tone}>
         <Text value={role} />
       </Badge>
@@ -93,7 +93,7 @@ export function Shards({ shards, peers }: ClusterView) {
   return (
     <Card title="Shards" aside={<span class="muted">Lag in log entries</span>}>
       <Scroll label="Table of shards" look="limited">
-        <table class="table">
+        <table class="table shards">
           <thead>
             <tr>
               <th>Shard</th>
@@ -110,7 +110,12 @@ export function Shards({ shards, peers }: ClusterView) {
             {shards.map((shard) => (
               <tr key={shard.shard}>
                 <th scope="row" class="nowrap">
-                  <b>{shard.shard}</b> {shard.leader === undefined && <Badge tone="bad">no leader</Badge>}
+                  <b>{shard.shard}</b>{' '}
+                  {shard.leader === undefined && (
+                    <span class="toned" data-tone="bad">
+                      no leader
+                    </span>
+                  )}
                 </th>
                 {names.map((name) => (
                   <td key={name} class="nowrap">

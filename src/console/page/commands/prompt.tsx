@@ -1,4 +1,5 @@
 /** The field for a command, with the history, the completion of names, and the syntax of the typed command. */
+import type { TargetedClipboardEvent } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { CommandHelp } from '../../protocol.js';
 import { Badge, Button } from '../parts/controls.js';
@@ -108,6 +109,30 @@ function useLine(commands: readonly CommandHelp[]) {
   return { text, suggestions, chosen, type, pick, dismiss, actionFor };
 }
 
+const isStopKey = ({ key, ctrlKey }: KeyboardEvent): boolean => key === 'Escape' || (ctrlKey && key === 'c');
+
+/** A browser joins pasted lines. `DEL a` and `GET b` would become one command that also deletes `b`. */
+function refuseLines(event: TargetedClipboardEvent<HTMLInputElement>): void {
+  if (!/[\r\n]/.test(event.clipboardData?.getData('text').trim() ?? '')) return;
+  event.preventDefault();
+  event.currentTarget.setCustomValidity('Paste one line at a time.');
+  event.currentTarget.reportValidity();
+}
+
+function RunButton({ running }: { running: AbortController | undefined }) {
+  if (running === undefined)
+    return (
+      <Button key="run" look="primary">
+        Run
+      </Button>
+    );
+  return (
+    <Button key="stop" onClick={() => running.abort()}>
+      Stop
+    </Button>
+  );
+}
+
 interface PromptProps {
   commands: readonly CommandHelp[];
   isWritable: boolean;
@@ -122,9 +147,9 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
   const focus = () => input.current?.focus();
   useShortcuts({ '/': focus });
   useLayoutEffect(focus, []);
+  useLayoutEffect(() => input.current?.setCustomValidity(''), [text]);
   const onKeyDown = (event: KeyboardEvent) => {
-    const isStop = event.key === 'Escape' || (event.ctrlKey && event.key === 'c');
-    const action = running && isStop ? () => running.abort() : actionFor(event);
+    const action = running && isStopKey(event) ? () => running.abort() : actionFor(event);
     if (action !== undefined) event.preventDefault();
     action?.();
   };
@@ -134,8 +159,9 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
     onRun(text.trim());
     type('');
   };
+  const shown = Math.max(0, chosen);
   return (
-    <form class="prompt" onSubmit={submit}>
+    <form class="prompt" noValidate onSubmit={submit}>
       <Suggestions commands={suggestions} chosen={chosen} onPick={pick} />
       <div class="row line">
         <code class="muted">{promptOf(state)}</code>
@@ -147,7 +173,7 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
           aria-controls="suggestions"
           aria-describedby="syntax"
           aria-expanded={suggestions.length > 0}
-          aria-activedescendant={suggestions.length > 0 ? `suggestion-${Math.max(0, chosen)}` : undefined}
+          aria-activedescendant={suggestions.length > 0 ? `suggestion-${shown}` : undefined}
           placeholder={running ? 'A command is running. Esc stops it.' : 'Type a command'}
           autocapitalize="off"
           autocomplete="off"
@@ -155,22 +181,12 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
           value={text}
           onInput={(event) => type(event.currentTarget.value)}
           onKeyDown={onKeyDown}
+          onPaste={refuseLines}
           onBlur={dismiss}
         />
-        {running ? (
-          <Button key="stop" onClick={() => running.abort()}>
-            Stop
-          </Button>
-        ) : (
-          <Button key="run" look="primary">
-            Run
-          </Button>
-        )}
+        <RunButton running={running} />
       </div>
-      <Syntax
-        command={suggestions[Math.max(0, chosen)] ?? commandIn(text, commands)}
-        isWritable={isWritable}
-      />
+      <Syntax command={suggestions[shown] ?? commandIn(text, commands)} isWritable={isWritable} />
     </form>
   );
 }

@@ -1,6 +1,6 @@
 /** The screen "Command line". */
-import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import type { Session } from '../../protocol.js';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Reply, Session } from '../../protocol.js';
 import { Button, Scroll, State } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { latency } from '../parts/format.js';
@@ -10,7 +10,7 @@ import { useWatched } from '../parts/watched.js';
 import { call } from '../shell/api.js';
 import { Prompt } from './prompt.js';
 import { ReplyView } from './reply.js';
-import { clear, type Entry, run, terminal } from './terminal.js';
+import { clear, type Entry, run, stopStreaming, terminal } from './terminal.js';
 
 const EXAMPLES = ['PING', 'DBSIZE', 'SCAN 0', 'INFO keyspace'];
 /** The commands for which `redis-cli` prints a string without quotes. */
@@ -18,8 +18,19 @@ const REPORTS = /^(info|lolwut|client\s+(list|info)|cluster\s+(nodes|info)|(memo
 /** The arrow keys and Enter repeat a command quickly, so these ask first. */
 const DESTRUCTIVE = /^\W*(flushall|flushdb|shutdown)\b/i;
 
+function ReplyLine({ reply, isReport }: { reply: Reply; isReport: boolean }) {
+  return useMemo(
+    () => (
+      <div class="reply">
+        <ReplyView reply={reply} isReport={isReport} />
+      </div>
+    ),
+    [reply],
+  );
+}
+
 function EntryView({ entry }: { entry: Entry }) {
-  const { prompt, line, replies, durationMs, failure, isStopped } = entry;
+  const { prompt, line, replies, skipped, durationMs, failure, isStopped } = entry;
   // Each new reply renders the whole log. The earlier entries can have thousands of elements, and have not changed.
   return useMemo(
     () => (
@@ -32,9 +43,7 @@ function EntryView({ entry }: { entry: Entry }) {
           {durationMs !== undefined && <span class="muted number">{latency(durationMs)}</span>}
         </div>
         {replies.map((reply, i) => (
-          <div key={i} class="reply">
-            <ReplyView reply={reply} isReport={REPORTS.test(line)} />
-          </div>
+          <ReplyLine key={skipped + i} reply={reply} isReport={REPORTS.test(line)} />
         ))}
         {failure && (
           <div class="reply toned" data-tone="bad">
@@ -50,7 +59,8 @@ function EntryView({ entry }: { entry: Entry }) {
 
 function Log({ entries }: { entries: readonly Entry[] }) {
   const log = useRef<HTMLDivElement>(null);
-  // The area is laid out from its end, so it follows new replies unless the user has scrolled up. A new command returns to the end.
+  // The area is laid out from its end, so it follows new replies unless the user has scrolled up. A new command
+  // returns to the end.
   useLayoutEffect(() => log.current?.parentElement?.scrollTo(0, 0), [entries.at(-1)?.id]);
   return (
     <Scroll label="Replies" look="log">
@@ -85,6 +95,7 @@ export function CommandScreen({ session }: { session: Session }) {
   const { entries } = useWatched(terminal);
   const help = useLoad((signal) => call('commands', {}, signal), []);
   const [doubtful, setDoubtful] = useState<string>();
+  useEffect(() => stopStreaming, []);
   const onRun = (line: string) => {
     if (/^clear$/i.test(line)) clear();
     else if (session.isWritable && DESTRUCTIVE.test(line)) setDoubtful(line);
@@ -97,7 +108,7 @@ export function CommandScreen({ session }: { session: Session }) {
       {doubtful !== undefined && (
         <Dialog
           title="Run this command?"
-          action={{ label: 'Run', isDangerous: true, run: () => void run(doubtful) }}
+          action={{ label: 'Run', isDangerous: true, run: async () => () => run(doubtful) }}
           onClose={() => setDoubtful(undefined)}
         >
           <p class="subject mono">

@@ -1,16 +1,15 @@
 /** The commands that the user has run, and their replies. They stay while another screen is open. */
-import type { Failure, Reply } from '../../protocol.js';
+import type { CommandLine, Failure, Reply } from '../../protocol.js';
 import { Watched } from '../parts/watched.js';
 import { failureOf, OFFLINE, stream } from '../shell/api.js';
-import { connection } from '../shell/connection.js';
 import { saved } from '../shell/saved.js';
 
 const ENTRIES_MAX = 100;
 /** The newest replies that are kept of `SUBSCRIBE` or `MONITOR`. */
 const REPLIES_MAX = 200;
 const HISTORY_MAX = 200;
-/** Commands that can contain a password. Browsers write the storage of a tab to the disk. */
-const WITH_SECRET = /^\W*(auth|hello|migrate|acl\W+setuser|config\W+set)\b/i;
+/** `MONITOR` can deliver thousands of replies a second. Drawing each of them would starve the keyboard. */
+const DRAW_EVERY_MS = 100;
 
 /** A command and its outcome. */
 export interface Entry {
@@ -18,6 +17,8 @@ export interface Entry {
   readonly prompt: string;
   readonly line: string;
   readonly replies: readonly Reply[];
+  /** The number of earlier replies that are no longer kept. */
+  readonly skipped: number;
   readonly durationMs?: number;
   readonly failure?: Failure;
   readonly isStopped?: boolean;
@@ -33,14 +34,18 @@ interface TerminalState {
 
 export const terminal = new Watched<TerminalState>({ entries: [], db: 0, isInTransaction: false });
 
-/** Returns a name for the connection of this page on the server. `randomUUID` would need HTTPS. */
-const newName = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
-let name = newName();
+/** Names the connection of this page on the server. `randomUUID` would need HTTPS. */
+const name = crypto.getRandomValues(new Uint32Array(4)).join('-');
 const storedHistory = saved('sessionStorage', 'history');
+const storedLines = (): string[] => storedHistory.read()?.split('\n') ?? [];
+let typedLines = storedLines();
 let lastId = 0;
 
 /** The earlier lines, with the oldest first. */
-export const history = (): string[] => storedHistory.read()?.split('\n') ?? [];
+export const history = (): readonly string[] => typedLines;
+
+const withLine = (lines: readonly string[], line: string): string[] =>
+  [...lines.filter((earlier) => earlier !== line), line].slice(-HISTORY_MAX);
 
 /** Returns the prompt of `redis-cli`, without the address. */
 export function promptOf({ db, isInTransaction }: TerminalState): string {
@@ -51,50 +56,54 @@ function update(change: Partial<TerminalState>): void {
   terminal.value = { ...terminal.value, ...change };
 }
 
-// A server that has restarted knows nothing of a `MULTI`. It would run the next command at once, while the prompt
-// promises to queue it. So the page leaves the transaction when it loses the server.
-connection.listen(({ failure }) => {
-  const { entries, isInTransaction } = terminal.value;
-  if (failure === undefined || !isInTransaction) return;
-  name = newName();
-  const lost = { code: failure.code, message: 'The connection was lost, and with it the transaction.' };
-  update({ isInTransaction: false, entries: entries.map((one) => (one === entries.at(-1) ? { ...one, failure: lost } : one)) });
-});
-
 export const clear = (): void =>
   update({ entries: terminal.value.running ? terminal.value.entries.slice(-1) : [] });
 
+/** Ends `MONITOR` or `SUBSCRIBE`, which would burden the store unseen. A command that waits for its reply continues. */
+export function stopStreaming(): void {
+  const { running, entries } = terminal.value;
+  if (entries.at(-1)?.replies.length) running?.abort();
+}
+
+function show(entry: Entry): void {
+  update({
+    entries: [...terminal.value.entries.filter(({ id }) => id !== entry.id), entry].slice(-ENTRIES_MAX),
+  });
+}
+
+function withReply(entry: Entry, { reply, durationMs, isStreaming }: CommandLine): Entry {
+  const replies = [...entry.replies, reply].slice(-REPLIES_MAX);
+  const skipped = entry.skipped + Number(entry.replies.length === REPLIES_MAX);
+  return { ...entry, replies, skipped, ...(!isStreaming && { durationMs }) };
+}
+
 /** Runs a command, and adds it to the entries. The caller must wait until no other one is running. */
 export async function run(line: string): Promise<void> {
-  if (!WITH_SECRET.test(line))
-    storedHistory.write(
-      [...history().filter((earlier) => earlier !== line), line].slice(-HISTORY_MAX).join('\n'),
-    );
+  const { db, isInTransaction } = terminal.value;
   const running = new AbortController();
-  let entry: Entry = { id: ++lastId, prompt: promptOf(terminal.value), line, replies: [] };
-  const show = (change: Partial<Entry>) => {
-    entry = { ...entry, ...change };
-    update({
-      entries: [...terminal.value.entries.filter(({ id }) => id !== entry.id), entry].slice(-ENTRIES_MAX),
-    });
-  };
+  let entry: Entry = { id: ++lastId, prompt: promptOf(terminal.value), line, replies: [], skipped: 0 };
+  typedLines = withLine(typedLines, line);
   update({ running });
-  show({});
+  show(entry);
+  const drawing = setInterval(() => terminal.value.entries.includes(entry) || show(entry), DRAW_EVERY_MS);
   try {
-    const request = { terminal: name, db: terminal.value.db, line };
-    for await (const { reply, durationMs, db, isInTransaction, isStreaming } of stream(
+    for await (const next of stream(
       'command',
-      request,
+      { terminal: name, db, isInTransaction, line },
       running.signal,
     )) {
-      update({ db, isInTransaction, ...(!isStreaming && { running: undefined }) });
-      show({ replies: [...entry.replies, reply].slice(-REPLIES_MAX), ...(!isStreaming && { durationMs }) });
+      if (entry.replies.length === 0) {
+        update({ db: next.db, isInTransaction: next.isInTransaction });
+        // Browsers write the storage of a tab to the disk.
+        if (!next.hasPassword) storedHistory.write(withLine(storedLines(), line).join('\n'));
+      }
+      entry = withReply(entry, next);
     }
-    if (entry.durationMs === undefined) show({ failure: OFFLINE });
+    if (entry.durationMs === undefined) entry = { ...entry, failure: OFFLINE };
   } catch (error) {
-    if (entry.durationMs === undefined)
-      show(running.signal.aborted ? { isStopped: true } : { failure: failureOf(error) });
-  } finally {
-    if (terminal.value.running === running) update({ running: undefined });
+    entry = { ...entry, ...(running.signal.aborted ? { isStopped: true } : { failure: failureOf(error) }) };
   }
+  clearInterval(drawing);
+  show(entry);
+  update({ running: undefined });
 }

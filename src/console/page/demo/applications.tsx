@@ -58,9 +58,8 @@ export function MessagePush({ messages, peers }: DemoState) {
       <Rows>
         {messages.slice(0, ROWS).map(({ text, from, receivedBy }, i) => (
           <li key={i}>
-            <span class="muted nowrap">from {from}</span>
             <span class="clip grow">
-              <Text value={text} />
+              <Text value={text} /> <span class="muted">from {from}</span>
             </span>
             <span
               class="receivers"

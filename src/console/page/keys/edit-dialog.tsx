@@ -1,13 +1,12 @@
 /** The dialogs that change a key or create one. */
 import { useId, useState } from 'preact/hooks';
-import type { Bytes, Edit, KeyRequest, KeyType } from '../../protocol.js';
+import { type Bytes, type Edit, KEY_TYPES, type KeyRequest, type KeyType } from '../../protocol.js';
 import { hexOf, parseHex } from '../parts/bytes.js';
 import { Choice } from '../parts/controls.js';
 import { Dialog } from '../parts/dialog.js';
 import { Text } from '../parts/text.js';
-import { call, failureOf } from '../shell/api.js';
+import { call } from '../shell/api.js';
 import { ADD, type Field, type Form, invalid } from './forms.js';
-import { KEY_TYPES } from './type-badge.js';
 
 /** The content of a field. */
 interface Draft {
@@ -90,7 +89,7 @@ export function EditDialog({ target, form, onDone, onClose }: EditDialogProps) {
   const run = async () => {
     const edit = form.edit(...read());
     await call('edit', { ...target, ...edit });
-    onDone(edit);
+    return () => onDone(edit);
   };
   return (
     <Dialog
@@ -112,16 +111,6 @@ export function EditDialog({ target, form, onDone, onClose }: EditDialogProps) {
   );
 }
 
-async function exists(target: KeyRequest): Promise<boolean> {
-  try {
-    await call('key', target);
-    return true;
-  } catch (error) {
-    if (failureOf(error).code === 'NOT_FOUND') return false;
-    throw error;
-  }
-}
-
 export function NewKeyDialog({
   db,
   onDone,
@@ -136,9 +125,8 @@ export function NewKeyDialog({
   const run = async () => {
     const [key = '', ...values] = read();
     if (key === '') throw invalid('Enter a name.');
-    if (await exists({ db, key })) throw invalid('A key with this name exists.');
-    await call('edit', { db, key, ...ADD[type].edit(...values) });
-    onDone(key);
+    await call('edit', { db, key, ...ADD[type].edit(...values), absent: 'key' });
+    return () => onDone(key);
   };
   return (
     <Dialog title="New key" action={{ label: 'Create', run }} onClose={onClose}>

@@ -99,7 +99,7 @@ function Table({ request, rows, ...shared }: TableProps) {
         <thead>
           <tr>
             {shared.collection.columns.map(({ title, isNumber }) => (
-              <th key={title} class={isNumber ? 'number' : title.toLowerCase()}>
+              <th key={title} class={`${isNumber ? 'number' : ''} ${title.toLowerCase()}`}>
                 {title}
               </th>
             ))}

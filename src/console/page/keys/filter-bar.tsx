@@ -1,13 +1,12 @@
 /** The search, and the choice of a type and a database. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { Database, KeyType } from '../../protocol.js';
+import { type Database, KEY_TYPES, type KeyType } from '../../protocol.js';
 import { literalPattern } from '../parts/bytes.js';
 import { Choice } from '../parts/controls.js';
 import { Icon } from '../parts/icon.js';
 import { useWatched, Watched } from '../parts/watched.js';
 import { useShortcuts } from '../shell/shortcuts.js';
 import type { Filter } from './tree-model.js';
-import { KEY_TYPES } from './type-badge.js';
 
 /** Each search reads all keys, so it starts only after a pause in the typing. */
 const TYPING_MS = 250;
@@ -56,7 +55,7 @@ export function SearchField() {
         class="input mono"
         type="search"
         aria-label="Search keys"
-        placeholder="Search, or a pattern like user:*"
+        placeholder="Search, or user:*"
         autocapitalize="off"
         spellcheck={false}
         value={text}

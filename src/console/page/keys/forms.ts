@@ -1,5 +1,5 @@
 /** The changes that the page offers: for each, the fields that the user fills in, and the request that results. */
-import type { Bytes, Edit, KeyType } from '../../protocol.js';
+import type { Bytes, Edit, Expectation, KeyType } from '../../protocol.js';
 import { FailureError } from '../shell/api.js';
 
 export interface Field {
@@ -20,7 +20,7 @@ export interface Form {
   readonly warning?: string;
   readonly fields: readonly Field[];
   /** Receives one value for each field. */
-  edit(...values: Bytes[]): Edit;
+  edit(...values: Bytes[]): Edit & Expectation;
 }
 
 export const invalid = (message: string): FailureError => new FailureError({ code: 'BAD_REQUEST', message });
@@ -79,7 +79,7 @@ export function stringForm(initial: Bytes): Form {
     title: 'Edit the value',
     verb: 'Save',
     fields: [valueField(initial)],
-    edit: (value) => ({ action: 'setString', value }),
+    edit: (value) => ({ action: 'setString', value, old: initial }),
   };
 }
 
@@ -92,11 +92,12 @@ const addition = (title: string, fields: Field[], edit: Form['edit']): Form => (
 
 /** Adds an element to a key, or creates the key with it. */
 export const ADD: Readonly<Record<KeyType, Form>> = {
-  string: stringForm(''),
+  string: addition('Set the value', [valueField()], (value) => ({ action: 'setString', value })),
   hash: addition('Add a field', [line('Field'), valueField()], (field, value) => ({
     action: 'setField',
     field,
     value,
+    absent: 'element',
   })),
   list: addition('Add an item', [valueField()], (value) => ({ action: 'pushItem', value })),
   set: addition('Add a member', [line('Member')], (member) => ({ action: 'addMember', member })),
@@ -104,6 +105,7 @@ export const ADD: Readonly<Record<KeyType, Form>> = {
     action: 'setScore',
     member,
     score: String(score),
+    absent: 'element',
   })),
   stream: addition('Add an entry', [line('Field'), valueField()], (...fields) => ({
     action: 'addEntry',
@@ -122,8 +124,14 @@ export interface Collection {
   remove(cell: CellReader): Promise<Form>;
 }
 
-function change(title: string, subject: Bytes, field: Field, edit: Form['edit']): Form {
-  return { title, verb: 'Save', subject, fields: [field], edit };
+function change(title: string, subject: Bytes, field: Field, set: (value: Bytes) => Edit): Form {
+  return {
+    title,
+    verb: 'Save',
+    subject,
+    fields: [field],
+    edit: (value) => ({ ...set(value), old: field.initial ?? '' }),
+  };
 }
 
 export const COLLECTIONS: Readonly<Record<Exclude<KeyType, 'string'>, Collection>> = {

@@ -75,21 +75,23 @@ function KeyActions({ details, onEdit }: { details: KeyDetails; onEdit(form: For
 interface KeyPaneProps {
   target: KeyRequest;
   isWritable: boolean;
-  /** Receives the name of the key after a change, or `undefined` if it was deleted. */
-  onChange(key: Bytes | undefined): void;
+  /** Receives the new name of the key, or `undefined` if it was deleted. */
+  onMoved(key: Bytes | undefined): void;
+  /** Called after any other change. */
+  onEdited(): void;
   onBack(): void;
 }
 
-export function KeyPane({ target, isWritable, onChange, onBack }: KeyPaneProps) {
+export function KeyPane({ target, isWritable, onMoved, onEdited, onBack }: KeyPaneProps) {
   const [revision, setRevision] = useState(0);
   const [form, setForm] = useState<Form>();
   const load = useLoad((signal) => call('key', target, signal), [revision]);
   const reload = () => setRevision((earlier) => earlier + 1);
   const onDone = (edit: Edit) => {
-    if (edit.action === 'delete') return onChange(undefined);
-    if (edit.action === 'rename') return onChange(edit.to);
+    if (edit.action === 'delete') return onMoved(undefined);
+    if (edit.action === 'rename') return onMoved(edit.to);
     reload();
-    onChange(target.key);
+    onEdited();
   };
   return (
     <>

@@ -8,9 +8,12 @@ import { visibleBlock } from '../parts/text.js';
 const DEPTH_MAX = 40;
 /** Each colour is an element, and a browser needs about a second for 100,000 of them. Later tokens have no colour. */
 const COLOURED_MAX = 10_000;
+/** The most characters of indentation, which a long list of digits at a great depth would exceed. */
+const INDENTATION_MAX = 1_000_000;
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g;
 
-function isJsonContainer(text: string): boolean {
+/** Returns whether `text` is an object or an array of JSON. */
+export function isJsonContainer(text: string): boolean {
   try {
     return /^\s*[[{]/.test(text) && JSON.parse(text) !== null;
   } catch {
@@ -34,10 +37,12 @@ export function formatJson(text: string): ComponentChild[] | undefined {
   const parts: ComponentChild[] = [];
   let plain = '';
   let depth = 0;
+  let indentation = 0;
   const lineBreak = () => `\n${'  '.repeat(depth)}`;
   for (const [i, token] of tokens.entries()) {
     depth += Number(token === '{' || token === '[') - Number(token === '}' || token === ']');
-    if (depth > DEPTH_MAX) return undefined;
+    indentation += depth;
+    if (depth > DEPTH_MAX || indentation > INDENTATION_MAX) return undefined;
     if (token === '{' || token === '[' || token === ',') plain += token + lineBreak();
     else if (token === '}' || token === ']') plain += lineBreak() + token;
     else if (token === ':') plain += ': ';

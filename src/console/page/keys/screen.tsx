@@ -25,10 +25,14 @@ function useModel(filter: Filter): TreeModel {
     kept = new TreeModel(filter);
   }
   const model = kept;
-  const { recoveries } = useWatched(connection);
   useEffect(() => {
-    if (model.root.progress === undefined) model.refresh();
-  }, [recoveries]);
+    if (model.root.progress === undefined) model.refreshIfSmall();
+    let { recoveries } = connection.value;
+    return connection.listen((next) => {
+      if (next.recoveries !== recoveries) model.refresh();
+      recoveries = next.recoveries;
+    });
+  }, [model]);
   return model;
 }
 
@@ -82,13 +86,41 @@ function NoRows({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | unde
 }
 
 function Totals({ model }: { model: TreeModel }) {
-  const { pages, progress } = model.root;
+  const { pages, progress, failure } = model.root;
   const totals = pages.at(-1);
   return (
     <footer>
       {progress !== undefined && <Meter share={progress} label="Reading the keys" />}
       <span role="status">{totals && `${counted(totals.count, 'key')} · ${size(totals.bytes)}`}</span>
+      {totals && failure && (
+        <span class="toned" data-tone="bad">
+          {' '}
+          · may be outdated, because loading has failed
+        </span>
+      )}
     </footer>
+  );
+}
+
+function Tools({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | undefined }) {
+  const databases = useLoad((signal) => call('databases', {}, signal), []);
+  const refresh = () => {
+    model.refresh();
+    databases.reload();
+  };
+  return (
+    <header>
+      <div class="row">
+        <SearchField />
+        <Button icon="refresh" label="Refresh the keys" onClick={refresh} />
+        {onAdd && (
+          <Button icon="plus" onClick={onAdd}>
+            New key
+          </Button>
+        )}
+      </div>
+      <Filters db={model.filter.db} databases={databases.value?.databases ?? []} onDatabase={open} />
+    </header>
   );
 }
 
@@ -96,17 +128,12 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
   const { db, key } = useAddress();
   const model = useModel(filterOf(db, useWatched(search)));
   const rows = useWatched(model.rows);
-  const databases = useLoad((signal) => call('databases', {}, signal), []);
   const [isAdding, setAdding] = useState(false);
   const add = isWritable ? () => setAdding(true) : undefined;
   const keyId = JSON.stringify([db, key]);
   useEffect(() => {
     if (key !== undefined) model.reveal(key);
   }, [model, keyId]);
-  const refresh = () => {
-    model.refresh();
-    databases.reload();
-  };
   /** `next` is the key to show after a change of `changed`. */
   const onChange = (changed: Bytes, next: Bytes | undefined) => {
     model.refresh(changed, next ?? changed);
@@ -115,18 +142,7 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
   return (
     <div class={key === undefined ? 'keys' : 'keys has-key'}>
       <section class="browser" aria-label="List of keys">
-        <header>
-          <div class="row">
-            <SearchField />
-            <Button icon="refresh" label="Refresh the keys" onClick={refresh} />
-            {add && (
-              <Button icon="plus" onClick={add}>
-                New key
-              </Button>
-            )}
-          </div>
-          <Filters db={db} databases={databases.value?.databases ?? []} onDatabase={open} />
-        </header>
+        <Tools model={model} onAdd={add} />
         {rows.some(({ kind }) => kind !== 'rest') ? (
           <Tree model={model} rows={rows} selected={key} onSelect={(next) => open(db, next)} />
         ) : (
@@ -142,7 +158,8 @@ export function KeysScreen({ session: { isWritable } }: { session: Session }) {
             key={keyId}
             target={{ db, key }}
             isWritable={isWritable}
-            onChange={(next) => onChange(key, next)}
+            onMoved={(next) => onChange(key, next)}
+            onEdited={() => model.refreshIfSmall(key)}
             onBack={() => open(db)}
           />
         )}

@@ -6,22 +6,28 @@ import { Button, Choice, Scroll } from '../parts/controls.js';
 import { size, whole } from '../parts/format.js';
 import { Loaded, useLoad } from '../parts/load.js';
 import { Text } from '../parts/text.js';
+import { useWatched, Watched } from '../parts/watched.js';
 import { call } from '../shell/api.js';
 import { CopyButton } from './copy-button.js';
 import { invalid, stringForm } from './forms.js';
 import type { ValueProps } from './key-pane.js';
-import { formatJson, hexDump } from './notations.js';
+import { formatJson, hexDump, isJsonContainer } from './notations.js';
 import { Pager, type Paging, usePaging } from './pager.js';
 
 /** JSON can only be formatted as a whole. Up to this size, the page loads all of its chunks. */
-const JSON_BYTES_MAX = 512 * 1024;
+const JSON_BYTES_MAX = 256 * 1024;
+
+/** A phone has room for only half of a line of hex digits. */
+const narrowScreen = matchMedia('(width < 640px)');
+const phone = new Watched(narrowScreen.matches);
+narrowScreen.addEventListener('change', ({ matches }) => {
+  phone.value = matches;
+});
 
 type ChunkReader = (offset: number, signal: AbortSignal) => Promise<Chunk>;
 
-/** A chunk, and whether it was joined from several. The value can change between them, so it must not be saved. */
-type Shown = Chunk & { readonly isJoined?: true };
-
-async function readShown(read: ChunkReader, offset: number, signal: AbortSignal): Promise<Shown> {
+/** Returns the chunk at `offset`, or all chunks as one if they are JSON. */
+async function readShown(read: ChunkReader, offset: number, signal: AbortSignal): Promise<Chunk> {
   const first = await read(offset, signal);
   let { data, end } = first;
   if (offset > 0 || end === first.length || first.length > JSON_BYTES_MAX) return first;
@@ -32,7 +38,7 @@ async function readShown(read: ChunkReader, offset: number, signal: AbortSignal)
     data += next.data;
     end = next.end;
   }
-  return { ...first, data, end, isJoined: true };
+  return isJsonContainer(data) ? { ...first, data, end } : first;
 }
 
 function ChunkView({
@@ -51,10 +57,11 @@ function ChunkView({
   const [chosen, setChosen] = useState('');
   const isBinary = typeof data !== 'string' || data.includes('\0');
   const notation = notations.includes(chosen) ? chosen : json ? 'JSON' : isBinary ? 'Hex' : 'Text';
+  const isPhone = useWatched(phone);
   const content = useMemo(() => {
-    if (notation === 'Hex') return <pre class="dump">{hexDump(data, offset, innerWidth < 640 ? 8 : 16)}</pre>;
+    if (notation === 'Hex') return <pre class="dump">{hexDump(data, offset, isPhone ? 8 : 16)}</pre>;
     return <pre class="data">{notation === 'JSON' ? json : <Text value={data} isBlock />}</pre>;
-  }, [chunk, notation]);
+  }, [chunk, notation, isPhone]);
   const text = `Bytes ${whole(offset)} to ${whole(end)} of ${size(length)}`;
   return (
     <>
@@ -85,7 +92,10 @@ export function Chunks({ read, revision, onEdit }: ChunksProps) {
     <Loaded load={load} what="the value">
       {(chunk) => (
         <ChunkView chunk={chunk} paging={paging}>
-          {onEdit && chunk.offset === 0 && chunk.end === chunk.length && !chunk.isJoined && (
+          {onEdit && chunk.end - chunk.offset < chunk.length && (
+            <span class="muted wide-only">Too large to edit</span>
+          )}
+          {onEdit && chunk.end - chunk.offset === chunk.length && (
             <Button icon="edit" disabled={load.isOutdated} onClick={() => onEdit(stringForm(chunk.data))}>
               Edit
             </Button>

@@ -12,6 +12,8 @@ import { after, hexOf, startsWith } from '../parts/bytes.js';
 import { Watched } from '../parts/watched.js';
 import { FailureError, failureOf, OFFLINE, stream } from '../shell/api.js';
 
+const SMALL_KEYS_MAX = 50_000;
+
 export type Filter = Omit<TreeRequest, 'prefix' | 'cursor'>;
 
 /** A folder with the pages that have arrived. */
@@ -21,6 +23,8 @@ export interface Listing {
   /** From 0 to 1, while a request is waiting or running. */
   progress: number | undefined;
   failure: Failure | undefined;
+  /** Aborts that request. */
+  control?: AbortController;
 }
 
 /** A line of the tree. `rest` stands for the entries of `listing` that have not arrived. */
@@ -42,7 +46,6 @@ export class TreeModel {
   readonly rows = new Watched<readonly TreeRow[]>([]);
   /** The open folders by the hex digits of their prefix. A closed folder is forgotten, so it is current when it opens. */
   readonly #open = new Map<string, Listing>();
-  readonly #control = new AbortController();
   /** Each request reads all keys and occupies one of the browser's six connections, so they run one after the other. */
   #queue: Promise<void> = Promise.resolve();
 
@@ -54,10 +57,11 @@ export class TreeModel {
 
   /** Aborts all requests. */
   close(): void {
-    this.#control.abort();
+    for (const { control } of this.#open.values()) control?.abort();
   }
 
   toggle(prefix: Bytes): void {
+    this.#open.get(hexOf(prefix))?.control?.abort();
     if (!this.#open.delete(hexOf(prefix))) this.#add(prefix);
     this.#publish();
   }
@@ -74,7 +78,8 @@ export class TreeModel {
 
   /** Requests the next page of a folder, unless a request is under way. */
   loadMore(listing: Listing): void {
-    if (listing.progress === undefined) this.#enqueue(listing, () => this.#extend(listing, listing.pages));
+    if (listing.progress === undefined)
+      this.#enqueue(listing, (signal) => this.#extend(listing, listing.pages, signal));
   }
 
   /** Loads the open folders again. With `keys`, it loads only those that contain one of them. */
@@ -83,13 +88,18 @@ export class TreeModel {
       const isAffected = keys.length === 0 || keys.some((key) => startsWith(key, listing.prefix));
       const isUnused = listing !== this.root && listing.pages.length === 0 && listing.failure === undefined;
       if (!isAffected || (isUnused && listing.progress === undefined)) continue;
-      this.#enqueue(listing, async () => {
-        let pages = await this.#extend(listing, []);
+      this.#enqueue(listing, async (signal) => {
+        let pages = await this.#extend(listing, [], signal);
         while (pages.length < listing.pages.length && pages.at(-1)?.next !== undefined)
-          pages = await this.#extend(listing, pages);
+          pages = await this.#extend(listing, pages, signal);
         return pages;
       });
     }
+  }
+
+  /** Like {@link refresh}, for an occasion on which little may have changed. That is not worth long scans. */
+  refreshIfSmall(...keys: Bytes[]): void {
+    if ((this.root.pages[0]?.count ?? 0) <= SMALL_KEYS_MAX) this.refresh(...keys);
   }
 
   #add(prefix: Bytes): Listing {
@@ -98,29 +108,29 @@ export class TreeModel {
     return listing;
   }
 
-  #enqueue(listing: Listing, load: () => Promise<readonly Folder[]>): void {
-    listing.progress = 0;
-    listing.failure = undefined;
+  /** Replaces an earlier request for the same folder. So requests never pile up, and a refresh ends one that hangs. */
+  #enqueue(listing: Listing, load: (signal: AbortSignal) => Promise<readonly Folder[]>): void {
+    const control = new AbortController();
+    listing.control?.abort();
+    Object.assign(listing, { control, progress: 0, failure: undefined });
     this.#publish();
     this.#queue = this.#queue.then(async () => {
-      if (this.#open.get(hexOf(listing.prefix)) !== listing) return;
-      try {
-        listing.pages = await load();
-        listing.failure = undefined;
-      } catch (error) {
-        listing.failure = failureOf(error);
-      }
-      listing.progress = undefined;
+      const outcome = await load(control.signal).then(
+        (pages) => ({ pages }),
+        (error) => ({ failure: failureOf(error) }),
+      );
+      if (control.signal.aborted) return;
+      Object.assign(listing, outcome, { progress: undefined });
       this.#publish();
     });
   }
 
   /** Returns `pages` with the page that follows them. */
-  async #extend(listing: Listing, pages: readonly Folder[]): Promise<readonly Folder[]> {
+  async #extend(listing: Listing, pages: readonly Folder[], signal: AbortSignal): Promise<readonly Folder[]> {
     const cursor = pages.at(-1)?.next;
     if (pages.length > 0 && cursor === undefined) return pages;
     const request = { ...this.filter, prefix: listing.prefix, ...(cursor !== undefined && { cursor }) };
-    for await (const line of stream('tree', request, this.#control.signal)) {
+    for await (const line of stream('tree', request, signal)) {
       if (line.type === 'folder') return [...pages, line];
       listing.progress = line.done;
       this.#publish();
@@ -155,6 +165,6 @@ export class TreeModel {
       }
     }
     if (pages.length === 0 || pages.at(-1)?.next !== undefined || failure !== undefined)
-      yield { kind: 'rest', id: idOf('rest', prefix), depth, listing };
+      yield { kind: 'rest', id: idOf('rest', prefix) + pages.length, depth, listing };
   }
 }

@@ -1,7 +1,7 @@
 /** The tree of keys. Only the rows in view exist as elements, so the number of loaded keys does not slow the page. */
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Bytes } from '../../protocol.js';
-import { period, size, whole } from '../parts/format.js';
+import { counted, roughPeriod, size } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
 import { Text } from '../parts/text.js';
 import { keyRowId, type Listing, type TreeModel, type TreeRow } from './tree-model.js';
@@ -38,7 +38,7 @@ function RowContent({ model, row }: { model: TreeModel; row: TreeRow }) {
         <span class="mono clip folder">
           <Text value={row.name} />
         </span>{' '}
-        <span class="count number spread">{whole(row.folder.count)}</span>{' '}
+        <span class="count number spread">{counted(row.folder.count, 'key')}</span>{' '}
         <span class="size number">{size(row.folder.bytes)}</span>
       </>
     );
@@ -53,7 +53,7 @@ function RowContent({ model, row }: { model: TreeModel; row: TreeRow }) {
       {ttlMs !== undefined && (
         <span class="ttl number">
           <Icon name="clock" />
-          <span class="unseen">expires in</span> {period(ttlMs, 1)}
+          <span class="unseen">expires in</span> {roughPeriod(ttlMs)}
         </span>
       )}{' '}
       <span class="size number">{size(bytes)}</span>
@@ -86,8 +86,8 @@ function moveFor(
   return step === undefined ? undefined : Math.max(0, Math.min(rows.length - 1, at + step));
 }
 
-/** Returns the rows that a scrolling element shows, and keeps the row `active` among them when it changes. */
-function useWindow(activeId: string | undefined, active: number) {
+/** Returns the rows that a scrolling element shows, and a function that scrolls to a row. */
+function useWindow() {
   const ref = useRef<HTMLDivElement>(null);
   const [first, setFirst] = useState(0);
   const [count, setCount] = useState(0);
@@ -100,16 +100,31 @@ function useWindow(activeId: string | undefined, active: number) {
     if (ref.current !== null) sizes.observe(ref.current);
     return () => sizes.disconnect();
   }, []);
-  useLayoutEffect(() => {
+  const scrollTo = (at: number) => {
     const view = ref.current;
-    if (view === null || active === -1) return;
-    view.scrollTop = Math.min(
-      active * ROW_PX,
-      Math.max(view.scrollTop, (active + 1) * ROW_PX - view.clientHeight),
-    );
+    if (view === null || at === -1) return;
+    view.scrollTop = Math.min(at * ROW_PX, Math.max(view.scrollTop, (at + 1) * ROW_PX - view.clientHeight));
     measure();
-  }, [activeId, active === -1]);
-  return { ref, measure, count, from: Math.max(0, first - SPARE_ROWS), to: first + count + SPARE_ROWS };
+  };
+  return {
+    ref,
+    measure,
+    scrollTo,
+    count,
+    from: Math.max(0, first - SPARE_ROWS),
+    to: first + count + SPARE_ROWS,
+  };
+}
+
+/** Returns the index of the row that the keyboard acts on, and a function that sets this row by its id. */
+function useActiveRow(rows: readonly TreeRow[], selectedId: string | undefined) {
+  const [id, setId] = useState(selectedId);
+  useLayoutEffect(() => setId((earlier) => selectedId ?? earlier), [selectedId]);
+  const found = rows.findIndex((row) => row.id === id);
+  // The row disappears when its key is deleted, or when the next page replaces it. Its successor takes over.
+  const last = useRef(0);
+  last.current = found === -1 ? Math.min(last.current, rows.length - 1) : found;
+  return [last.current, setId] as const;
 }
 
 interface ItemProps {
@@ -149,14 +164,10 @@ interface TreeProps {
 
 export function Tree({ model, rows, selected, onSelect }: TreeProps) {
   const selectedId = selected === undefined ? undefined : keyRowId(selected);
-  const [activeId, setActiveId] = useState(selectedId);
-  useLayoutEffect(() => setActiveId((earlier) => selectedId ?? earlier), [selectedId]);
-  const found = rows.findIndex(({ id }) => id === activeId);
-  // The active row disappears when its key is deleted, or when the next page replaces it. Its successor takes over.
-  const last = useRef(0);
-  const active = found === -1 ? Math.min(last.current, rows.length - 1) : found;
-  last.current = active;
-  const { ref, measure, count, from, to } = useWindow(activeId, found);
+  const [active, setActiveId] = useActiveRow(rows, selectedId);
+  const { ref, measure, scrollTo, count, from, to } = useWindow();
+  const selectedAt = rows.findIndex(({ id }) => id === selectedId);
+  useLayoutEffect(() => scrollTo(selectedAt), [selectedId, selectedAt === -1]);
 
   const activate = (row: TreeRow) => {
     setActiveId(row.id);
@@ -169,6 +180,7 @@ export function Tree({ model, rows, selected, onSelect }: TreeProps) {
     const row = rows[typeof move === 'number' ? move : active];
     if (move === undefined || row === undefined) return;
     event.preventDefault();
+    scrollTo(rows.indexOf(row));
     if (move === 'activate') activate(row);
     else setActiveId(row.id);
   };

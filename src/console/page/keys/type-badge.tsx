@@ -11,8 +11,6 @@ export const UNITS: Readonly<Record<KeyType, readonly [string, string]>> = {
   stream: ['entry', 'entries'],
 };
 
-export const KEY_TYPES = Object.keys(UNITS) as KeyType[];
-
 /** Returns whether the page can show values of this type. A Redis server can also have the types of modules. */
 export const isKeyType = (type: string): type is KeyType => Object.hasOwn(UNITS, type);
 

@@ -101,7 +101,7 @@ export function Stat({
   note,
   tone,
   children,
-}: Parent & { label: string; note?: string; tone?: Tone }) {
+}: Parent & { label: string; note?: string; tone?: Tone | undefined }) {
   return (
     <div>
       <dt>{label}</dt>

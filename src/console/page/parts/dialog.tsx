@@ -10,7 +10,8 @@ import { Reason } from './load.js';
 export interface Action {
   readonly label: string;
   readonly isDangerous?: boolean | undefined;
-  run(): Promise<void> | void;
+  /** Returns the next step, which is left out if the user has closed the dialog and moved on in the meantime. */
+  run(): Promise<() => void>;
 }
 
 interface DialogProps {
@@ -34,9 +35,12 @@ export function Dialog({ title, action, onClose, children }: DialogProps) {
     event.preventDefault();
     if (isBusy) return;
     setBusy(true);
+    setFailure(undefined);
     try {
-      await action?.run();
-      dialog.current?.close();
+      const next = await action?.run();
+      if (!dialog.current?.open) return;
+      dialog.current.close();
+      next?.();
     } catch (error) {
       setFailure(failureOf(error));
       setBusy(false);
@@ -63,7 +67,10 @@ export function Dialog({ title, action, onClose, children }: DialogProps) {
           </Notice>
         )}
         <footer>
-          <Button onClick={() => dialog.current?.close()}>{action ? 'Cancel' : 'Close'}</Button>
+          {isBusy && (
+            <span class="waiting muted grow">Waiting for the store. Closing does not cancel the change.</span>
+          )}
+          <Button onClick={() => dialog.current?.close()}>{action && !isBusy ? 'Cancel' : 'Close'}</Button>
           {action && (
             <Button look={action.isDangerous ? 'danger' : 'primary'} disabled={isBusy}>
               {action.label}

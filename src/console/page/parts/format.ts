@@ -40,17 +40,23 @@ const UNITS = [
   ['s', 1],
 ] as const;
 
-/** Returns a period in its largest units, such as `2 h 5 min`. `parts` is the number of units. */
-export function period(ms: number, parts = 2): string {
+/** Returns a period in its two largest units, such as `2 h 5 min`. */
+export function period(ms: number): string {
   let seconds = Math.max(0, Math.round(ms / 1_000));
   const first = UNITS.findIndex(([, length]) => seconds >= length);
   if (first === -1) return '0 s';
-  const texts = UNITS.slice(first, first + parts).map(([unit, length]) => {
+  const texts = UNITS.slice(first, first + 2).map(([unit, length]) => {
     const count = Math.floor(seconds / length);
     seconds -= count * length;
     return count === 0 ? '' : `${whole(count)} ${unit}`;
   });
   return texts.join(' ').trim();
+}
+
+/** Returns a period in one unit, such as `2 h`. */
+export function roughPeriod(ms: number): string {
+  const [unit, seconds] = UNITS.find(([, length]) => ms >= length * 1_000) ?? ['s', 1];
+  return `${whole(ms / seconds / 1_000)} ${unit}`;
 }
 
 /** Returns the local time of day for a Unix time in milliseconds. */

@@ -30,11 +30,11 @@ export function useLoad<T>(
   const reload = () => setRound((earlier) => earlier + 1);
   useEffect(() => {
     const control = new AbortController();
-    let timer: ReturnType<typeof setTimeout> | undefined;
+    let timer: ReturnType<typeof setInterval> | undefined;
     const finish = (outcome: typeof result) => {
       if (control.signal.aborted) return;
       setResult({ ...outcome, loaded: wanted });
-      if (everyMs !== undefined) timer = setTimeout(reload, everyMs);
+      if (everyMs !== undefined) timer = setInterval(() => document.hidden || reload(), everyMs);
     };
     request(control.signal).then(
       (value) => finish({ value }),
@@ -42,7 +42,7 @@ export function useLoad<T>(
     );
     return () => {
       control.abort();
-      clearTimeout(timer);
+      clearInterval(timer);
     };
   }, [wanted, round, recoveries]);
   return { value: result.value, failure: result.failure, isOutdated: result.loaded !== wanted, reload };

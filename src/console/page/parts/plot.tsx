@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import UPlot from 'uplot';
 import { useTheme } from '../shell/theme.js';
 import { Card, Dot, type Tone } from './controls.js';
-import { clock } from './format.js';
+import { clock, compact } from './format.js';
 
 export interface Line {
   readonly label: string;
@@ -28,9 +28,17 @@ interface PlotProps {
   spanMs: number;
   marks?: readonly Mark[];
   isTall?: boolean;
+  /** Whether the values are whole numbers. The axis then has no fractions, and abbreviates large numbers. */
+  isCount?: boolean;
 }
 
 const FONT_PX = 11;
+const TIME_STEPS_MS = [5, 10, 15, 30, 60, 120, 300].map((seconds) => seconds * 1_000);
+
+function tickOf(value: number, { format, isCount }: PlotProps): string {
+  if (!isCount) return format(value);
+  return Number.isInteger(value) ? compact(value) : '';
+}
 
 /** Returns the colour that a CSS variable has in the current theme, because a canvas cannot use variables. */
 function colourOf(host: HTMLElement, variable: string): string {
@@ -50,7 +58,6 @@ function drawMarks(
   ctx.fillStyle = colour;
   ctx.lineWidth = ratio;
   ctx.font = `${FONT_PX * ratio}px ${font}`;
-  ctx.textAlign = 'right';
   ctx.textBaseline = 'top';
   ctx.setLineDash([3 * ratio, 3 * ratio]);
   for (const [i, { atMs, label }] of marks.entries()) {
@@ -60,8 +67,10 @@ function drawMarks(
     ctx.moveTo(x, bbox.top);
     ctx.lineTo(x, bbox.top + bbox.height);
     ctx.stroke();
-    // The labels take turns on three lines, so that those of close events do not cover each other.
-    ctx.fillText(label, x - 4 * ratio, bbox.top + (i % 3) * (FONT_PX + 2) * ratio);
+    // The labels take turns on both sides and on three lines, so that those of close events do not cover each other.
+    const isAfter = i % 2 === 1 && x + ctx.measureText(label).width < bbox.left + bbox.width;
+    ctx.textAlign = isAfter ? 'left' : 'right';
+    ctx.fillText(label, x + (isAfter ? 5 : -5) * ratio, bbox.top + (i % 3) * (FONT_PX + 2) * ratio);
   }
   ctx.restore();
 }
@@ -84,7 +93,7 @@ function createPlot(
     width: host.clientWidth,
     height: host.clientHeight,
     ms: 1,
-    padding: [10, 16, 0, 0],
+    padding: [10, 26, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { size: 6 } },
     scales: {
@@ -92,13 +101,20 @@ function createPlot(
       y: { range: (_plot, _min, max) => [0, max > 0 ? max * (props().marks ? 1.35 : 1.1) : 1] },
     },
     axes: [
-      { ...axis, size: 26, space: 100, grid: { show: false }, values: (_plot, ticks) => ticks.map(clock) },
       {
         ...axis,
-        size: 62,
-        space: 32,
+        size: 26,
+        space: 80,
+        incrs: TIME_STEPS_MS,
+        grid: { show: false },
+        values: (_plot, ticks) => ticks.map(clock),
+      },
+      {
+        ...axis,
+        size: 58,
+        space: 24,
         grid: { stroke: colourOf(host, 'line'), width: 1 },
-        values: (_plot, ticks) => ticks.map(props().format),
+        values: (_plot, ticks) => ticks.map((tick) => tickOf(tick, props())),
       },
     ],
     series: [{}, ...series],

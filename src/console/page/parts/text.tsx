@@ -16,6 +16,9 @@ const IN_LINE = new RegExp(`((?:${HIDDEN}|(?! )\\p{Zs})+)`, 'u');
 const IN_BLOCK = new RegExp(`((?:(?![\\n\\t])(?:${HIDDEN}))+)`, 'u');
 const NOT_ASCII = /([^ -~]+)/;
 
+/** A text with more escapes has them without a mark, because tens of thousands of elements would stall the page. */
+const MARKS_MAX = 1_000;
+
 const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 function escapeOf(character: string, isByte: boolean): string {
@@ -26,15 +29,18 @@ function escapeOf(character: string, isByte: boolean): string {
 
 /** Returns the text in parts, where each run of `hidden` characters has become a marked escape. */
 function withEscapes(text: string, hidden: RegExp): ComponentChild[] {
-  return text.split(hidden).map((part, i) => {
+  const parts = text.split(hidden);
+  const shown = parts.map((part, i) => {
     if (i % 2 === 0) return part;
     const escapes = Array.from(part, (character) => escapeOf(character, hidden === NOT_ASCII));
+    if (parts.length > 2 * MARKS_MAX) return escapes.join('');
     return (
       <span key={i} class="escape">
         {escapes.join('')}
       </span>
     );
   });
+  return parts.length > 2 * MARKS_MAX ? [shown.join('')] : shown;
 }
 
 /** Returns `text` with marked escapes, but with its line breaks and tabs. */

@@ -51,7 +51,7 @@ function HealthBadge({ isLost, title }: { isLost: boolean; title: string }) {
   });
   return (
     <>
-      {cluster !== undefined && cluster.peers.length > 1 && (
+      {cluster !== undefined && cluster.peers.length > 1 && !connection.value.session?.isDemo && (
         <span class="muted clip wide-only">
           Peer <Text value={cluster.name} />
         </span>
@@ -119,7 +119,7 @@ function LostBanner() {
           )}{' '}
           does not reply.
         </b>{' '}
-        It serves this console{isCluster && ', and the other peers may still work'}. You see the state of{' '}
+        It serves this console{isCluster && ', and the other peers may still work'}. The last update was at{' '}
         {clock(last.receivedAtMs)}. Reconnecting…
       </Notice>
     </div>

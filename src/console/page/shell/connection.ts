@@ -19,6 +19,8 @@ const SILENCE_MS = 5 * STATE_EVERY_MS;
 const RETRY_MS = 1_000;
 /** A refusal ends only when the user acts, and each attempt can cost the application a lookup of a session. */
 const RETRY_REFUSED_MS = 10_000;
+/** How often a hidden tab asks for the state, which the title of the tab shows. */
+const HIDDEN_EVERY_MS = 10_000;
 const EVENTS_MAX = 200;
 
 export interface Connection {
@@ -61,8 +63,8 @@ function receive({ cluster, samples, events, demo }: StateLine, session: Session
     connection.value = { session, recoveries: recoveries + (failure !== undefined || isReadyAgain ? 1 : 0) };
 }
 
-/** Receives lines until the stream ends, and returns the reason. */
-async function follow(interrupted: AbortSignal): Promise<Failure> {
+/** Receives lines until the stream ends, and returns the reason. A hidden tab takes only one line. */
+async function follow(interrupted: AbortSignal): Promise<Failure | undefined> {
   const silence = new AbortController();
   const signal = AbortSignal.any([interrupted, silence.signal]);
   const watch = () => setTimeout(() => silence.abort(), SILENCE_MS);
@@ -74,6 +76,7 @@ async function follow(interrupted: AbortSignal): Promise<Failure> {
       clearTimeout(timer);
       timer = watch();
       receive(line, session, isFirst);
+      if (document.hidden) return undefined;
       isFirst = false;
     }
     return OFFLINE;
@@ -85,16 +88,16 @@ async function follow(interrupted: AbortSignal): Promise<Failure> {
 }
 
 /** Resolves when `signal` is aborted, or after `ms`. */
-function pause(signal: AbortSignal, ms?: number): Promise<unknown> {
+function pause(signal: AbortSignal, ms: number): Promise<unknown> {
   return new Promise((resolve) => {
     signal.addEventListener('abort', resolve);
-    if (ms !== undefined) setTimeout(resolve, ms);
+    setTimeout(resolve, ms);
   });
 }
 
 /**
- * Runs as long as the page is open. A hidden tab has no stream: all tabs share six connections to the server, so six
- * forgotten tabs would block the seventh. The server keeps the samples, so the plots have no gap afterwards.
+ * Runs as long as the page is open. A hidden tab keeps no stream open: all tabs share six connections to the server, so six
+ * forgotten tabs would block the seventh. The server keeps the samples in between.
  */
 export async function stayConnected(): Promise<never> {
   let attempt = new AbortController();
@@ -102,13 +105,10 @@ export async function stayConnected(): Promise<never> {
   document.addEventListener('visibilitychange', () => attempt.abort());
   for (;;) {
     attempt = new AbortController();
-    if (document.hidden) {
-      await pause(attempt.signal);
-      continue;
-    }
     const failure = await follow(attempt.signal);
     if (attempt.signal.aborted) continue;
-    connection.value = { ...connection.value, failure };
-    await pause(attempt.signal, isRefusal(failure) ? RETRY_REFUSED_MS : RETRY_MS);
+    if (failure !== undefined) connection.value = { ...connection.value, failure };
+    const retryMs = failure !== undefined && isRefusal(failure) ? RETRY_REFUSED_MS : RETRY_MS;
+    await pause(attempt.signal, document.hidden ? HIDDEN_EVERY_MS : retryMs);
   }
 }

@@ -4,7 +4,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { Dialog } from '../parts/dialog.js';
 
 const SHORTCUTS = [
-  ['1 to 5', 'Go to a screen'],
+  ['1 2 3 …', 'Go to a screen'],
   ['/', 'Search the keys, or type a command'],
   ['↑ ↓ ← →', 'Move in the tree of keys'],
   ['Enter', 'Open a key or a folder'],
