@@ -395,6 +395,8 @@ export interface CommandRequest {
   readonly terminal: string;
   /** The `db` of the previous reply, or 0. */
   readonly db: number;
+  /** That of the previous reply. If the server has lost this transaction, it refuses the command instead of running it. */
+  readonly isInTransaction?: boolean;
   /** The command, with quotes as in `redis-cli`. */
   readonly line: string;
 }
@@ -407,6 +409,8 @@ export interface CommandLine {
   /** The state of the connection after the command. */
   readonly db: number;
   readonly isInTransaction: boolean;
+  /** Set if the command may contain a password, so that the page must not store it. */
+  readonly hasPassword?: true;
   /** Whether more lines follow until the page aborts the request. */
   readonly isStreaming: boolean;
 }

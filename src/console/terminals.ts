@@ -2,6 +2,8 @@
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import type { ReplyValue } from '../native/addon.js';
+import { withoutPasswords } from '../resp/acl/redact.js';
+import { descriptionOf } from '../resp/command.js';
 import { nameOf } from '../resp-codec/arguments.js';
 import { splitInline } from '../resp-codec/inline.js';
 import { clearTimeout, performance, setTimeout } from '../timers.js';
@@ -105,6 +107,9 @@ export class Terminals {
       input.bytes('line', LINE_BYTES_MAX),
     ];
     const startedAtMs = performance.now();
+    const hasPassword = mayHavePassword(text);
+    // After a restart, or through a load balancer, the transaction of the page has begun in another process.
+    if (input.isSet('isInTransaction')) this.#transactional.add(name);
     const lineOf = (reply: ReplyValue, terminal: Terminal | undefined, isStreaming = false): CommandLine => ({
       type: 'reply',
       reply: replyOf(reply),
@@ -112,6 +117,7 @@ export class Terminals {
       db: terminal?.connection.db ?? db,
       isInTransaction: terminal?.isInTransaction ?? false,
       isStreaming,
+      ...(hasPassword && { hasPassword }),
     });
     const argv = this.#parse(text, name);
     if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
@@ -178,6 +184,19 @@ export class Terminals {
 
   close(): void {
     for (const name of this.#idle.keys()) this.#drop(name);
+  }
+}
+
+function mayHavePassword(line: Buffer): boolean {
+  try {
+    const argv = splitInline(line);
+    const command = descriptionOf(argv);
+    return (
+      command !== undefined && !withoutPasswords(command, argv).every((word, at) => argv[at]?.equals(word))
+    );
+  } catch {
+    // A line with an open quote can be any command.
+    return true;
   }
 }
 
