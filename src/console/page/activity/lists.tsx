@@ -102,7 +102,8 @@ export function LiveCommands() {
       <FeedFailure feed={feed} />
       {feed.items.length === 0 ? (
         <State icon="terminal" title={feed.isRunning ? 'Waiting for commands' : 'Not watching'}>
-          Shows the commands of Redis clients as they run, like <code>MONITOR</code>. It slows a busy store.
+          Shows the commands of this process and its clients as they run, like <code>MONITOR</code>. It slows
+          a busy store.
         </State>
       ) : (
         <List label="Commands">
