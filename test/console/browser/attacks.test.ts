@@ -7,6 +7,7 @@ import { consoleHandler, type ServeConsoleOptions, serveConsole } from 'holdfast
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { TOKEN_HEADER } from '../../../dist/console/protocol.js';
+import { freePort } from '../../support/ports.js';
 import { button, goTo, openKey, region, runCommand, shows, treeRow, WIDE } from './browser.js';
 import { fillHostile, HOSTILE } from './shop.js';
 import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
@@ -24,7 +25,7 @@ async function target(options: ServeConsoleOptions = {}, storeOptions: OpenOptio
     await store.close();
   });
   await store.set('secret', 'intact');
-  return { store, url: server.url, port: server.port, origin: new URL(server.url).origin };
+  return { store, url: server.url, origin: new URL(server.url).origin };
 }
 
 /** Starts an HTTP server for this test, and returns its port. */
@@ -75,14 +76,15 @@ describe('attacks in a browser', IN_BROWSER, () => {
   });
 
   test('DNS rebinding fails even with the token', async () => {
-    const { store, port } = await target({ hosts: ['allowed.test'] });
-    // After the rebinding, the attacker's script has the same origin as the console. Only the header `Host` differs.
+    // The attacker's page is loaded first. Then the same name and port lead to the console, as after a change of the
+    // DNS record. The script now has the origin of the console, and only the header `Host` reveals it.
+    const port = await freePort();
     const rebound = `http://attacker.test:${port}`;
     const page = await openTab('about:blank');
-    await page.route(`${rebound}/attack`, (route) =>
-      route.fulfill({ contentType: 'text/html', body: '<p>attack' }),
-    );
-    await page.goto(`${rebound}/attack`);
+    const attacker = createServer((_, response) => response.end('the attack')).listen(port, '127.0.0.1');
+    await once(attacker, 'listening');
+    await page.goto(`${rebound}/attack`).finally(() => attacker.close().closeAllConnections());
+    const { store } = await target({ port, hosts: ['allowed.test'] });
     expect(await deleteFrom(page, rebound)).toBe(403);
     expect((await page.goto(`${rebound}/#token=${TOKEN}`))?.status()).toBe(403);
     expect(await store.get('secret')).toBe('intact');
@@ -161,7 +163,7 @@ describe('attacks in a browser', IN_BROWSER, () => {
     await goTo(page, 'Activity');
     await page.getByText('No permission for the slow log').waitFor();
     await button(page, 'Watch').click();
-    await shows(region(page, 'Live commands').getByRole('alert'), 'permission');
+    await shows(region(page, 'Live commands').getByRole('alert'), 'NOPERM');
     await goTo(page, 'Command line');
     await shows(await runCommand(page, 'GET secret'), 'NOPERM');
     expect(await store.get('secret')).toBe('intact');

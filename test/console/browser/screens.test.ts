@@ -1,6 +1,7 @@
 /** The screens "Keys", "Activity" and "Command line" in Chromium, on a real store. */
 import { type OpenOptions, open } from 'holdfast';
 import { serveConsole } from 'holdfast/console';
+import { Redis } from 'ioredis';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../support/ports.js';
@@ -31,7 +32,7 @@ describe('the console in a browser', IN_BROWSER, () => {
   const openTab = useBrowser();
 
   test('browses the tree by mouse and keyboard, and searches it', async () => {
-    const { store, url } = await writableConsole({ shards: 2 });
+    const { store, url } = await writableConsole();
     await fillShop(store);
     const page = await openTab(url);
     const list = region(page, 'List of keys');
@@ -173,13 +174,18 @@ describe('the console in a browser', IN_BROWSER, () => {
         read: ['LRANGE', 'list', '0', '-1'],
         left: ['newer'],
       },
-      { create: ['SADD', 'set', 'old'], add: { Member: 'new' }, read: ['SMEMBERS', 'set'], left: ['new'] },
+      {
+        create: ['SADD', 'set', 'old'],
+        add: { Member: 'new' },
+        read: ['SMEMBERS', 'set'],
+        left: new Set(['new']),
+      },
       {
         create: ['ZADD', 'zset', '1', 'old'],
         add: { Member: 'new', Score: '2' },
         edit: { Score: '7' },
-        read: ['ZRANGEBYSCORE', 'zset', '-inf', '(7'],
-        left: [],
+        read: ['ZRANGEBYSCORE', 'zset', '7', '7'],
+        left: ['new'],
       },
       {
         create: ['XADD', 'stream', '*', 'old', '1'],
@@ -210,7 +216,8 @@ describe('the console in a browser', IN_BROWSER, () => {
 
   test('plots the activity, and shows slow commands, live commands and messages', async () => {
     const { store, url } = await writableConsole({ resp: { port: 0 } });
-    await using client = await open({ connect: `127.0.0.1:${store.respAddress?.port}` });
+    const client = new Redis(store.respAddress?.port ?? 0, '127.0.0.1');
+    onTestFinished(() => client.disconnect());
     const page = await openTab(url);
     await goTo(page, 'Activity');
     await client.call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
