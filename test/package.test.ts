@@ -2,11 +2,13 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { HELP } from '../dist/console/cluster/problems.js';
 import { ROOT } from './support/markdown.js';
 
 const OUT = join(ROOT, 'build', 'npm');
+const PAGE_BYTES_MAX = 65_000;
 const TARBALL_BYTES_MAX = 1_000_000;
 
 test('the tarball contains the compiled code and the documentation only', { timeout: 120_000 }, () => {
@@ -19,10 +21,17 @@ test('the tarball contains the compiled code and the documentation only', { time
 
   const paths = execFileSync('tar', ['tf', tarball], { encoding: 'utf8' }).trim().split('\n');
   const expected =
-    /^package\/(dist\/.*\.(c?js|d\.c?ts)|docs\/.*\.(md|svg|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
+    /^package\/(dist\/.*\.(c?js|d\.c?ts)|dist\/console\/page\/.*\.(html|css|svg)|docs\/.*\.(md|svg|png|yml|json)|(README|CHANGELOG)\.md|LICENSE|package\.json)$/;
   expect(paths.filter((path) => !expected.test(path))).toEqual([]);
   // The console serves these sections of the documentation from the installed package.
   for (const section of Object.values(HELP)) expect(paths).toContain(`package/${section.split('#')[0]}`);
+
+  const page = readdirSync(join(OUT, 'holdfast', 'dist/console/page')).map((name) =>
+    execFileSync('tar', ['xOf', tarball, `package/dist/console/page/${name}`]),
+  );
+  expect(page).toHaveLength(4);
+  expect(gzipSync(Buffer.concat(page)).length).toBeLessThan(PAGE_BYTES_MAX);
+  for (const holder of ['Jason Miller', 'Leon Sorokin']) expect(page.join()).toContain(holder);
 
   const addon = join(OUT, printed.split('\n').find((line) => line.startsWith('holdfast-native-')) ?? '');
   const licenses = execFileSync('tar', ['xOf', addon, 'package/LICENSE'], { encoding: 'utf8' });

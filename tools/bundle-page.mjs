@@ -30,8 +30,8 @@ export async function bundlePage(dir) {
     format: 'esm',
     minify: true,
     metafile: true,
-    // The first releases that have `light-dark()` in CSS.
-    target: ['chrome123', 'firefox120', 'safari17.5'],
+    // The first releases that have `light-dark()` in CSS and `AbortSignal.any`.
+    target: ['chrome123', 'firefox124', 'safari17.5'],
     footer: { js: licenses() },
   });
   const packages = Object.keys(metafile.inputs).flatMap(

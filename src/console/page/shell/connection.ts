@@ -63,15 +63,15 @@ function receive({ cluster, samples, events, demo }: StateLine, session: Session
     connection.value = { session, recoveries: recoveries + (failure !== undefined || isReadyAgain ? 1 : 0) };
 }
 
-/** Receives lines until the stream ends, and returns the reason. A hidden tab takes only one line. */
+/** Receives lines until the stream ends, and returns the reason if that is a failure. A hidden tab takes only one line. */
 async function follow(interrupted: AbortSignal): Promise<Failure | undefined> {
   const silence = new AbortController();
   const signal = AbortSignal.any([interrupted, silence.signal]);
   const watch = () => setTimeout(() => silence.abort(), SILENCE_MS);
   let timer = watch();
+  let isFirst = true;
   try {
     const session = await call('session', {}, signal);
-    let isFirst = true;
     for await (const line of stream('state', {}, signal)) {
       clearTimeout(timer);
       timer = watch();
@@ -81,7 +81,9 @@ async function follow(interrupted: AbortSignal): Promise<Failure | undefined> {
     }
     return OFFLINE;
   } catch (error) {
-    return failureOf(error);
+    // A mounted console ends each stream after a while, so that the application authorizes it again.
+    const failure = failureOf(error);
+    return failure.code === 'TIMEOUT' && !isFirst ? undefined : failure;
   } finally {
     clearTimeout(timer);
   }
