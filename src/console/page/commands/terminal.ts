@@ -56,22 +56,6 @@ function update(change: Partial<TerminalState>): void {
   terminal.value = { ...terminal.value, ...change };
 }
 
-<<<<<<< HEAD
-// A server that has restarted knows nothing of a `MULTI`. It would run the next command at once, while the prompt
-// promises to queue it. So the page leaves the transaction when it loses the server.
-connection.listen(({ failure }) => {
-  const { entries, isInTransaction } = terminal.value;
-  if (failure === undefined || !isInTransaction) return;
-  name = newName();
-  const lost = { code: failure.code, message: 'The connection was lost, and with it the transaction.' };
-  update({
-    isInTransaction: false,
-    entries: entries.map((one) => (one === entries.at(-1) ? { ...one, failure: lost } : one)),
-  });
-});
-
-=======
->>>>>>> page
 export const clear = (): void =>
   update({ entries: terminal.value.running ? terminal.value.entries.slice(-1) : [] });
 
