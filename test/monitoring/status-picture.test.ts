@@ -71,7 +71,7 @@ describe('picture of the cluster', () => {
 describe('the status of a peer', () => {
   const sent = {
     name: 'a',
-    peers: peers.map((peer, n) => ({ id: n + 1, ...peer })),
+    peers: peers.map((peer, n) => ({ id: n + 1, ...peer, up: n < 2 })),
     shards: [{ shard: 0, role: 'follower', leader: 2, term: 4, commit: 90, applied: 90, silentMs: 12.5 }],
   };
 
@@ -79,6 +79,7 @@ describe('the status of a peer', () => {
     expect(parseAnswer('10.0.0.1:7600', sent)).toEqual({
       name: 'a',
       peers,
+      links: sent.peers,
       shards: [{ shard: 0, role: 'follower', leader: 'b', term: 4, commit: 90, applied: 90 }],
     });
   });
