@@ -70,8 +70,8 @@ function conditionOf(input: Input, action: Edit['action']): Condition | undefine
 }
 
 /**
- * Runs `request` only while `condition` holds. A dialog can be open for minutes. Meanwhile a worker pops a job, so that an
- * index means another item, or a session expires, so that `SET` would create it again without an expiry.
+ * Runs `request` only while `condition` holds. A dialog can be open for minutes. If a worker pops a job meanwhile, an
+ * index means another item. If a session expires, `SET` would create it again without an expiry.
  */
 async function runIf(
   connection: Connection,

@@ -13,7 +13,12 @@ export function launch(): Promise<Browser> {
   const executablePath = chromiumPath();
   if (executablePath === undefined)
     throw new Error('Chromium is not installed (Debian: apt-get install chromium)');
-  const args = ['--host-resolver-rules=MAP *.test 127.0.0.1', '--no-proxy-server', '--disable-gpu'];
+  const args = [
+    '--host-resolver-rules=MAP *.test 127.0.0.1',
+    '--no-proxy-server',
+    '--disable-gpu',
+    '--disable-lcd-text',
+  ];
   return chromium.launch({ executablePath, args });
 }
 
