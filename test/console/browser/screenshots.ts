@@ -133,8 +133,8 @@ async function traffic(store: Store): Promise<AsyncDisposable> {
 
 async function activity(page: Page): Promise<void> {
   await using store = await open({ resp: { port: 0 } });
-  await using server = await serveConsole(store, { writable: true });
   await fillShop(store);
+  await using server = await serveConsole(store, { writable: true });
   await using _ = await traffic(store);
   await page.goto(server.url);
   await goTo(page, 'Command line');
@@ -173,6 +173,12 @@ async function cluster(page: Page): Promise<void> {
   await peers.kill('a');
   await page.getByText('Reconnecting').waitFor();
   await shoot(page, 'cluster-lost');
+  peers.start('a');
+  await shows(region(page, 'Health'), /^Starting/);
+  await shoot(page, 'cluster-starting');
+  await goTo(page, 'Keys');
+  await page.getByText('Could not load').waitFor();
+  await shoot(page, 'keys-failed');
 }
 
 /** Kills the leader of a demo after a while, and calls `take` when the writes have recovered. */
@@ -188,7 +194,7 @@ async function afterFailover(page: Page, take: () => Promise<unknown>): Promise<
 const demo = (page: Page) => afterFailover(page, () => shoot(page, 'demo', 900));
 
 async function readme(page: Page): Promise<void> {
-  await page.setViewportSize({ width: 1_100, height: 820 });
+  await page.setViewportSize({ width: 1_100, height: 800 });
   await afterFailover(page, () => page.screenshot({ path: join(ROOT, 'docs', 'console.png') }));
 }
 

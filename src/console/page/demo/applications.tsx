@@ -57,9 +57,9 @@ export function MessagePush({ messages, peers }: DemoState) {
     <Card title="Message push" aside={<span class="muted">received by</span>}>
       <Rows>
         {messages.slice(0, ROWS).map(({ text, from, receivedBy }, i) => (
-          <li key={i}>
+          <li key={i} title={`from ${from}`}>
             <span class="clip grow">
-              <Text value={text} /> <span class="muted">from {from}</span>
+              <Text value={text} />
             </span>
             <span
               class="receivers"

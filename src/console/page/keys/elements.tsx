@@ -146,10 +146,11 @@ export function Elements({ type, length, target, revision, onEdit }: ElementsPro
   return (
     <>
       <div class="toolbar">
-        <span class="muted spread">
+        <span class="muted wide-only">
           {load.value &&
             `${rows.length < length ? `${whole(rows.length)} of ` : ''}${counted(length, ...UNITS[type])}`}
         </span>
+        <span class="grow" />
         <Pager paging={paging} next={next} text={`Page ${whole(number)}`} />
         {onEdit && (
           <Button icon="plus" onClick={() => onEdit(ADD[type])}>

@@ -9,6 +9,7 @@ const PREFIXES_MAX = 12;
 export function Overview({ model }: { model: TreeModel }) {
   const { pages } = model.root;
   const last = pages.at(-1);
+  if (last?.count === 0) return null;
   // The folders precede the keys. Before the last of them has arrived, a larger one could still follow.
   const hasAllFolders = last !== undefined && (last.next === undefined || last.keys.length > 0);
   const largest = pages.flatMap(({ folders }) => folders).sort((a, b) => b.bytes - a.bytes);

@@ -75,6 +75,12 @@ function drawMarks(
   ctx.restore();
 }
 
+/** Returns the values between two gaps, which no line reaches. The latencies of a quiet store are mostly such values. */
+function lonePoints({ data }: UPlot, series: number): number[] {
+  const isGap = (at: number) => (data[series]?.[at] ?? null) === null;
+  return Array.from(data[0].keys()).filter((at) => !isGap(at) && isGap(at - 1) && isGap(at + 1));
+}
+
 /** `props` returns the newest properties, because the plot outlives the call of the component that has created it. */
 function createPlot(
   host: HTMLElement,
@@ -87,7 +93,12 @@ function createPlot(
   const series = props().lines.map(({ tone }, i): UPlot.Series => {
     const stroke = colourOf(host, tone === 'plain' ? 'muted' : tone);
     const fill = stroke.replace(')', ', 0.08)');
-    return { stroke, width: 1.5, points: { show: false }, ...(i === 0 && { fill }) };
+    return {
+      stroke,
+      width: 1.5,
+      points: { show: false, size: 4, fill: stroke, filter: lonePoints },
+      ...(i === 0 && { fill }),
+    };
   });
   const options: UPlot.Options = {
     width: host.clientWidth,
