@@ -27,6 +27,7 @@ function apiGroups() {
     groupOf('holdfast/node-redis', []),
     groupOf('holdfast/testing', itemsIn(`${API}/holdfast/testing/classes`)),
     groupOf('holdfast/testing/ioredis-mock', []),
+    groupOf('holdfast/console', []),
   ];
 }
 

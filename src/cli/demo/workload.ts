@@ -1,14 +1,30 @@
+import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../errors.js';
+import { native } from '../../native/addon.js';
 import type { Store } from '../../store.js';
 import { AckRecorder, monotonicMs } from './ack-spans.js';
-import type { PeerEvent } from './messages.js';
-import { type PlannedWrite, POINTS, planWrite } from './plan.js';
+import { anyProduct, anyRemark } from './data.js';
+import type { PeerEvent, WriterOptions } from './messages.js';
+import {
+  CHANNELS,
+  type PlannedWrite,
+  POINTS,
+  planWrite,
+  type WorkloadKeys,
+  withId,
+  workloadKeys,
+} from './plan.js';
 
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
+const SLOT_BITS = 14;
+/** The user of the console can publish any text on the channels. */
+const TEXT_CHARS_MAX = 100;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
+/** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
+const LIVE_PAUSE_MS_MAX = 300;
 
 /** Sends an event to the demo. Resolves when it has left this process. */
 export type Tell = (news: PeerEvent) => Promise<void>;
@@ -17,7 +33,9 @@ export type Tell = (news: PeerEvent) => Promise<void>;
 export class Workload {
   readonly #store: Store;
   readonly #writer: string;
-  readonly #shardOf: (key: string) => number;
+  readonly #round: WriterOptions['round'];
+  readonly #keys: WorkloadKeys;
+  readonly #shards: number;
   readonly #tell: Tell;
   readonly #recorder = new AckRecorder();
   readonly #timer: NodeJS.Timeout;
@@ -28,18 +46,18 @@ export class Workload {
   #announced = 0;
   #announcing: Promise<void> | undefined;
   #stopping = false;
-  #lanes: Promise<void>[] = [];
+  readonly #lanes: Promise<void>[];
 
-  constructor(store: Store, writer: string, shardOf: (key: string) => number, tell: Tell) {
+  /** Starts to write. */
+  constructor(store: Store, options: WriterOptions, shards: number, tell: Tell) {
     this.#store = store;
-    this.#writer = writer;
-    this.#shardOf = shardOf;
+    this.#writer = options.writer;
+    this.#round = options.round;
+    this.#keys = workloadKeys(options.round?.number);
+    this.#shards = shards;
     this.#tell = tell;
     this.#timer = setInterval(() => void this.#report(), REPORT_EVERY_MS);
-  }
-
-  start(inFlight: number): void {
-    this.#lanes = Array.from({ length: inFlight }, () => this.#lane());
+    this.#lanes = Array.from({ length: options.inFlight }, () => this.#lane());
   }
 
   /** Resolves when all writes have a result, and all results are reported. */
@@ -52,7 +70,9 @@ export class Workload {
   }
 
   async #lane(): Promise<void> {
-    while (!this.#stopping) {
+    for (;;) {
+      if (this.#round !== undefined) await sleep(Math.random() * LIVE_PAUSE_MS_MAX);
+      if (this.#stopping || this.#next === this.#round?.writesMax) return;
       const sequence = this.#next++;
       await this.#announce(sequence);
       await this.#write(sequence);
@@ -72,16 +92,16 @@ export class Workload {
   }
 
   async #write(sequence: number): Promise<void> {
-    const write = planWrite(this.#writer, sequence);
+    const write = planWrite(this.#writer, sequence, this.#keys);
     try {
-      await perform(this.#store, write);
+      await (this.#round === undefined ? perform : performLive)(this.#store, write);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       if (!error.mayTakeEffect) this.#refused.push(sequence);
       await sleep(AFTER_FAILURE_MS);
       return;
     }
-    this.#recorder.note(this.#shardOf(write.key), monotonicMs());
+    this.#recorder.note((native.slotOf(write.key) * this.#shards) >> SLOT_BITS, monotonicMs());
     this.#acknowledged.push(sequence);
   }
 
@@ -93,6 +113,32 @@ export class Workload {
     this.#refused = [];
     await this.#tell({ type: 'written', writer: this.#writer, acknowledged, refused, spans });
   }
+}
+
+/**
+ * Subscribes to the messages of the live demo until the store closes. Only those of the first channel are reported, because
+ * all of them would pass too quickly on the page.
+ */
+export async function receiveMessages(store: Store, by: string, tell: Tell): Promise<void> {
+  const messages = await store.subscribe(CHANNELS);
+  const report = async (): Promise<void> => {
+    for await (const { channel, message } of messages) {
+      if (channel === CHANNELS[0])
+        void tell({ type: 'received', text: message.slice(0, TEXT_CHARS_MAX), by });
+    }
+  };
+  // The subscription ends with an error if the store faults, which its process reports in another way.
+  report().catch(() => {});
+}
+
+/** Like {@link perform}, but a cart contains the names of products, and each entry of a feed is also published. */
+function performLive(store: Store, write: PlannedWrite): Promise<unknown> {
+  const { key, id } = write;
+  const seed = randomInt(2 ** 32);
+  if (write.kind === 'cart') return store.hincrby(key, withId(anyProduct(seed), id), write.quantity);
+  if (write.kind !== 'feed') return perform(store, write);
+  const message = withId(anyRemark(seed), id);
+  return store.multi().lpush(key, id).publish(write.channel, message).exec();
 }
 
 function perform(store: Store, write: PlannedWrite): Promise<unknown> {

@@ -1,0 +1,59 @@
+import { formatAddress } from '../../net/address.js';
+import { checkSpelling, optionsWithSecrets, withoutUnusedParts } from '../../options/environment.js';
+import type { Flag } from '../../options/flags.js';
+import type { OpenOptions } from '../../options/open.js';
+import { expandStatefulSet } from '../../options/stateful-set.js';
+import { DEFAULT_NAME, OPTIONS } from '../../options/table.js';
+import { incompletePeerTls } from '../credentials.js';
+import { asFileUse, asUsage, UsageError } from '../failure.js';
+import { warn } from '../output.js';
+import { runStore } from './life-cycle.js';
+import { Monitoring, type MonitoringOptions } from './monitoring.js';
+
+/**
+ * Runs a peer until a signal or `SHUTDOWN` ends it. `values` are the flags that set options of `open()`. Resolves to the
+ * exit code.
+ */
+export async function serveCommand(
+  values: ReadonlyMap<Flag, unknown>,
+  monitoringOptions: MonitoringOptions,
+): Promise<number> {
+  await asUsage(() => checkSpelling(process.env));
+  const given = await asFileUse(() => optionsWithSecrets(values, process.env));
+  // The log and the notifications contain the name, which can come from the host name.
+  const options = await asUsage(() => expandStatefulSet(withoutUnusedParts(given)));
+  checkFlags(options);
+  const { name = DEFAULT_NAME, peers, dir, shards = OPTIONS.shards.default } = options;
+  const monitoring = new Monitoring(name, monitoringOptions);
+  const { log } = monitoring;
+  await runStore({
+    async open(ending) {
+      const http = await monitoring.listen();
+      log('opening', { name, address: peers?.[name], dir, shards, http, pid: process.pid });
+      await monitoring.openConsole(dir);
+      return monitoring.open({ ...options, ...ending });
+    },
+    ready: ({ respAddress: resp }) =>
+      log('ready', { name, resp: resp && formatAddress(resp), respPath: options.resp?.path }),
+    closing: (reason) => log('closing', { name, reason }),
+    closed: () => log('closed', { name }),
+    cleanUp: () => monitoring.close(),
+  });
+  return 0;
+}
+
+/** Refuses flags that lack another one. `open()` would refuse most of them too, but with the names of its options. */
+function checkFlags({ name, role, peers, listen, secret, tls, resp, backup }: OpenOptions): void {
+  const isPeer = peers !== undefined || listen !== undefined;
+  if (peers !== undefined && name === undefined && role !== 'replica')
+    throw new UsageError('--peers needs --name');
+  if (!isPeer && resp === undefined)
+    throw new UsageError('no client could reach the store: add --resp-port, --resp-path or --peers');
+  if (tls !== undefined && !(tls.certFile && tls.keyFile && tls.caFile)) throw incompletePeerTls();
+  if (resp?.tls !== undefined && !(resp.tls.certFile && resp.tls.keyFile))
+    throw new UsageError('TLS for Redis clients needs --resp-tls-cert and --resp-tls-key');
+  if (backup !== undefined && backup.dir === undefined)
+    throw new UsageError('--backup-every and --backup-keep need --backup-dir');
+  if (isPeer && secret === undefined && tls === undefined)
+    warn('no secret and no TLS: every process that reaches the port can act as a peer');
+}

@@ -1,0 +1,183 @@
+/** Combines the status of several peers, for `holdfast status` and the console. */
+import type { VersionStatus } from '../engine/cluster-status.js';
+import type { StoreStatus } from '../engine/engine.js';
+import { HoldfastError } from '../errors.js';
+
+/** The state of a shard on a peer. */
+export interface ShardView {
+  shard: number;
+  role: string;
+  leader: string | undefined;
+  term: number;
+  commit: number;
+  applied: number;
+}
+
+/** The status that a peer has returned. */
+export interface PeerStatus {
+  name: string;
+  /** The address that the process announces. Its name does not identify it, because a member can have two processes. */
+  address?: string | undefined;
+  shards: ShardView[];
+  peers: { name: string; address: string }[];
+  /** All processes that it knows, and whether it is connected to them. */
+  links?: readonly { name: string; address: string; up: boolean }[];
+  /** The cluster version of the last entry that it has applied in shard 0. */
+  appliedVersion?: number | undefined;
+  /** Only from the leader of shard 0, which decides about it. */
+  version?: VersionStatus | undefined;
+}
+
+/** The result of a request to a peer. */
+export interface Answer {
+  address: string;
+  status?: PeerStatus;
+  failure?: HoldfastError;
+}
+
+/** The state of the cluster according to its peers. */
+export interface ClusterPicture {
+  shards: {
+    shard: number;
+    leader: string | undefined;
+    term: number;
+    /** `lag`: number of entries between the replica and the highest known commit index. */
+    replicas: { peer: string; role: string; commit: number; applied: number; lag: number }[];
+  }[];
+  peers: { name: string | undefined; address: string; up: boolean; reason: string | undefined }[];
+  version: VersionStatus | undefined;
+}
+
+/** A leader that was silent for this time counts as lost. An election takes less. */
+const LEADER_SILENT_MS_MAX = 2_000;
+
+type Json = Record<string, unknown>;
+
+const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null;
+
+/** Checks a status that was received from a peer. */
+export function parseAnswer(address: string, value: unknown): PeerStatus {
+  const bad = (): HoldfastError =>
+    new HoldfastError('IO', `the peer at ${address} answered something that is no status`);
+  const text = (of: Json, name: string) => {
+    const field = of[name];
+    if (typeof field !== 'string') throw bad();
+    return field;
+  };
+  const amount = (of: Json, name: string) => {
+    const field = of[name];
+    if (typeof field !== 'number' || !(field >= 0)) throw bad();
+    return field;
+  };
+  const whole = (of: Json, name: string) => {
+    const field = amount(of, name);
+    if (!Number.isSafeInteger(field)) throw bad();
+    return field;
+  };
+  const list = (of: Json, name: string) => {
+    const field = of[name];
+    if (!Array.isArray(field) || !field.every(isObject)) throw bad();
+    return field as Json[];
+  };
+  if (!isObject(value)) throw bad();
+  const peers = list(value, 'peers').map((peer) => ({
+    id: whole(peer, 'id'),
+    name: text(peer, 'name'),
+    address: text(peer, 'address'),
+    up: peer.up === true,
+  }));
+  const leaderOf = (shard: Json) => {
+    // 0 if the peer knows no leader.
+    const leader = whole(shard, 'leader');
+    if (amount(shard, 'silentMs') > LEADER_SILENT_MS_MAX) return undefined;
+    return peers.find(({ id }) => id === leader)?.name;
+  };
+  const { version } = list(value, 'shards')[0] ?? {};
+  return {
+    links: peers,
+    appliedVersion: isObject(version) ? Number(version.current) : undefined,
+    name: text(value, 'name'),
+    address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
+    version: parseVersion(list(value, 'shards')[0]),
+    shards: list(value, 'shards').map((shard) => ({
+      shard: whole(shard, 'shard'),
+      role: value.isWitness === true ? 'witness' : text(shard, 'role'),
+      leader: leaderOf(shard),
+      term: whole(shard, 'term'),
+      commit: whole(shard, 'commit'),
+      applied: whole(shard, 'applied'),
+    })),
+    // Replicas may accept no connections.
+    peers: peers.filter(({ address }) => address !== '').map(({ name, address }) => ({ name, address })),
+  };
+}
+
+/** Converts the result of `Store.status` to the form in which other peers reply. */
+export function ownAnswer({ name, shards, peers, version }: StoreStatus, isWitness: boolean): PeerStatus {
+  return {
+    name,
+    version,
+    links: peers,
+    appliedVersion: shards[0]?.version,
+    peers: peers.filter(({ address }) => address !== ''),
+    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied }) => ({
+      shard,
+      role: isWitness ? 'witness' : role,
+      leader: silentMs > LEADER_SILENT_MS_MAX ? undefined : leader,
+      term,
+      commit,
+      applied,
+    })),
+  };
+}
+
+function parseVersion({ shard, role, version }: Json = {}): VersionStatus | undefined {
+  if (shard !== 0 || role !== 'leader' || !isObject(version)) return undefined;
+  const { current, available, blockedBy, rollbackUntilMs } = version;
+  const peers = Array.isArray(blockedBy) ? blockedBy.filter(isObject) : [];
+  return {
+    current: Number(current),
+    available: Number(available),
+    blockedBy: peers.map(({ name, reason }) => ({ name: String(name), reason: String(reason) })),
+    ...(typeof rollbackUntilMs === 'number' && { rollbackUntilMs }),
+  };
+}
+
+/** Combines the replies. If they differ, the highest term counts. */
+export function pictureOf(answers: readonly Answer[]): ClusterPicture {
+  const shards = shardsOf(answers);
+  const version = answers.find(({ status }) => status?.version && status.name === shards[0]?.leader)?.status
+    ?.version;
+  return { shards, peers: peersOf(answers), version };
+}
+
+function shardsOf(answers: readonly Answer[]): ClusterPicture['shards'] {
+  const byShard = new Map<number, ClusterPicture['shards'][number]>();
+  for (const { status } of answers) {
+    for (const { shard, role, leader, term, commit, applied } of status?.shards ?? []) {
+      const seen = byShard.get(shard) ?? { shard, leader: undefined, term: 0, replicas: [] };
+      byShard.set(shard, seen);
+      // Within a term, a peer that knows the leader takes precedence over one that knows none.
+      if (term > seen.term || (term === seen.term && leader !== undefined))
+        Object.assign(seen, { leader, term });
+      seen.replicas.push({ peer: status?.name ?? '', role, commit, applied, lag: 0 });
+    }
+  }
+  for (const { replicas } of byShard.values()) {
+    const furthest = Math.max(...replicas.map(({ commit }) => commit));
+    for (const replica of replicas) replica.lag = furthest - replica.applied;
+  }
+  return [...byShard.values()].sort((one, other) => one.shard - other.shard);
+}
+
+function peersOf(answers: readonly Answer[]): ClusterPicture['peers'] {
+  const named = new Map(
+    answers.flatMap(({ status }) => status?.peers ?? []).map((peer) => [peer.address, peer.name]),
+  );
+  return answers.map(({ address, status, failure }) => ({
+    name: status?.name ?? named.get(address),
+    address,
+    up: status !== undefined,
+    reason: failure?.message,
+  }));
+}
