@@ -1,5 +1,4 @@
 /** `holdfast/console`: a page in the browser that shows the keys, the cluster and the activity of a store. */
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -12,11 +11,11 @@ import type { Store } from '../store.js';
 import { type AnyRequest, Router } from './http/router.js';
 import { type ConsoleHandlerOptions, checkOptions, type ServeConsoleOptions } from './options.js';
 import { TOKEN_PARAMETER } from './protocol.js';
+import { randomToken } from './token.js';
 
 export type { ConsoleHandlerOptions, ConsoleOptions, ServeConsoleOptions } from './options.js';
 
 const CONNECTIONS_MAX = 256;
-const TOKEN_BYTES = 24;
 
 /** A request listener of `node:http`, a middleware of Express, and a hook or a route handler of Fastify. */
 export interface ConsoleHandler<Request = IncomingMessage> {
@@ -122,7 +121,7 @@ export function serveConsole(
     whole(options.port ?? 0, 'port', 0, 65_535),
     text(options.host ?? '127.0.0.1', 'host'),
   ];
-  const token = text(options.token ?? randomBytes(TOKEN_BYTES).toString('base64url'), 'token');
+  const token = text(options.token ?? randomToken(), 'token');
   if (!/^[\w.~-]{16,}$/.test(token))
     throw new TypeError('token must have at least 16 characters, and only letters, digits and . _ ~ -');
   const hosts = [...(checked.hosts ?? []), host.toLowerCase()];

@@ -74,12 +74,12 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
     expect(await childrenOf(demo.child.pid)).toHaveLength(3);
     expect(await page.call('key', { db: 0, key: 'product:1' })).toMatchObject({ type: 'string' });
 
-    await page.click('pause', ['b']);
+    await page.click('pause', ['b', 'c']);
     const processes = await childrenOf(demo.child.pid);
     demo.child.kill('SIGINT');
     const { exitCode, stdout, stderr } = await demo.ended;
     expect({ exitCode, stderr }).toEqual({ exitCode: 0, stderr: '' });
-    expect(stdout).toMatch(/ checked, 0 lost, 0 duplicated\n$/);
+    expect(stdout).toMatch(/ checked, 0 lost, 0 duplicated, 0 stray, 0 torn\n$/);
     await expectNothingLeft(processes);
   });
 
@@ -96,6 +96,7 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
     const options = { rdb: undefined, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
     await using demo = new LiveDemo(options, () => {}, new AbortController().signal);
     await demo.start();
+    // The published types omit the option `demo`, so a literal with it would not compile.
     const settings = { writable: true, demo };
     await using server = await serveConsole(demo.health, settings);
     const page = new DemoPage(server.url);

@@ -25,9 +25,9 @@ describe('the rounds of the live demo', () => {
       acknowledge(2, 3, 4);
       return EMPTY;
     });
-    expect(rounds.findings()).toEqual({ checked: 2, lost: 2, duplicated: 0 });
+    expect(rounds.findings()).toMatchObject({ checked: 2, lost: 2, duplicated: 0 });
     await rounds.check(async () => EMPTY);
-    expect(rounds.findings()).toEqual({ checked: 5, lost: 5, duplicated: 0 });
+    expect(rounds.findings()).toMatchObject({ checked: 5, lost: 5, duplicated: 0 });
   });
 
   it('are removed only after their last writer and their last check, and keep their findings', async () => {
@@ -41,7 +41,7 @@ describe('the rounds of the live demo', () => {
     expect(rounds.removeOld()).toEqual([]);
     await rounds.check(async () => EMPTY);
     expect(rounds.removeOld()).toEqual([first]);
-    expect(rounds.findings()).toEqual({ checked: 1, lost: 1, duplicated: 0 });
+    expect(rounds.findings()).toMatchObject({ checked: 1, lost: 1, duplicated: 0 });
   });
 
   it('do not accumulate while a paused peer keeps an old one', () => {

@@ -99,14 +99,21 @@ describe('dev', { timeout: 60_000 }, () => {
   });
 
   it('names the process that already runs for the project, instead of its ports', async () => {
-    const first = await startDev(FREE_PORTS);
-    const { exitCode, stderr } = await startInTest(['dev', '--resp-port', `${first.port}`], {}, subfolder)
-      .ended;
+    const empty = join(project, 'data');
+    mkdirSync(empty);
+    const first = await startDev([...FREE_PORTS, '--dir', empty]);
+    const { exitCode, stderr } = await startInTest(
+      ['dev', '--dir', empty, '--resp-port', `${first.port}`],
+      {},
+      subfolder,
+    ).ended;
     expect(exitCode).toBe(1);
     expect(stderr).toContain(
       `as process ${first.child.pid}, with redis://127.0.0.1:${first.port} and the console`,
     );
-    expect(await connect(first.port).ping()).toBe('PONG');
+    expect(existsSync(join(empty, '.gitignore'))).toBe(true);
+    await expect(connect(first.port).shutdown()).rejects.toThrow('Connection is closed');
+    expect(await first.ended).toMatchObject({ exitCode: 0, stderr: '' });
   });
 
   it('names the flag of each port that is taken, and creates nothing', async () => {
@@ -122,11 +129,14 @@ describe('dev', { timeout: 60_000 }, () => {
     expect(existsSync(join(project, '.holdfast'))).toBe(false);
   });
 
-  it('writes no .gitignore to a directory with content, and opens the browser on request', async () => {
+  it('writes no .gitignore to a directory with content, and opens a browser without showing the token', async () => {
     const [browser, opened] = [join(project, 'browser'), join(project, 'opened')];
     writeFileSync(browser, `#!/bin/sh\necho "$1" > '${opened}'\n`, { mode: 0o755 });
     const dev = await startDev([...FREE_PORTS, '--dir', '.', '--open'], project, { BROWSER: browser });
-    await expect.poll(() => readFileSync(opened, 'utf8'), { timeout: 30_000 }).toBe(`${dev.url}\n`);
+    await expect.poll(() => readFileSync(opened, 'utf8'), { timeout: 30_000 }).toMatch(/^http:[^#]*\n$/);
+    const visit = () => fetch(readFileSync(opened, 'utf8'), { redirect: 'manual' });
+    expect((await visit()).headers.get('location')).toBe(dev.url);
+    await expect(visit()).rejects.toThrow();
     expect(existsSync(join(project, '.gitignore'))).toBe(false);
   });
 });

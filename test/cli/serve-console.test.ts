@@ -98,9 +98,32 @@ describe('serve --console', { timeout: 60_000 }, () => {
     expect(twin).toMatchObject({ exitCode: 1, stderr: expect.stringMatching(/in use.* --console\n$/) });
   });
 
+  it('is loaded only on request, and warns of an open network and of a wrong user', async () => {
+    const stderrOf = async (flags: readonly string[]) => {
+      const serve = startInTest(flags, {
+        NODE_DEBUG: 'esm',
+        HOLDFAST_CONSOLE_PASSWORD: 'wrong',
+        TMPDIR: dir,
+      });
+      await printed(serve, / ready /);
+      serve.child.kill('SIGTERM');
+      return (await serve.ended).stderr;
+    };
+    expect(await stderrOf(['serve', '--resp-port', '0'])).not.toContain('/dist/console/');
+    const stderr = await stderrOf([...SINGLE, '--console-host', '0.0.0.0', '--console-user', 'carts']);
+    for (const text of [
+      '/dist/console/',
+      'holdfast: the console on 0.0.0.0 has no TLS',
+      'holdfast: --console-user: ',
+    ])
+      expect(stderr.includes(text), text).toBe(true);
+  });
+
   it.each([
     [['serve', '--resp-port', '0', '--console-writable'], {}, '--console-writable needs --console'],
     [[...SINGLE, '--console-user', 'carts'], {}, 'needs --console-password-file'],
+    [SINGLE, { HOLDFAST_CONSOLE_PASSWORD: 'secret' }, 'need --console-user'],
+    [[...SINGLE, '--console-allow-hosts', 'https://one.test'], {}, '--console-allow-hosts needs'],
     [SINGLE, { HOLDFAST_CONSOLE_TOKEN: 'short' }, 'token'],
   ])('refuses %j with %j', async (flags, env, text) => {
     expect(await run(flags, env)).toMatchObject({ exitCode: 2, stderr: expect.stringContaining(text) });

@@ -6,7 +6,7 @@ import { serve } from '../../harness/processes.js';
 import type { Entry } from '../../systems/clients/client.js';
 import { valueAt } from '../process/data.js';
 import { LoopWatch } from '../process/loop-watch.js';
-import { FOLDERS, LARGE_KEYS, type Sizes } from './data.js';
+import { keyAt, LARGE_KEYS, type Sizes } from './data.js';
 
 const ELEMENT_BYTES = 100;
 
@@ -24,7 +24,7 @@ const functions = {
   /** Fills a store in memory, and returns the address of its console. */
   async open({ keys, valueBytes }: Sizes): Promise<string> {
     const store = await open();
-    const entryAt = (at: number): Entry => [`${FOLDERS[at % FOLDERS.length]}:${at}`, valueAt(at)];
+    const entryAt = (at: number): Entry => [keyAt(at), valueAt(at)];
     await fill(keys, entryAt, (entries) => store.mset(Object.fromEntries(entries)));
     await addLargeValues(store, valueBytes);
     // Otherwise the garbage of the filling would count as a delay by the console.

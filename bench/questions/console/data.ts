@@ -8,8 +8,8 @@ export interface Sizes {
   readonly valueBytes: number;
 }
 
-/** The strings are spread evenly over these folders, and the number of keys is a multiple of their number. */
-export const FOLDERS = ['session', 'cache:page', 'cache:user', 'rate-limit'] as const;
+/** Returns the name of a string. One half is in a single folder, and the other half has a folder for each key. */
+export const keyAt = (at: number): string => (at % 2 === 0 ? `session:${at}` : `user:${at}:profile`);
 
 /** The keys with large values, by their type. */
 export const LARGE_KEYS = { string: 'large-string', hash: 'large-hash' } as const;

@@ -16,7 +16,7 @@ import type { System } from '../../harness/result.js';
 import { bars, cost } from '../cluster/figures.js';
 import { counted, fits } from '../process/measuring.js';
 import type { ApplicationFunctions } from './application.js';
-import { FOLDERS, LARGE_KEYS, type Sizes } from './data.js';
+import { LARGE_KEYS, type Sizes } from './data.js';
 
 const CLI = fileURLToPath(new URL('../../../dist/cli/main.js', import.meta.url));
 const LARGE = { keys: 1_000_000, valueBytes: 100e6 };
@@ -53,10 +53,11 @@ function actionsOf(page: Client, { keys, valueBytes }: Sizes): Record<string, ()
     expectEqual('the type of the value', details.type, type);
     expectEqual('whether the value has a further page', first.next !== undefined, true);
   };
-  const inFolder = keys / FOLDERS.length;
+  const inFolder = keys / 2;
   return {
     [`tree of ${counted(keys)} keys`]: () => openFolder('', keys + Object.keys(LARGE_KEYS).length),
-    [`folder of ${counted(inFolder)} keys`]: () => openFolder(`${FOLDERS[0]}:`, inFolder),
+    [`folder of ${counted(inFolder)} keys`]: () => openFolder('session:', inFolder),
+    [`folder of ${counted(inFolder)} folders`]: () => openFolder('user:', inFolder),
     [`string of ${valueBytes / 1e6} MB`]: () => openValue('string'),
     [`hash of ${valueBytes / 1e6} MB`]: () => openValue('hash'),
   };
@@ -78,11 +79,14 @@ async function measureKeys(context: Context, application: Script<ApplicationFunc
   // The process of each question loads this file, and only this question needs the package itself.
   const { Client } = await import('../../../test/console/support.js');
   context.progress('filling the store');
-  const actions = actionsOf(new Client(await application.call('open', plan)), plan);
+  const page = new Client(await application.call('open', plan));
+  // Each open page receives the state of the store. This stream fails when the application is stopped.
+  page.cluster(() => false).catch(() => {});
+  const actions = actionsOf(page, plan);
   for (let sample = 0; sample < plan.samples; sample++) {
     await application.call('watch');
     await sleep(IDLE_MS);
-    addDelay(APPLICATION, 'without a request', await application.call('longestDelay'));
+    addDelay(APPLICATION, 'an idle page', await application.call('longestDelay'));
     for (const [name, action] of Object.entries(actions)) {
       context.progress(name, sample / plan.samples);
       await application.call('watch');

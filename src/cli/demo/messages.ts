@@ -66,7 +66,7 @@ export type PeerEvent =
   /** Sequence numbers below `below` may be used from now on. */
   | { type: 'issuing'; writer: string; below: number }
   | { type: 'written'; writer: string; acknowledged: number[]; refused: number[]; spans: AckSpan[] }
-  /** The process `by` has received a message of the channel that the page shows. */
+  /** The process `by` has received a message that the page shows. */
   | { type: 'received'; text: string; by: string }
   | { type: 'restored'; keys: number; totalKeys: number }
   | { type: 'status'; shards: ShardView[] }

@@ -8,8 +8,10 @@ import { anyProduct, anyRemark } from './data.js';
 import type { PeerEvent, WriterOptions } from './messages.js';
 import {
   CHANNELS,
+  idIn,
   type PlannedWrite,
   POINTS,
+  parseWriteId,
   planWrite,
   type WorkloadKeys,
   withId,
@@ -19,12 +21,14 @@ import {
 /** Number of sequence numbers in an announcement. */
 const ANNOUNCE_BLOCK = 32;
 const SLOT_BITS = 14;
+/** The second of each block of this many writes is a message, and the page shows it. */
+const REPORTED_EVERY = 800;
 /** The user of the console can publish any text on the channels. */
 const TEXT_CHARS_MAX = 100;
 const REPORT_EVERY_MS = 10;
 const AFTER_FAILURE_MS = 50;
 /** The live demo can run for hours on a laptop. So it pauses before each write, for a random time up to this one. */
-const LIVE_PAUSE_MS_MAX = 300;
+const LIVE_PAUSE_MS_MAX = 100;
 
 /** Sends an event to the demo. Resolves when it has left this process. */
 export type Tell = (news: PeerEvent) => Promise<void>;
@@ -116,14 +120,15 @@ export class Workload {
 }
 
 /**
- * Subscribes to the messages of the live demo until the store closes. Only those of the first channel are reported, because
- * all of them would pass too quickly on the page.
+ * Subscribes to the messages of the live demo until the store closes. Only a few are reported, because all
+ * of them would pass too quickly on the page.
  */
 export async function receiveMessages(store: Store, by: string, tell: Tell): Promise<void> {
   const messages = await store.subscribe(CHANNELS);
   const report = async (): Promise<void> => {
-    for await (const { channel, message } of messages) {
-      if (channel === CHANNELS[0])
+    for await (const { message } of messages) {
+      const sequence = parseWriteId(idIn(message))?.sequence ?? 0;
+      if (sequence % REPORTED_EVERY === 1)
         void tell({ type: 'received', text: message.slice(0, TEXT_CHARS_MAX), by });
     }
   };

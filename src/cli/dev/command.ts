@@ -1,6 +1,5 @@
 /** `holdfast dev`: a single store with a port for Redis clients and a writable console. */
-import { existsSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { ConsoleServer } from '../../console/index.js';
 import { HoldfastError } from '../../errors.js';
 import { Health } from '../../health.js';
@@ -11,19 +10,19 @@ import type { OpenOptions } from '../../options/open.js';
 import type { RespAddress } from '../../resp/server/endpoint.js';
 import { open, type Store } from '../../store.js';
 import { hasDesktop, openInBrowser } from '../browser.js';
-import { asFileUse } from '../failure.js';
+import { asFileUse, UsageError } from '../failure.js';
 import { printLine } from '../output.js';
-import {
-  type ConsoleAddressFlags,
-  startConsole,
-  storedToken,
-  TOKEN_FILE,
-  withoutToken,
-} from '../serve/console.js';
+import { type ConsoleAddressFlags, startConsole, storedToken, withoutToken } from '../serve/console.js';
 import { loggerOf, printingLog } from '../serve/event-log.js';
 import { type LifeCycle, runStore } from '../serve/life-cycle.js';
 import { forwardIpv6, isTaken } from './loopback.js';
-import { createDataDir, noteAddresses, projectDataDir, refuseSecondProcess } from './project.js';
+import {
+  createDataDir,
+  isFirstStart,
+  noteAddresses,
+  projectDataDir,
+  refuseSecondProcess,
+} from './project.js';
 
 /** The flags of `holdfast dev` that are not in the table of options. */
 export interface DevOptions extends ConsoleAddressFlags {
@@ -38,7 +37,7 @@ export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevO
   const given = await asFileUse(() => optionsWithSecrets(values, {}));
   const dir = flags.dir ? resolve(flags.dir) : projectDataDir(process.cwd());
   refuseSecondProcess(dir);
-  await refuseTakenPorts(flags);
+  await refuseTakenPorts(flags, given.resp?.host);
   createDataDir(dir);
   // With `everysec`, only a power failure can lose writes, and no write waits for the slow sync of a laptop.
   await runStore(new DevStore({ ...given, fsync: 'everysec' }, dir, flags));
@@ -46,12 +45,14 @@ export async function devCommand(values: ReadonlyMap<Flag, unknown>, flags: DevO
 }
 
 /** Names both ports in one error, because the `holdfast dev` of another project has both of them. */
-async function refuseTakenPorts({ respPort, console: consolePort }: DevOptions): Promise<void> {
+async function refuseTakenPorts(flags: DevOptions, respHost: string | undefined): Promise<void> {
+  if (flags.respPort === flags.console && flags.console !== 0)
+    throw new UsageError('--resp-port and --console need different ports');
   const ports = [
-    { port: respPort, purpose: 'Redis clients', flag: '--resp-port' },
-    { port: consolePort, purpose: 'the console', flag: '--console' },
+    { port: flags.respPort, host: respHost, purpose: 'Redis clients', flag: '--resp-port' },
+    { port: flags.console, host: flags.consoleHost, purpose: 'the console', flag: '--console' },
   ];
-  const areTaken = await Promise.all(ports.map(({ port }) => isTaken(port)));
+  const areTaken = await Promise.all(ports.map(({ port, host }) => isTaken(port, host)));
   const taken = ports.filter((_, at) => areTaken[at]);
   if (taken.length === 0) return;
   const facts = taken.map(({ port, purpose }) => `port ${port} for ${purpose} is in use`).join(', and ');
@@ -63,20 +64,21 @@ class DevStore implements LifeCycle {
   readonly #options: OpenOptions;
   readonly #dir: string;
   readonly #flags: DevOptions;
-  readonly #isFirstStart: boolean;
-  readonly #cleanUps: (() => void)[] = [];
+  #stopForwarding: (() => void) | undefined;
   #console: ConsoleServer | undefined;
 
   constructor(options: OpenOptions, dir: string, flags: DevOptions) {
     this.#options = options;
     this.#dir = dir;
     this.#flags = flags;
-    this.#isFirstStart = !existsSync(join(dir, TOKEN_FILE));
   }
 
   async open(ending: Parameters<LifeCycle['open']>[0]): Promise<Store> {
     const [health, dir] = [new Health(), this.#dir];
-    this.#console = await startConsole(health, this.#flags, { token: storedToken(dir), writable: true });
+    this.#console = await startConsole(health, this.#flags, {
+      token: await storedToken(dir),
+      writable: true,
+    });
     // The elections of a single store are of no interest, but a full disk is.
     const logger = { ...loggerOf(printingLog(false)), info() {} };
     const resp = { ...this.#options.resp, port: this.#flags.respPort };
@@ -87,19 +89,20 @@ class DevStore implements LifeCycle {
     const page = this.#console as ConsoleServer;
     const { host, port } = store.respAddress as RespAddress;
     const reachable = isAnyAddress(host) ? '127.0.0.1' : host;
-    if (reachable === '127.0.0.1' && host !== '::') this.#cleanUps.push(await forwardIpv6(port));
+    if (reachable === '127.0.0.1' && host !== '::') this.#stopForwarding = await forwardIpv6(port);
     const redis = `redis://${formatAddress({ host: reachable, port })}`;
-    this.#cleanUps.push(noteAddresses(this.#dir, `${redis} and the console at ${withoutToken(page)}`));
+    // After a restart, the page of the previous start reconnects, and a further tab would be a nuisance.
+    const opensBrowser = this.#flags.open ?? (isFirstStart(this.#dir) && hasDesktop());
+    noteAddresses(this.#dir, `${redis} and the console at ${withoutToken(page)}`);
     const lines = [`Redis    ${redis}`, `Console  ${page.url}`, `Data     ${this.#dir}`];
     printLine(
       `holdfast is ready. Press Ctrl-C to stop it.\n\n${lines.map((line) => `  ${line}\n`).join('')}`,
     );
-    // After a restart, the page of the previous start reconnects, and a further tab would be a nuisance.
-    if (this.#flags.open ?? (this.#isFirstStart && hasDesktop())) openInBrowser(page.url);
+    if (opensBrowser) await openInBrowser(page.url);
   }
 
   async cleanUp(): Promise<void> {
-    for (const cleanUp of this.#cleanUps) cleanUp();
+    this.#stopForwarding?.();
     await this.#console?.close();
   }
 }

@@ -1,6 +1,7 @@
 /** `localhost` has two addresses, and a client can use either one. */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
+import { isAnyAddress } from '../../net/address.js';
 import { timeoutSignal } from '../../timers.js';
 
 const [IPV4, IPV6] = ['127.0.0.1', '::1'];
@@ -20,12 +21,13 @@ async function accepts(host: string, port: number): Promise<boolean> {
 }
 
 /**
- * Returns whether a server accepts connections on `localhost`. An attempt to listen would not show that: on macOS it
+ * Returns whether a server accepts connections at `host`, by default `localhost`. An attempt to listen would not show that: on macOS it
  * succeeds although a container has the same port on all addresses. Some clients would then reach one server, and some
  * the other.
  */
-export async function isTaken(port: number): Promise<boolean> {
-  return port !== 0 && (await Promise.all([accepts(IPV4, port), accepts(IPV6, port)])).includes(true);
+export async function isTaken(port: number, host: string | undefined): Promise<boolean> {
+  const hosts = !host || host === IPV4 || isAnyAddress(host) ? [IPV4, IPV6] : [host];
+  return port !== 0 && (await Promise.all(hosts.map((one) => accepts(one, port)))).includes(true);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The directory in which `holdfast dev` keeps the data of a project. */
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { DirectoryLock } from '../../log/directory-lock.js';
@@ -10,7 +10,7 @@ import { makeDirectory, replaceFile } from '../../log/durable-file.js';
 const DATA_DIR = '.holdfast';
 /** A directory with one of these entries is the root of a project. */
 const ROOT_MARKERS = [DATA_DIR, 'package.json', '.git'];
-/** Contains the addresses of the running process, for the error message of a second one. */
+/** Contains the addresses of the last successful start, for the error message of a second one. */
 const ADDRESSES_FILE = 'dev-addresses';
 
 /**
@@ -26,11 +26,18 @@ export function projectDataDir(cwd: string): string {
 
 /**
  * Creates the data directory. Its own `.gitignore` hides it from git and `npm pack`, so no file of the project changes.
- * A directory that has content gets none, because `--dir .` would otherwise hide the whole project.
+ * Another directory that has content gets none, because `--dir .` would otherwise hide the whole project.
  */
 export function createDataDir(dir: string): void {
   makeDirectory(dir);
-  if (readdirSync(dir).length === 0) replaceFile(join(dir, '.gitignore'), '*\n');
+  const file = join(dir, '.gitignore');
+  const isOwn = basename(dir) === DATA_DIR || readdirSync(dir).length === 0;
+  if (isOwn && !existsSync(file)) replaceFile(file, '*\n');
+}
+
+/** Whether `holdfast dev` has never been ready in `dir`. */
+export function isFirstStart(dir: string): boolean {
+  return !existsSync(join(dir, ADDRESSES_FILE));
 }
 
 /**
@@ -38,22 +45,19 @@ export function createDataDir(dir: string): void {
  * not help. The kernel holds the lock, so a process that was killed does not count.
  */
 export function refuseSecondProcess(dir: string): void {
-  if (!existsSync(dir)) return;
+  if (isFirstStart(dir)) return;
   try {
     DirectoryLock.acquire(dir).release();
   } catch (cause) {
-    const file = join(dir, ADDRESSES_FILE);
-    const [pid, addresses] = existsSync(file) ? readFileSync(file, 'utf8').split('\n') : [];
-    // A process that was killed has left the file, so the holder of the lock can be another one.
+    const [pid, addresses] = readFileSync(join(dir, ADDRESSES_FILE), 'utf8').split('\n');
+    // The file outlives its process, so the holder of the lock can be another one.
     if (!messageOf(cause).includes(`process ${pid} `)) throw cause;
     const text = `holdfast dev already runs for ${dir} as process ${pid}, with ${addresses}`;
     throw new HoldfastError('IO', `${text}; use it, or choose another directory with --dir`, { cause });
   }
 }
 
-/** Records the addresses of this process. Returns a function that removes them. */
-export function noteAddresses(dir: string, addresses: string): () => void {
-  const file = join(dir, ADDRESSES_FILE);
-  replaceFile(file, `${process.pid}\n${addresses}\n`);
-  return () => rmSync(file, { force: true });
+/** Records the addresses of this process. */
+export function noteAddresses(dir: string, addresses: string): void {
+  replaceFile(join(dir, ADDRESSES_FILE), `${process.pid}\n${addresses}\n`);
 }

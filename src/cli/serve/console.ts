@@ -1,13 +1,13 @@
 /** The console of `holdfast serve`, and the parts that `dev` and `demo` share with it. */
-import { randomBytes } from 'node:crypto';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ConsoleServer, ServeConsoleOptions } from '../../console/index.js';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
-import { messageOf } from '../../kinds.js';
-import { makeDirectory, replaceFile } from '../../log/durable-file.js';
+import { codeOf, messageOf } from '../../kinds.js';
+import { DirectoryLock } from '../../log/directory-lock.js';
+import { replaceFile } from '../../log/durable-file.js';
 import { isLoopback } from '../../net/address.js';
 import { readSecret } from '../../options/environment.js';
 import { SECRET_VARIABLES } from '../arguments.js';
@@ -16,8 +16,13 @@ import { warn } from '../output.js';
 import type { Fields } from './event-log.js';
 
 /** The file in a data directory that keeps the token, so that an open page still works after a restart. */
-export const TOKEN_FILE = 'console-token';
-const TOKEN_BYTES = 24;
+const TOKEN_FILE = 'console-token';
+
+/** Replacements for the messages of `serveConsole` that begin with the name of an option. */
+const USAGE_OF: Readonly<Record<string, string>> = {
+  hosts: '--console-allow-hosts needs names without a scheme, such as admin.example.com',
+  origins: '--console-allow-origins needs addresses without a path, such as https://admin.example.com',
+};
 
 /** The flags that determine where a console can be reached. */
 export interface ConsoleAddressFlags {
@@ -37,8 +42,6 @@ export interface ConsoleFlags extends ConsoleAddressFlags {
 
 /** Refuses flags that lack another one. */
 export function checkConsoleFlags(flags: ConsoleFlags): void {
-  if (flags.consolePasswordFile !== undefined && flags.consoleUser === undefined)
-    throw new UsageError('--console-password-file needs --console-user');
   // Variables are not refused, because an image can set them for all processes, of which only some have a console.
   const given = process.argv.find((word) => word.startsWith('--console-'));
   if (flags.console === undefined && given !== undefined)
@@ -61,9 +64,13 @@ export async function startConsole(
     origins: flags.consoleAllowOrigins,
   };
   const server = await asUsage(() => serveConsole(health, { ...address, ...options })).catch((error) => {
-    if (error instanceof UsageError) throw new UsageError(`the console cannot start: ${error.message}`);
+    if (error instanceof UsageError)
+      throw new UsageError(USAGE_OF[error.message.split(' ')[0] ?? ''] ?? `the console's ${error.message}`);
     if (!(error instanceof HoldfastError)) throw error;
-    throw new HoldfastError(error.code, `${error.message}; change the flag --console`, { cause: error });
+    const flag = ['EADDRINUSE', 'EACCES'].includes(codeOf(error.cause) ?? '')
+      ? '--console'
+      : '--console-host';
+    throw new HoldfastError(error.code, `${error.message}; change the flag ${flag}`, { cause: error });
   });
   if (host !== undefined && !isLoopback(host))
     warn(`the console on ${host} has no TLS: its token and the data are readable on the network`);
@@ -71,11 +78,17 @@ export async function startConsole(
 }
 
 /** Returns the token that is stored in `dir`, and first creates one if there is none. */
-export function storedToken(dir: string): string {
+export async function storedToken(dir: string): Promise<string> {
+  const { randomToken } = await import('../../console/token.js');
   const file = join(dir, TOKEN_FILE);
-  makeDirectory(dir);
-  if (!existsSync(file)) replaceFile(file, `${randomBytes(TOKEN_BYTES).toString('base64url')}\n`);
-  return readSecret(file, undefined, 'token') as string;
+  // Of two first starts at the same time, the one that fails must not replace the token of the other.
+  const lock = DirectoryLock.acquire(dir);
+  try {
+    if (!existsSync(file)) replaceFile(file, `${randomToken()}\n`);
+    return readSecret(file, undefined, 'token') as string;
+  } finally {
+    lock.release();
+  }
 }
 
 /** Returns the address of a console without its token. */
@@ -89,6 +102,7 @@ export function withoutToken({ url }: ConsoleServer): string {
  */
 export class LoggedConsole {
   #server: ConsoleServer | undefined;
+  #user: ServeConsoleOptions['user'];
   /** Contains the random token of a store without a data directory. */
   #temporaryDir: string | undefined;
 
@@ -96,16 +110,26 @@ export class LoggedConsole {
   async open(health: Health, flags: ConsoleFlags, dir: string | undefined): Promise<Fields> {
     const { consoleTokenFile, consoleWritable: writable = false } = flags;
     const user = await userOf(flags);
+    this.#user = user;
     const given = await asFileUse(() =>
       readSecret(consoleTokenFile, process.env[SECRET_VARIABLES.consoleToken], 'token'),
     );
     const tokenDir = given === undefined ? (dir ?? this.#makeTemporaryDir()) : undefined;
-    const token = tokenDir === undefined ? given : storedToken(tokenDir);
+    const token = tokenDir === undefined ? given : await storedToken(tokenDir);
     this.#server = await startConsole(health, flags, { token, writable, user });
     // A container with a terminal also logs what it prints. So a token that the operator has chosen is never printed.
     if (given === undefined && process.stderr.isTTY) warn(`open the console at ${this.#server.url}`);
     const tokenFile = tokenDir === undefined ? consoleTokenFile : resolve(tokenDir, TOKEN_FILE);
     return { url: withoutToken(this.#server), writable, user: user?.username, tokenFile };
+  }
+
+  /** Warns if the open store refuses the user. Otherwise that would be noticed only when an operator needs the page. */
+  async checkUser(health: Health): Promise<void> {
+    if (this.#user === undefined) return;
+    const { Access } = await import('../../console/access.js');
+    await new Access(health, this.#user)
+      .permissions()
+      .catch((error) => warn(`--console-user: ${messageOf(error)}`));
   }
 
   async close(): Promise<void> {
@@ -130,9 +154,13 @@ async function userOf({
   consoleUser,
   consolePasswordFile,
 }: ConsoleFlags): Promise<ServeConsoleOptions['user']> {
-  if (consoleUser === undefined) return undefined;
   const variable = SECRET_VARIABLES.consolePassword;
   const password = await asFileUse(() => readSecret(consolePasswordFile, process.env[variable], 'password'));
+  if (consoleUser === undefined) {
+    if (password === undefined) return undefined;
+    // The operator expects a restriction, and the console would have all permissions.
+    throw new UsageError(`--console-password-file and ${variable} need --console-user`);
+  }
   if (password === undefined)
     throw new UsageError(`--console-user needs --console-password-file or ${variable}`);
   return { username: consoleUser, password };

@@ -56,7 +56,9 @@ export class Monitoring {
   /** Opens the store. A start that fails is reported as a fault. */
   async open(options: OpenOptions): Promise<Store> {
     try {
-      return await open({ ...options, logger: loggerOf(this.log), health: this.#http.health });
+      const store = await open({ ...options, logger: loggerOf(this.log), health: this.#http.health });
+      await this.#console.checkUser(store.health);
+      return store;
     } catch (error) {
       if (error instanceof HoldfastError)
         this.#notifier?.notify('fault', { code: error.code, message: error.message }, 'error');

@@ -21,13 +21,14 @@ export async function liveCommand(
   printLine(
     `The demo runs until you press Ctrl-C. Kill, pause and restart its peers here:\n\n  ${page.url}\n`,
   );
-  if (opensBrowser && hasDesktop()) openInBrowser(page.url);
+  if (opensBrowser && hasDesktop()) await openInBrowser(page.url);
   const reason = await reasonOf(demo.signal);
   if (!(reason instanceof Interrupted)) throw reason;
-  const { acknowledged, check } = demo.state();
-  const { checked = 0, lost = 0, duplicated = 0 } = check ?? {};
+  const { acknowledged } = demo.state();
+  const { checked, lost, duplicated, stray, torn } = demo.findings();
   const found = `${number(checked)} checked, ${number(lost)} lost, ${number(duplicated)} duplicated`;
-  printLine(`\n${number(acknowledged)} writes acknowledged, ${found}`);
+  const others = `${number(stray)} stray, ${number(torn)} torn`;
+  printLine(`\n${number(acknowledged)} writes acknowledged, ${found}, ${others}`);
   if (options.keep) printLine(`the data is in ${demo.dir}`);
-  return lost + duplicated === 0 ? EXIT.fine : EXIT.failed;
+  return lost + duplicated + stray + torn === 0 ? EXIT.fine : EXIT.failed;
 }

@@ -14,8 +14,8 @@ import type { DemoOptions } from '../run.js';
 import { deleteKeys, prepareKeys } from '../trace.js';
 import { receiveMessages, Workload } from '../workload.js';
 import { History, shopState } from './display.js';
-import { LivePeer, type Stage } from './peer.js';
-import { Round, Rounds } from './rounds.js';
+import { LivePeer, type PeerDependencies } from './peer.js';
+import { type Findings, Round, Rounds } from './rounds.js';
 
 /** Options of the live demo. */
 export interface LiveOptions extends Omit<DemoOptions, 'seconds'> {
@@ -23,7 +23,7 @@ export interface LiveOptions extends Omit<DemoOptions, 'seconds'> {
   roundWrites?: number;
 }
 
-const ROUND_WRITES = 20_000;
+const ROUND_WRITES = 30_000;
 const SAMPLE_EVERY_MS = 250;
 /** The name of the replica in this process. */
 const OWN_NAME = 'console';
@@ -76,14 +76,14 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
       { news: (news) => this.#receive(news), failed: (error, name) => failed(name, error) },
     );
     const addWriter = (name: string) => this.#addWriter(name);
-    const stage: Stage = {
+    const dependencies: PeerDependencies = {
       cluster: this.#cluster,
       rounds: this.#rounds,
       signal: this.signal,
       addWriter,
       failed,
     };
-    this.#peers = PEER_NAMES.map((name) => new LivePeer(name, stage));
+    this.#peers = PEER_NAMES.map((name) => new LivePeer(name, dependencies));
     process.on('SIGCONT', this.#pauseAgain);
   }
 
@@ -107,10 +107,15 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
     return {
       peers: this.#peers.map((peer) => peer.state()),
       acknowledged,
-      check: atMs === undefined ? undefined : { atMs, ...this.#rounds.findings() },
+      check: atMs === undefined ? undefined : { atMs, ...this.findings() },
       ...this.#history.state(),
       ...shopState(this.#store, current.keys),
     };
+  }
+
+  /** Returns what the checks have found since the start. */
+  findings(): Findings {
+    return this.#rounds.findings();
   }
 
   act({ peer, action }: DemoAction): void {

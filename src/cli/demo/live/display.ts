@@ -8,7 +8,7 @@ import { idIn, type WorkloadKeys } from '../plan.js';
 const PLOT_MS = 60_000;
 const MARKS_MAX = 100;
 /** After this time, any process can report the next message, because the receivers of the last one may be gone. */
-const SILENCE_MS = 1_000;
+const SILENCE_MS = 3_000;
 /** The number of rows of the cart, the leaderboard and the messages. */
 const ROWS = 8;
 
@@ -38,8 +38,8 @@ export class History {
   }
 
   /**
-   * Records that the process `by` has received a message. A peer that continues after a pause
-   * receives old messages. These are ignored, because all processes receive the messages in the same order.
+   * Records that the process `by` has received a message. A peer that continues after a pause first receives old
+   * messages, which are no longer listed. So only a process that has received the newest message can add another one.
    */
   received(text: string, by: string): void {
     const known = this.#messages.find((message) => message.text === text);

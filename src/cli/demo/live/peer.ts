@@ -1,12 +1,14 @@
 import type { DemoAction, DemoState } from '../../../console/protocol.js';
+import { HoldfastError } from '../../../errors.js';
 import { codeOf } from '../../../kinds.js';
 import type { DemoCluster, PeerName } from '../cluster.js';
 import type { WriterOptions } from '../messages.js';
 import type { PeerProcess } from '../peer-process.js';
 import type { Round, Rounds } from './rounds.js';
 
-/** The pause between two checks on one peer. */
-const CHECK_EVERY_MS = 1_000;
+/** The pause after a check grows with its size, so that the checks take a small part of the processor time. */
+const CHECK_PAUSE_MS = 200;
+const CHECKED_PER_PAUSE_MS = 15;
 
 type PeerState = DemoState['peers'][number];
 
@@ -19,7 +21,7 @@ const ACTIONS: Record<PeerState['state'], PeerState['actions']> = {
 };
 
 /** What the peers of a live demo share. */
-export interface Stage {
+export interface PeerDependencies {
   readonly cluster: DemoCluster;
   readonly rounds: Rounds;
   readonly signal: AbortSignal;
@@ -32,15 +34,15 @@ export interface Stage {
 /** One of the three peers, through all of its processes. While it has a process, it writes and is checked. */
 export class LivePeer {
   readonly name: PeerName;
-  readonly #stage: Stage;
+  readonly #dependencies: PeerDependencies;
   /** Resolves when the newest process has ended. It is not set before the demo has started. */
   #life: Promise<void> | undefined;
   /** Whether a restart waits for the end of the killed process, which still has the directory and the port. */
   #isRestarting = false;
 
-  constructor(name: PeerName, stage: Stage) {
+  constructor(name: PeerName, dependencies: PeerDependencies) {
     this.name = name;
-    this.#stage = stage;
+    this.#dependencies = dependencies;
   }
 
   /** Starts the work of the first process, which has opened its store. */
@@ -50,7 +52,7 @@ export class LivePeer {
 
   state(): PeerState {
     const { name } = this;
-    const { cluster } = this.#stage;
+    const { cluster } = this.#dependencies;
     const view = cluster.view(name);
     let state: PeerState['state'] = view.state;
     if (this.#life === undefined || this.#isRestarting) state = 'starting';
@@ -63,7 +65,7 @@ export class LivePeer {
   /** Begins an action. Returns false if the state does not allow it, as after a double click. */
   act(action: DemoAction['action']): boolean {
     if (!this.state().actions.includes(action)) return false;
-    const { cluster } = this.#stage;
+    const { cluster } = this.#dependencies;
     if (action === 'pause' || action === 'resume') cluster.peer(this.name)[action]();
     else void cluster.kill(this.name);
     if (action === 'restart') this.#life = this.#restart(this.#life);
@@ -73,22 +75,22 @@ export class LivePeer {
   async #restart(previous: Promise<void> | undefined): Promise<void> {
     this.#isRestarting = true;
     await previous;
-    if (this.#stage.signal.aborted) return;
-    const opened = this.#stage.cluster.start(this.name);
+    if (this.#dependencies.signal.aborted) return;
+    const opened = this.#dependencies.cluster.start(this.name);
     this.#isRestarting = false;
     await this.#run(opened);
   }
 
   /** Lets the newest process work until it ends. Never rejects. */
   async #run(opened: Promise<void>): Promise<void> {
-    const { cluster, signal } = this.#stage;
+    const { cluster, signal } = this.#dependencies;
     const peer = cluster.peer(this.name);
     const writers: { round: Round; writer: string }[] = [];
     try {
       await opened;
       await this.#work(peer, writers);
     } catch (error) {
-      if (codeOf(error) !== 'PEER_ENDED' && !signal.aborted) this.#stage.failed(this.name, error);
+      if (codeOf(error) !== 'PEER_ENDED' && !signal.aborted) this.#dependencies.failed(this.name, error);
     }
     await cluster.kill(this.name);
     // Only now have all results of the process arrived. Its other writes keep the outcome `unknown`.
@@ -97,11 +99,11 @@ export class LivePeer {
 
   /** Rejects when the process has ended. While the process is paused, it waits for a reply. */
   async #work(peer: PeerProcess, writers: { round: Round; writer: string }[]): Promise<never> {
-    const { rounds } = this.#stage;
+    const { rounds } = this.#dependencies;
     await peer.call('subscribe', null);
     for (;;) {
       if (writers.at(-1)?.round !== rounds.current) {
-        const options = this.#stage.addWriter(this.name);
+        const options = this.#dependencies.addWriter(this.name);
         writers.push({ round: rounds.current, writer: options.writer });
         await peer.call('write', options);
       }
@@ -110,9 +112,14 @@ export class LivePeer {
         const { writer } = await peer.call('stop', null);
         writers.shift()?.round.writers.delete(writer);
       }
-      // A read fails without a majority. If the process has ended, the wait below notices that.
-      await rounds.check(({ number }) => peer.call('trace', { round: number })).catch(() => {});
-      await peer.idle(CHECK_EVERY_MS);
+      const checked = await rounds
+        .check(({ number }) => peer.call('trace', { round: number }))
+        .catch((error) => {
+          // A read fails without a majority. `FAILED` and other exceptions are defects, which must not pass for a clean check.
+          if (!(error instanceof HoldfastError) || error.code === 'FAILED') throw error;
+          return 0;
+        });
+      await peer.idle(CHECK_PAUSE_MS + checked / CHECKED_PER_PAUSE_MS);
     }
   }
 }

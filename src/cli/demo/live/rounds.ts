@@ -4,30 +4,29 @@
  * removed after its last check, and only its totals remain.
  */
 import { nextTurn } from '../../../timers.js';
-import { examine, type Trace } from '../check.js';
+import { examine, type Trace, type Verdict } from '../check.js';
 import { Ledger } from '../ledger.js';
 import type { PeerEvent } from '../messages.js';
 import { type WorkloadKeys, workloadKeys } from '../plan.js';
 
-/** A loss is only noticed while its round exists. With the default rate, these rounds last about a minute and a half. */
+/** A loss is only noticed while its round exists. With the default rate, these rounds last almost a minute. */
 const ROUNDS_KEPT = 4;
 
 /** What the checks have found. Each number is the highest of any check, so a later check cannot hide a loss. */
-export interface Findings {
+export interface Findings extends Omit<Verdict, 'examples'> {
   /** Acknowledged writes that were searched in the data. */
   checked: number;
-  lost: number;
-  duplicated: number;
 }
 
-const FINDINGS = ['checked', 'lost', 'duplicated'] as const;
+const FINDINGS = ['checked', 'lost', 'duplicated', 'stray', 'torn'] as const;
+const NONE: Readonly<Findings> = { checked: 0, lost: 0, duplicated: 0, stray: 0, torn: 0 };
 
 /** The writes to one set of keys. */
 export class Round {
   readonly number: number;
   readonly keys: WorkloadKeys;
   readonly ledger = new Ledger();
-  readonly findings: Findings = { checked: 0, lost: 0, duplicated: 0 };
+  readonly findings: Findings = { ...NONE };
   /** The writers that can still write or report a result. That of a paused peer keeps its round until it continues. */
   readonly writers = new Set<string>();
 
@@ -51,7 +50,7 @@ export class Rounds {
   checkedAtMs: number | undefined;
   /** The round that has waited longest for a check is the first. */
   readonly #rounds = new Set([this.current]);
-  readonly #removed: Findings = { checked: 0, lost: 0, duplicated: 0 };
+  readonly #removed: Findings = { ...NONE };
   #writers = 0;
 
   /** Makes `round` the current one. Its keys must have their initial values. */
@@ -81,20 +80,26 @@ export class Rounds {
     this.acknowledged += event.acknowledged.length;
   }
 
-  /** Compares the next round with the data that `read` returns. Rejects if `read` does. */
-  async check(read: (round: Round) => Promise<Trace>): Promise<void> {
+  /** Compares the next round with the data that `read` returns. Resolves to the number of checked writes, or rejects if `read` does. */
+  async check(read: (round: Round) => Promise<Trace>): Promise<number> {
     const [round = this.current] = this.#rounds;
     this.#rounds.delete(round);
     this.#rounds.add(round);
     const [ledger, checked] = [round.ledger.forRead(), round.ledger.acknowledged];
     const trace = await read(round);
     // The data can contain a write of another peer, while its announcement still waits in the pipe of that peer.
+    // The first turn ends the current poll of the event loop. Only the second one includes a poll of all pipes.
+    await nextTurn();
     await nextTurn();
     // A peer that was paused during its read may have seen the deletion of the keys.
-    if (!this.#rounds.has(round)) return;
+    if (!this.#rounds.has(round)) return 0;
     const found = { ...examine(ledger, trace, round.keys), checked };
-    for (const name of FINDINGS) round.findings[name] = Math.max(round.findings[name], found[name]);
+    // A score of `inf`, which the user of the console can set, would otherwise count as infinitely many writes.
+    const { issued } = round.ledger;
+    for (const name of FINDINGS)
+      round.findings[name] = Math.max(round.findings[name], Math.min(found[name], issued));
     this.checkedAtMs = Date.now();
+    return checked;
   }
 
   /** Forgets the old rounds that are complete, and returns them. The caller deletes their keys. */
