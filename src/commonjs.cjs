@@ -4,7 +4,6 @@
 // `runInThisContext` runs in the main context, where the `require` of Node.js loads them. So a worker of Jest loads the
 // package and its addon once, and not for each test file.
 'use strict';
-const { isModuleNamespaceObject } = require('node:util').types;
 const main = require('node:vm').runInThisContext('globalThis');
 
 exports.isSandboxed = main !== globalThis;
@@ -13,9 +12,11 @@ exports.isSandboxed = main !== globalThis;
 exports.requireOutside = (from, path) => {
   // `src/test-global.ts` reads this. A strong reference would keep a finished test file in memory.
   main[Symbol.for('holdfast.testGlobal')] = new main.WeakRef(globalThis);
-  const loaded = main.process.getBuiltinModule('node:module').createRequire(from)(path);
-  // `jest.spyOn` cannot change a namespace, and a change must not reach the next test file.
-  return isModuleNamespaceObject(loaded)
-    ? Object.defineProperty({ ...loaded }, '__esModule', { value: true })
-    : loaded;
+  const { createRequire } = main.process.getBuiltinModule('node:module');
+  const namespace = createRequire(from)(path);
+  return createRequire(__filename)('./testing/realm/index.js').exportsForSandbox(namespace);
 };
+
+/** Returns the object `jest`, or `undefined` in other runners. Jest provides its module also with `injectGlobals: false`. */
+exports.jestObject = () =>
+  exports.isSandboxed && process.env.JEST_WORKER_ID !== undefined ? require('@jest/globals').jest : undefined;

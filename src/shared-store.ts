@@ -5,6 +5,7 @@ import { object, text } from './option-checks.js';
 import type { OpenOptions, StoreListeners } from './options/open.js';
 import { OPTIONS } from './options/table.js';
 import { open, type Store } from './store.js';
+import { testGlobal } from './test-global.js';
 
 /** Each evaluation of a module creates these options anew, and the store works as well with those of the first. */
 const UNCOMPARED: readonly string[] = ['on', 'logger', 'signal'] satisfies (keyof OpenOptions)[];
@@ -24,7 +25,7 @@ type Listener = [event: string, listener: () => void];
 const REGISTRY = Symbol.for('holdfast.sharedStores');
 
 function sharedStores(): Map<string, Shared> {
-  const global = globalThis as { [REGISTRY]?: Map<string, Shared> };
+  const global = testGlobal() as { [REGISTRY]?: Map<string, Shared> };
   global[REGISTRY] ??= new Map();
   return global[REGISTRY];
 }

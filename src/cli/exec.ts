@@ -75,7 +75,10 @@ async function exitCodeOfChild(child: ChildProcess, program: string): Promise<nu
     return exitCode ?? exitCodeAfter(signal);
   } catch (error) {
     const isMissing = codeOf(error) === 'ENOENT';
-    warn(`IO: ${program} cannot be started: ${isMissing ? 'no such command' : messageOf(error)}`);
+    const advice = /[\s=]/.test(program)
+      ? "; no shell interprets it, so write: holdfast exec -- sh -c '...'"
+      : '';
+    warn(`IO: ${program} cannot be started: ${isMissing ? `no such command${advice}` : messageOf(error)}`);
     return isMissing ? EXIT.noCommand : EXIT.notExecutable;
   }
 }

@@ -101,21 +101,25 @@ function exec(finish: Finish): Command {
     ...flag,
     variable: undefined,
   }));
-  return withFlags(new Command('exec'), flags)
-    .description(
-      'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
-    )
-    .option('--resp-port <port>', 'port of the store (default: a free one)', wholeNumber(0, PORT_MAX))
-    .usage('[options] -- <command...>')
-    .argument('<command...>', 'program and its arguments; no shell interprets them')
-    .addHelpText('after', examples('holdfast exec -- npm test', 'holdfast exec --resp-port 6379 -- pytest'))
-    .action(async (words: string[], _, command: Command) => {
-      // Without the separator, holdfast would silently take flags of the command, such as --verbose, for its own.
-      if (process.argv.at(-words.length - 1) !== '--' || words[0] === '')
-        command.error('error: put -- before the command, as in: holdfast exec -- npm test');
-      const { execCommand } = await import('./exec.js');
-      finish(await execCommand(words, flagValuesOf(command)));
-    });
+  return (
+    withFlags(new Command('exec'), flags)
+      .description(
+        'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
+      )
+      .option('--resp-port <port>', 'port of the store (default: a free one)', wholeNumber(0, PORT_MAX))
+      .usage('[options] -- <command...>')
+      // Without the separator, an unknown flag belongs to the command, and the action names the real mistake.
+      .allowUnknownOption(!process.argv.includes('--'))
+      .argument('<command...>', 'program and its arguments; no shell interprets them')
+      .addHelpText('after', examples('holdfast exec -- npm test', 'holdfast exec --resp-port 6379 -- pytest'))
+      .action(async (words: string[], _, command: Command) => {
+        // Without the separator, holdfast would silently take flags of the command, such as --verbose, for its own.
+        if (process.argv.at(-words.length - 1) !== '--' || words[0] === '')
+          command.error('error: put -- before the command, as in: holdfast exec -- npm test');
+        const { execCommand } = await import('./exec.js');
+        finish(await execCommand(words, flagValuesOf(command)));
+      })
+  );
 }
 
 function status(finish: Finish): Command {

@@ -2,14 +2,14 @@
  * Lets a keyspace follow the clock of a test. Native code has the time, so that all threads see the same one.
  *
  * Fake timers do not report that they have moved. So the thread of the test reads the clock before each of its
- * commands, and passes a change to native code. It also polls, for blocked clients, subscribers and other threads. A
+ * commands, and passes a change to native code. It also polls while a client waits for a timeout. A
  * keyspace without the option `clock` has none of this: its handles are the native functions themselves.
  */
 import { clearInterval, setInterval } from '../timers.js';
 import { type NativeHandle, native } from './addon.js';
 
 /** Real milliseconds between two readings of the clock while no command runs. */
-const POLL_MS = 10;
+export const POLL_MS = 10;
 
 /** The state of a clock. It does not change while a clock runs at the speed of the wall clock. */
 export interface ClockSetting {
@@ -30,12 +30,9 @@ export interface ClockFollower {
 export interface Clock {
   /** Returns the time in Unix milliseconds. */
   now(): number;
-  /**
-   * For stores: returns the present state, or `undefined` if the `Date` of the test has no time now. With `isOptional`,
-   * it also returns `undefined` instead of calling a stub of the test.
-   */
-  setting(isOptional: boolean): ClockSetting | undefined;
-  /** For stores: adds a keyspace, and returns a function that removes it again. */
+  /** For stores: returns the present state, or `undefined` if the `Date` of the test has no time now. */
+  setting(): ClockSetting | undefined;
+  /** For stores: adds a keyspace, which the clock updates after each change. Returns a function that removes it again. */
   addFollower(follower: ClockFollower): () => void;
 }
 
@@ -47,9 +44,12 @@ interface Timer {
   readonly callback: () => void;
 }
 
-/** The clocks that this thread passes to native code, by the id of their keyspace. */
-const followed = new Map<number, KeyspaceClock>();
-/** The clocks that poll. They share one interval, because a test suite may leave thousands of stores open. */
+/**
+ * The clocks that this thread passes to native code, by the id of their keyspace. The references are weak, because a
+ * clock leads to the global object of its test file. The store and the source keep it alive.
+ */
+const followed = new Map<number, WeakRef<KeyspaceClock>>();
+/** The clocks with a pending timeout. They share one interval. */
 const polling = new Set<KeyspaceClock>();
 let poll: NodeJS.Timeout | undefined;
 /** The connections in memory that wait for the code of the server to load. */
@@ -72,18 +72,17 @@ export class KeyspaceClock implements ClockFollower {
   /** Lets a new keyspace follow `source` until {@link close}. */
   static follow(id: number, source: Clock): KeyspaceClock {
     const clock = new KeyspaceClock(id);
-    followed.set(id, clock);
+    followed.set(id, new WeakRef(clock));
     clock.#source = source;
     clock.#removeFollower = source.addFollower(clock);
     native.setTestTime(id, 0, false);
     clock.update();
-    clock.#pollIfNeeded();
     return clock;
   }
 
   /** Returns the clock of a keyspace that any thread has created, or `undefined` if it uses the wall clock. */
   static of(id: number): KeyspaceClock | undefined {
-    return followed.get(id) ?? (native.testTimeMs(id) === null ? undefined : new KeyspaceClock(id));
+    return followed.get(id)?.deref() ?? (native.testTimeMs(id) === null ? undefined : new KeyspaceClock(id));
   }
 
   /** Returns the time in Unix milliseconds. */
@@ -96,8 +95,8 @@ export class KeyspaceClock implements ClockFollower {
    * Passes a changed time to native code, which removes the expired keys. Timeouts end at once, too. Otherwise a
    * client would receive an element that the test has pushed after the timeout.
    */
-  update(isOptional = false): void {
-    const setting = this.#source?.setting(isOptional);
+  update(): void {
+    const setting = this.#source?.setting();
     if (setting === undefined) return;
     if (setting.ms === this.#setting.ms && setting.isFrozen === this.#setting.isFrozen) return;
     this.#setting = setting;
@@ -123,7 +122,6 @@ export class KeyspaceClock implements ClockFollower {
     followed.delete(this.#id);
     this.#removeFollower?.();
     this.#source = undefined;
-    this.#pollIfNeeded();
   }
 
   #nativeMs(): number {
@@ -147,7 +145,7 @@ export class KeyspaceClock implements ClockFollower {
   }
 
   #pollIfNeeded(): void {
-    if (this.#source === undefined && this.#timers.size === 0) polling.delete(this);
+    if (this.#timers.size === 0) polling.delete(this);
     else polling.add(this);
     if (polling.size > 0) poll ??= setInterval(KeyspaceClock.#pollAll, POLL_MS).unref();
     else {
@@ -156,13 +154,9 @@ export class KeyspaceClock implements ClockFollower {
     }
   }
 
-  /**
-   * A stub for the time of `Date` may count its calls, or return another time for each. Calls at random moments would make its
-   * test flaky, even if that test uses no store. So only a clock with a pending timeout calls a stub here.
-   */
   static #pollAll(): void {
     for (const clock of polling) {
-      clock.update(clock.#timers.size === 0);
+      clock.update();
       clock.#runTimers();
     }
   }
@@ -184,7 +178,7 @@ export function attachPlain(id: number, bytes: false): NativeHandle<string>;
 export function attachPlain(id: number, bytes: true): NativeHandle<Buffer>;
 export function attachPlain(id: number, bytes: boolean): NativeHandle {
   const handle = bytes ? native.attach([id], 'plain', true) : native.attach([id], 'plain', false);
-  const clock = followed.get(id);
+  const clock = followed.get(id)?.deref();
   if (clock === undefined) return handle;
   const timed = Object.entries(handle).map(([name, run]) => [
     name,

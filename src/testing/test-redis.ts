@@ -17,8 +17,9 @@ import { createMemoryStore } from './memory-store.js';
 import { type AddressPattern, OWN_PORT } from './network/addresses.js';
 import { network, newHost, type Route } from './network/redirect.js';
 import { type CheckedTestOptions, checkTestOptions, type TestRedisOptions } from './options.js';
+import { adopt } from './realm/results.js';
 import { commandNameOf, type FaultOptions } from './server/faults.js';
-import { TestServer } from './server/server.js';
+import { type Configuration, TestServer } from './server/server.js';
 import { keepImmediatesRunning } from './set-up/immediates.js';
 
 const CLOSED =
@@ -36,11 +37,18 @@ export interface TestSnapshot {
   readonly writes: readonly Write[];
 }
 
+/** @internal The keys, users and settings of a store at one moment. */
+export interface StoreState extends TestSnapshot {
+  readonly configuration?: Configuration;
+}
+
 /** @internal The route of a store, with what the set-up files need to know about it. */
 export interface StoreRoute extends Route {
   readonly redis: TestRedis;
   /** The global object of the test file that has created the store. */
   readonly global: object;
+  /** The `Object.prototype` of {@link global}. Jest warns if a finished test file is read. */
+  readonly realm: object;
   /** Whether a set-up file has created the store for port 6379 and `REDIS_URL`. */
   readonly isDefault: boolean;
   /** The options as the caller has passed them. */
@@ -98,6 +106,7 @@ export class TestRedis implements AsyncDisposable {
       dial: (address) => this.#server.dial(address),
       redis: this,
       global,
+      realm: global.Object.prototype,
       isDefault: defaultPatterns !== undefined,
       options,
       isInherited: false,
@@ -117,12 +126,12 @@ export class TestRedis implements AsyncDisposable {
    * console.log(redis.commands('SET', 'DEL')); // [ [ 'SET', 'cart:42', '3', 'EX', '60' ] ]
    */
   commands(...names: string[]): string[][] {
-    return this.#server.commands.list(names.map(commandNameOf));
+    return adopt(this.#server.commands.list(names.map(commandNameOf)));
   }
 
   /**
    * Returns to the state at the start: the initial `data`, the seed, the time, the settings and the users. It removes all
-   * faults, recorded commands and function libraries.
+   * faults, recorded commands, statistics and function libraries.
    *
    * Clients stay connected, and keep their subscriptions. While there is a client, cached scripts stay too, because
    * clients remember which scripts they have sent.
@@ -133,9 +142,19 @@ export class TestRedis implements AsyncDisposable {
    */
   reset(): void {
     this.#checkOpen();
-    const { seed, writes } = this.#options;
+    this.resetTo();
+  }
+
+  /** @internal Returns the present state, for {@link resetTo}. */
+  state(): StoreState {
+    return { ...this.snapshot(), configuration: this.#server.configuration() };
+  }
+
+  /** @internal Like {@link reset}, but to a later state than the first one. */
+  resetTo({ writes, configuration }: StoreState = this.#options): void {
+    const { seed } = this.#options;
     this.clock.restore();
-    this.#server.reset();
+    this.#server.reset(configuration);
     if (!this.#server.hasClients) this.keys.call('SCRIPT', 'FLUSH');
     if (seed !== undefined) native.keyspaceSeed(this.keys.id, seed);
     replaceContent(this.keys, writes);

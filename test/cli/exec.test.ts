@@ -74,6 +74,8 @@ describe('holdfast exec', { timeout: 60_000 }, () => {
   test.each([
     [['--', 'sh', '-c', 'kill -9 $$'], 137, ''],
     [['--', 'no-such-program'], 127, 'holdfast: IO: no-such-program cannot be started: no such command\n'],
+    [['--', 'npm test'], 127, expect.stringContaining('holdfast exec -- sh -c')],
+    [['node', '-e', '0'], 2, expect.stringContaining('put -- before the command')],
     [['--', join(ROOT, 'LICENSE')], 126, expect.stringContaining('EACCES')],
     [['echo', '--verbose'], 2, expect.stringContaining('put -- before the command')],
   ])('%j exits with %i', async (args, exitCode, stderr) => {

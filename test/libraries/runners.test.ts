@@ -1,8 +1,10 @@
 /** The set-up files of `holdfast/testing` in the real test runners, with each version of ioredis and node-redis. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { createInterface } from 'node:readline';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { temporaryDirectory } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
 
@@ -41,11 +43,13 @@ beforeAll(() => {
 });
 afterAll(() => project.remove());
 
-/** Runs Node.js in the project, without the variables of the Vitest that runs this file. */
+/** Without the variables of the Vitest that runs this file. */
+const ENV = { PATH: process.env.PATH, NO_COLOR: '1', REDIS_URL: 'redis://cache.invalid:6400' };
+
+/** Runs Node.js in the project. */
 function node(...args: string[]): Promise<{ exit: unknown; output: string }> {
-  const env = { PATH: process.env.PATH, NO_COLOR: '1', REDIS_URL: 'redis://cache.invalid:6400' };
   return new Promise((resolve) => {
-    const options = { cwd: project.path, env, timeout: TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
+    const options = { cwd: project.path, env: ENV, timeout: TIMEOUT_MS, killSignal: 'SIGKILL' } as const;
     execFile(process.execPath, args, options, (error, stdout, stderr) =>
       resolve({ exit: error?.signal ?? error?.code ?? 0, output: stdout + stderr }),
     );
@@ -92,6 +96,65 @@ test.each([
   expect(output).not.toMatch(/Unhandled error|Cannot log after/);
 });
 
+describe('between the files of one process', { timeout: 2 * TIMEOUT_MS }, () => {
+  /** Writes two test files with the same text, and returns their names. */
+  function writeTwice(name: string, text: string): string[] {
+    const files = [1, 2].map((number) => `${name}-${number}.test.cjs`);
+    for (const file of files) write(file, text);
+    return files;
+  }
+
+  test.each([
+    ['realm', 'values and errors belong to the running file', 10],
+    ['ended-file', 'a store ends with its file, also without the set-up file', 2],
+  ])('%s in Jest: %s', async (name, _, count) => {
+    writeTwice(name, `require('./${name}.cjs');`);
+    const config = {
+      transform: {},
+      testRegex: `/${name}-\\d`,
+      testTimeout: TIMEOUT_MS,
+      cacheDirectory: '.cache',
+    };
+    const { exit, output } = await node(JEST, '-i', '--config', JSON.stringify(config));
+    expect(exit, output).toBe(0);
+    expect(output).toContain(`${count} passed, ${count} total`);
+  });
+
+  test('Mocha keeps what the root hooks have done, and nothing else', async () => {
+    const files = writeTwice('hooks', "require('./root-hooks.cjs').addTests();");
+    const args = [MOCHA, ...REGISTER, '--require', './root-hooks.cjs', '--timeout', '0'];
+    expect(await node(...args, ...files)).toEqual({ exit: 0, output: expect.stringContaining('2 passing') });
+  });
+
+  test('Mocha with --watch begins each run with an empty store', async () => {
+    const [file = ''] = writeTwice('watched', "require('./root-hooks.cjs').addTests();");
+    // Mocha would resolve the name of a package from its own folder, which is only linked into the project.
+    write('register.cjs', "require('holdfast/testing/register');");
+    const hooks = ['register', 'further', 'root-hooks'].map((name) => `--require=./${name}.cjs`);
+    const args = [MOCHA, ...hooks, '--timeout', '0', file, '--watch', '--watch-files', file];
+    const child = spawn(process.execPath, args, { cwd: project.path, env: ENV });
+    onTestFinished(() => void child.kill('SIGKILL'));
+    let output = '';
+    child.stdout.on('data', (text) => (output += text));
+    let runs = 0;
+    for await (const line of createInterface(child.stderr)) {
+      if (!line.includes('waiting for changes')) continue;
+      if (++runs === 2) break;
+      child.stdin.write('rs\n');
+    }
+    child.kill('SIGKILL');
+    await once(child, 'close');
+    expect(output.match(/\d+ (passing|failing)/g), output).toEqual(['1 passing', '1 passing']);
+  });
+});
+
+test('the address in REDIS_HOST and REDIS_PORT leads to the store, also if it is set later', async () => {
+  const program = `require('holdfast/testing/register');
+    Object.assign(process.env, { REDIS_HOST: 'other.invalid', REDIS_PORT: '6500' });
+    new (require('ioredis'))(6500, 'other.invalid', { retryStrategy: null }).ping().then(console.log);`;
+  expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'PONG\n' });
+});
+
 test('require and import return the same copy of the package', async () => {
   const program = "import('holdfast').then(({ Store }) => console.log(Store === require('holdfast').Store))";
   expect(await node('--no-warnings', '-e', program)).toEqual({ exit: 0, output: 'true\n' });
@@ -117,6 +180,7 @@ test('without REDIS_URL, the set-up file sets it to an address of the store', as
 
 test.each([
   ['register in Jest', () => jest('holdfast/testing/register', 'a'), "['holdfast/testing/jest']"],
+  ['without the name of Jest', () => jest('holdfast/testing', 'a'), "['holdfast/testing/jest']"],
   [
     'jest in Node.js',
     () => ['--require', 'holdfast/testing/jest', '-e', '0'],
@@ -133,7 +197,7 @@ test.each([
 
 const MOCK = 'holdfast/testing/ioredis-mock';
 /** The number of tests in `mock-suite.cjs`. */
-const MOCK_TESTS = 13;
+const MOCK_TESTS = 14;
 
 /** Writes a test file for Jest. `before` runs first, and `Redis` comes from the module `name`. */
 function writeMockTests(file: string, name: string, before = ''): void {
@@ -164,6 +228,17 @@ describe('the replacement for ioredis-mock', { timeout: 2 * TIMEOUT_MS }, () => 
   test('works in Jest as the alias of ioredis', async () => {
     writeMockTests('mapped', 'ioredis');
     await expectPassed(MOCK_TESTS, jestWithMapper('mapped', { '^ioredis$': MOCK }));
+  });
+
+  test('works in Mocha under the default fake timers of Sinon', async () => {
+    const text = `const Redis = require('${MOCK}');
+      it('connects', async () => {
+        const clock = require('@sinonjs/fake-timers').install();
+        await new Redis().ping().finally(() => clock.uninstall());
+      });`;
+    write('sinon.test.cjs', text);
+    const result = await node(MOCHA, '--timeout', '0', 'sinon.test.cjs');
+    expect(result).toEqual({ exit: 0, output: expect.stringContaining('1 passing') });
   });
 
   test('works in Vitest as the alias of both', async () => {

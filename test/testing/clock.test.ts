@@ -302,3 +302,31 @@ describe('the option clock', () => {
     await expect(open({ clock: newClock(), ...options })).rejects.toThrow(reason);
   });
 });
+
+describe('stores that are never closed', () => {
+  test('share one reading of Date for each poll', async () => {
+    const reads = { inTurn: 0, most: 0, turns: 0 };
+    const global = {
+      get Date() {
+        if (reads.inTurn++ === 0)
+          queueMicrotask(() => Object.assign(reads, { inTurn: 0, turns: reads.turns + 1 }));
+        reads.most = Math.max(reads.most, reads.inTurn);
+        return RealDate;
+      },
+    };
+    const keyspaces = Array.from({ length: 50 }, () => new Keyspace({ clock: new TestClock(global) }));
+    onTestFinished(() => {
+      for (const keyspace of keyspaces) keyspace.close();
+    });
+    await Promise.resolve();
+    Object.assign(reads, { most: 0, turns: 0 });
+    await expect.poll(() => reads.turns).toBeGreaterThan(2);
+    expect(reads.most).toBeLessThan(keyspaces.length);
+  });
+
+  test('do not keep their test file in memory', async () => {
+    const program = fileURLToPath(new URL('programs/clock-forgotten.mjs', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', program]);
+    expect(stdout).toBe('collected\n');
+  });
+});

@@ -92,6 +92,18 @@ describe('reset', () => {
     expect(await client.config('GET', '*')).toEqual(settings);
   });
 
+  test('clears the statistics, the slow log and the log of denials', async () => {
+    await using redis = await testRedis({ checkCredentials: true });
+    const client = clientOf(redis.url);
+    await client.config('SET', 'slowlog-log-slower-than', 0);
+    await client.get('missing');
+    await expect(client.auth('ann', 'wrong')).rejects.toThrow('WRONGPASS');
+    redis.reset();
+    expect(await client.slowlog('GET')).not.toContainEqual(expect.arrayContaining([['get', 'missing']]));
+    expect(await client.acl('LOG')).toEqual([]);
+    expect(await client.info('commandstats')).not.toContain('cmdstat_get');
+  });
+
   test('keeps cached scripts only while a client may remember them', async () => {
     await using redis = await testRedis();
     const client = clientOf(redis.url);
@@ -157,7 +169,7 @@ describe('after close', () => {
   });
 
   test('forgotten clients keep neither the process nor the memory', { timeout: 120_000 }, async () => {
-    const program = fileURLToPath(new URL('workers/many-stores.mjs', import.meta.url));
+    const program = fileURLToPath(new URL('programs/many-stores.mjs', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', program, '600']);
     const { residentBytes, heapBytes } = JSON.parse(stdout);
     expect(heapBytes).toBeLessThan(2 * 1024 * 1024);

@@ -56,6 +56,7 @@ const ENTRIES = [
   'src/cli/main.ts',
   'src/testing/index.ts',
   'src/testing/ioredis-mock/index.ts',
+  'src/testing/realm/index.ts',
   'src/testing/register.ts',
   'src/testing/vitest.ts',
 ];

@@ -10,6 +10,7 @@ import { testGlobal } from '../../test-global.js';
 import { nextTurn } from '../../timers.js';
 import { durationMs } from './duration.js';
 import { nowOf, setterOf, timeOf } from './fakes.js';
+import { Followers } from './followers.js';
 import { ShiftedDate, type TestGlobal } from './shifted-date.js';
 
 /**
@@ -21,9 +22,6 @@ const IDLE_TURNS = 20;
 const TURNS_MAX = 1_000;
 /** The last time that a `Date` can have, in Unix milliseconds. */
 const DATE_MS_MAX = 8.64e15;
-
-/** The keyspaces that follow the `Date` of a global object. Each of its clocks moves all of them, and waits for all. */
-const followersOf = new WeakMap<TestGlobal, Set<ClockFollower>>();
 
 /**
  * The time of a test. Pass it as the option `clock` to `open()` or `new Keyspace()`. Expiry, `TIME`, stream ids, idle
@@ -42,7 +40,7 @@ const followersOf = new WeakMap<TestGlobal, Set<ClockFollower>>();
  */
 export class TestClock implements Clock {
   readonly #global: TestGlobal;
-  readonly #followers: Set<ClockFollower>;
+  readonly #followers: Followers;
   /** The replacements of `Date` that this clock has changed, oldest first. */
   readonly #shifted = new Set<ShiftedDate>();
   /** The `Date` of the fake timers that this clock has moved last, and the sum of these moves. */
@@ -57,8 +55,7 @@ export class TestClock implements Clock {
         'the argument of TestClock must be a global object; to set the time, call freeze(time)',
       );
     this.#global = global;
-    this.#followers = followersOf.get(global) ?? new Set();
-    followersOf.set(global, this.#followers);
+    this.#followers = Followers.of(global);
   }
 
   /**
@@ -83,9 +80,9 @@ export class TestClock implements Clock {
   freeze(at?: Date | number | string): void {
     const atMs = at === undefined ? undefined : unixMs(at);
     // Fake timers may have moved since the last command. Keys that have expired by that must not return.
-    this.#updateFollowers();
+    this.#followers.update();
     if (!this.#moveFakeTimers(atMs === undefined ? 0 : atMs - this.now())) this.#ownDate().freeze(this, atMs);
-    this.#updateFollowers();
+    this.#followers.update();
   }
 
   /**
@@ -98,7 +95,7 @@ export class TestClock implements Clock {
    */
   unfreeze(): void {
     if (ShiftedDate.of(this.#global.Date) !== undefined) this.#ownDate().unfreeze(this);
-    this.#updateFollowers();
+    this.#followers.update();
   }
 
   /**
@@ -131,31 +128,24 @@ export class TestClock implements Clock {
    */
   restore(): void {
     this.#restores++;
-    this.#updateFollowers();
+    this.#followers.update();
     const { date, ms = 0 } = this.#moved ?? {};
     if (date === this.#global.Date && nowOf(date) !== undefined)
       this.#moveFakeTimers(-Math.min(ms, this.now()));
     this.#moved = undefined;
     for (const shifted of [...this.#shifted].reverse()) shifted.release(this);
     this.#shifted.clear();
-    this.#updateFollowers();
+    this.#followers.update();
   }
 
   /** Only stores call this: see {@link Clock.setting}. */
-  setting(isOptional: boolean): ClockSetting | undefined {
-    const date = this.#global.Date;
-    try {
-      return isOptional && ShiftedDate.isStubbed(date) ? undefined : ShiftedDate.settingOf(date);
-    } catch {
-      // The test has replaced `Date` by a stub without a time. Its stores continue with their last setting.
-      return undefined;
-    }
+  setting(): ClockSetting | undefined {
+    return this.#followers.setting();
   }
 
   /** Only stores call this: see {@link Clock.addFollower}. */
   addFollower(follower: ClockFollower): () => void {
-    this.#followers.add(follower);
-    return () => void this.#followers.delete(follower);
+    return this.#followers.add(follower);
   }
 
   /**
@@ -168,18 +158,17 @@ export class TestClock implements Clock {
     // The test has ended without waiting for this call. The next test must not inherit the jump.
     if (restores !== this.#restores) return;
     if (ms > 0 && !this.#moveFakeTimers(ms)) this.#ownDate().shift(this, ms);
-    this.#updateFollowers();
+    this.#followers.update();
     await this.#untilIdle();
   }
 
   /** Counts turns instead of milliseconds, so that the result does not depend on the speed of the machine. */
   async #untilIdle(): Promise<void> {
-    const countCalls = () => [...this.#followers].reduce((sum, { calls }) => sum + calls, 0);
     for (let turns = 0, idleTurns = 0; turns < TURNS_MAX && idleTurns < IDLE_TURNS; turns++) {
-      const calls = countCalls();
+      const { calls } = this.#followers;
       await untilConnected();
       await nextTurn();
-      idleTurns = countCalls() === calls ? idleTurns + 1 : 0;
+      idleTurns = this.#followers.calls === calls ? idleTurns + 1 : 0;
     }
   }
 
@@ -197,10 +186,6 @@ export class TestClock implements Clock {
     const shifted = ShiftedDate.install(this.#global);
     this.#shifted.add(shifted);
     return shifted;
-  }
-
-  #updateFollowers(): void {
-    for (const follower of this.#followers) follower.update();
   }
 }
 

@@ -1,17 +1,9 @@
 /** The class that replaces ioredis-mock: a client of ioredis with a connection to a test store. */
-import type {
-  ChainableCommander,
-  ClusterNode,
-  ClusterOptions,
-  Command,
-  NodeRole,
-  Redis,
-  RedisOptions,
-} from 'ioredis';
+import type { ClusterNode, ClusterOptions, Command, NodeRole, Redis, RedisOptions } from 'ioredis';
 import { testGlobal } from '../../test-global.js';
+import { keepImmediatesRunning } from '../set-up/immediates.js';
 import { HANDSHAKE_ENDS } from './call-order.js';
 import { ioredis } from './installed.js';
-import { Realm } from './realm.js';
 import { type MockData, MockServer } from './server.js';
 
 export type { MockData };
@@ -47,13 +39,10 @@ type OtherExports = 'Command' | 'Pipeline' | 'ReplyError' | 'ScanStream' | 'prin
 /** What ioredis sends before a connection is ready. These commands must not wait for that moment. */
 const HANDSHAKE = ['hello', 'auth', 'select', 'client', 'readonly', 'himport', 'info'];
 
-/** The stores of one class, and the realm of its test if that is a sandbox. */
-interface Context {
-  serverOf(options: RedisOptions): MockServer;
-  readonly realm: Realm | undefined;
-}
+/** Returns the store for the address of a client. Each class has its own stores. */
+type ServerOf = (options: RedisOptions) => MockServer;
 
-function connectorFor({ serverOf }: Context) {
+function connectorFor(serverOf: ServerOf) {
   return class Connector extends ioredis.AbstractConnector {
     readonly #options: RedisOptions;
 
@@ -77,15 +66,15 @@ function split(args: MockArguments): { address: (number | string)[]; options: Mo
   return { address, options: Object.assign({}, ...args.filter((one) => typeof one === 'object')) };
 }
 
-function clientClass(context: Context) {
-  const Connector = connectorFor(context);
+function clientClass(serverOf: ServerOf) {
+  const Connector = connectorFor(serverOf);
   const Base = ioredis.Redis as new (...args: unknown[]) => Redis;
   return class Redis extends Base {
     constructor(...args: MockArguments) {
       const { address, options } = split(args);
       const { data, notifyKeyspaceEvents, ...others } = options;
       super(...address, { ...others, Connector });
-      const server = context.serverOf(this.options);
+      const server = serverOf(this.options);
       if (notifyKeyspaceEvents) server.notifyAbout(notifyKeyspaceEvents);
       if (data) server.write(data, this.options.db ?? 0, String(this.options.keyPrefix ?? ''));
     }
@@ -93,10 +82,9 @@ function clientClass(context: Context) {
     override sendCommand(command: Command, stream?: never): unknown {
       if (this.status === 'connect' && HANDSHAKE.includes(command.name))
         return super.sendCommand(command, stream);
-      context.realm?.adoptResultOf(command);
       // With `lazyConnect`, the first command connects. ioredis reports a failure to the waiting commands.
       if (this.status === 'wait' && this.options.enableOfflineQueue) this.connect().catch(() => {});
-      context.serverOf(this.options).order.add(this, () => super.sendCommand(command, stream));
+      serverOf(this.options).order.add(this, () => super.sendCommand(command, stream));
       return command.promise;
     }
 
@@ -105,27 +93,14 @@ function clientClass(context: Context) {
       try {
         return super.emit(event, ...args);
       } finally {
-        if (HANDSHAKE_ENDS.includes(event)) context.serverOf(this.options).order.handshakeEnded(this);
+        if (HANDSHAKE_ENDS.includes(event)) serverOf(this.options).order.handshakeEnded(this);
       }
     }
 
     /** Earlier commands still run, as in ioredis-mock. ioredis itself sets `reconnect`, also during a handshake. */
     override disconnect(reconnect = false): void {
       if (reconnect) super.disconnect(true);
-      else context.serverOf(this.options).order.add(this, () => super.disconnect());
-    }
-
-    override pipeline(commands?: unknown[][]): ChainableCommander {
-      const pipeline = super.pipeline(commands);
-      context.realm?.adoptResultsOf(pipeline);
-      return pipeline;
-    }
-
-    override multi(...args: unknown[]): never {
-      const started = Reflect.apply(super.multi, this, args);
-      // With `pipeline: false`, the result is the promise of the command `MULTI`.
-      if ('exec' in started) context.realm?.adoptResultsOf(started);
-      return started as never;
+      else serverOf(this.options).order.add(this, () => super.disconnect());
     }
 
     override duplicate(override?: object): never {
@@ -136,16 +111,16 @@ function clientClass(context: Context) {
 
 /** Returns a class of clients for the running test file. Its stores are empty, and no other class shares them. */
 export function createMock(): RedisMock {
-  const global = testGlobal();
+  // ioredis connects in `nextTick`, which the default fake timers of Sinon replace.
+  keepImmediatesRunning(testGlobal());
   const servers = new Map<string, MockServer>();
-  const realm = global === globalThis ? undefined : new Realm(global);
   const serverOf = ({ host, port, path }: RedisOptions): MockServer => {
     const address = path || JSON.stringify([host, String(port)]);
     const server = servers.get(address) ?? new MockServer();
     servers.set(address, server);
     return server;
   };
-  const Client = clientClass({ serverOf, realm });
+  const Client = clientClass(serverOf);
   // A pipeline of ioredis asks for slots if the class of its client has the name `Cluster`.
   class MockCluster extends Client {
     constructor(_nodes?: unknown, { keyPrefix, lazyConnect, redisOptions }: ClusterOptions = {}) {
@@ -156,7 +131,7 @@ export function createMock(): RedisMock {
       return role === 'slave' ? [] : [this];
     }
   }
-  const { Command, Pipeline, ScanStream, print } = ioredis;
+  const { Command, Pipeline, ReplyError, ScanStream, print } = ioredis;
   const properties = {
     default: Client,
     Redis: Client,
@@ -165,7 +140,7 @@ export function createMock(): RedisMock {
     Pipeline,
     ScanStream,
     print,
-    ReplyError: realm?.ReplyError ?? ioredis.ReplyError,
+    ReplyError,
     createClient: (...args: MockArguments) => new Client(...args),
   };
   // The class inherits getters with these names from ioredis, so an assignment would throw.

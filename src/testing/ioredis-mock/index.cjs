@@ -1,11 +1,11 @@
 // The entry point `holdfast/testing/ioredis-mock` for `require()`. As in ioredis, the module is the class itself.
 'use strict';
-const { isSandboxed, requireOutside } = require('../../commonjs.cjs');
+const { isSandboxed, jestObject, requireOutside } = require('../../commonjs.cjs');
 
 if (isSandboxed) {
   // Jest runs this file again for each test file, but the ES modules only once. So it needs a class with new stores.
   module.exports = requireOutside(__filename, './client.js').createMock();
-  requireOutside(__filename, '../set-up/runners.js').endWithJest(require('@jest/globals').jest);
+  requireOutside(__filename, '../set-up/runners.js').followJest(jestObject());
 } else {
   module.exports = require('./index.js').Redis;
 }

@@ -10,7 +10,7 @@ import tls from 'node:tls';
 import type { Address } from '../../net/address.js';
 import { nextTick } from '../../timers.js';
 import { type AddressPattern, isLocal, isOwnHost, matches, ownHostOf } from './addresses.js';
-import { redirectSocket } from './socket.js';
+import { redirectSocket, silenceSocket } from './socket.js';
 
 /** A store as the redirect sees it. */
 export interface Route {
@@ -28,7 +28,11 @@ interface Network {
   readonly routes: Route[];
   /** The host names that have matched a port without a host, with the IP address of their last store. */
   readonly dialled: Map<string, string>;
+  /** The addresses that the stores of a finished test file had, by the `Object.prototype` of its sandbox. */
+  readonly ended: WeakMap<object, readonly AddressPattern[]>;
   hostCount: number;
+  /** Called for each connection, before its route is selected. */
+  beforeRouting?: (() => void) | undefined;
   /** Called for each redirected connection. */
   onDial?: (() => void) | undefined;
 }
@@ -39,7 +43,7 @@ const NETWORK = Symbol.for('holdfast.testing.network');
 /** Returns the routes of this thread. The first call installs the redirect. */
 export function network(): Network {
   if (!Object.hasOwn(net, NETWORK)) {
-    const value: Network = { routes: [], dialled: new Map(), hostCount: 0 };
+    const value: Network = { routes: [], dialled: new Map(), ended: new WeakMap(), hostCount: 0 };
     Object.defineProperty(net, NETWORK, { value });
     redirectTcp();
     redirectTls();
@@ -77,8 +81,23 @@ function addressIn(args: readonly unknown[]): Address | undefined {
   return { host: (host || 'localhost').toLowerCase(), port: Number(port) };
 }
 
-function isRedirected(address: Address | undefined): address is Address {
-  return address !== undefined && (isOwnHost(address.host) || routeTo(address) !== undefined);
+/**
+ * Whether a timer of a finished test file connects to one of its former stores. Such a client must reach neither the store
+ * of the next file nor a real server. It is recognized by its options, which are an object of its sandbox.
+ */
+function isLeftOver(address: Address, args: readonly unknown[]): boolean {
+  return args.some((arg) => {
+    const patterns = network().ended.get(Object.getPrototypeOf(Object(arg)));
+    return (
+      patterns !== undefined && (isOwnHost(address.host) || patterns.some((one) => matches(one, address)))
+    );
+  });
+}
+
+function isRedirected(address: Address | undefined, args: readonly unknown[]): address is Address {
+  if (address === undefined) return false;
+  network().beforeRouting?.();
+  return isOwnHost(address.host) || routeTo(address) !== undefined || isLeftOver(address, args);
 }
 
 function connect(
@@ -87,6 +106,8 @@ function connect(
   args: readonly unknown[],
   events: string[],
 ): net.Socket {
+  // An error would make the client log after the end of its file, which fails the run in Jest.
+  if (isLeftOver(address, args)) return silenceSocket(socket);
   const { dialled, onDial } = network();
   const route = routeTo(address);
   if (route !== undefined && net.isIP(address.host) === 0) dialled.set(address.host, route.host);
@@ -106,7 +127,7 @@ function redirectTcp(): void {
     // `net.connect` passes its arguments as one array.
     const args: unknown[] = Array.isArray(given[0]) ? given[0] : given;
     const address = this instanceof tls.TLSSocket ? undefined : addressIn(args);
-    if (!isRedirected(address)) return Reflect.apply(original, this, given);
+    if (!isRedirected(address, args)) return Reflect.apply(original, this, given);
     return connect(this, address, args, ['connect', 'ready']);
   };
 }
@@ -116,7 +137,7 @@ function redirectTls(): void {
   const original = tls.connect;
   tls.connect = (...args: unknown[]) => {
     const address = addressIn(args);
-    if (!isRedirected(address)) return Reflect.apply(original, tls, args);
+    if (!isRedirected(address, args)) return Reflect.apply(original, tls, args);
     const socket = Object.assign(new net.Socket(), { encrypted: true, authorized: true });
     return connect(socket, address, args, ['connect', 'ready', 'secureConnect']);
   };

@@ -109,6 +109,11 @@ class Redirection {
   }
 }
 
+/** Leaves `socket` in the state `connecting`, without any event. It keeps the written data, and not the process alive. */
+export function silenceSocket(socket: Socket): Socket {
+  return Object.assign(socket.setTimeout(0), { connecting: true, setTimeout: () => socket });
+}
+
 /**
  * Connects `socket` to the stream that `dial` returns, and then emits `events`. If `dial` returns `undefined`, the socket
  * fails with `ECONNREFUSED`. The socket does not keep the process alive.

@@ -7,6 +7,7 @@ import type { Client, ServerContext, Settings } from '../../resp/client.js';
 import { sharedClientSettings } from '../../resp/client-settings.js';
 import { allSettings, applySettings, settingsOf } from '../../resp/commands/config.js';
 import { endPause } from '../../resp/commands/pause.js';
+import { activityId, resetStatistics } from '../../resp/commands/statistics.js';
 import { MemorySocket } from '../../resp/server/memory-socket.js';
 import { RespServer } from '../../resp/server/server.js';
 import { SharedCounters } from '../../resp/shared-counters.js';
@@ -26,6 +27,13 @@ interface Session {
   readonly dispatcher: TestDispatcher;
   /** Whether it leads to the master or the replica of {@link SentinelGroup}. */
   readonly isToNode: boolean;
+}
+
+/** What clients can configure in a server. */
+export interface Configuration {
+  readonly users: CheckedTestOptions['acl']['initial'];
+  /** Missing if no client has sent `CONFIG` yet. */
+  readonly settings: Settings | undefined;
 }
 
 /** The server of one test store. */
@@ -101,15 +109,25 @@ export class TestServer {
     this.#server.runReceived();
   }
 
-  /** Undoes faults, and the changes of users and settings. The connections stay open. */
-  reset(): void {
+  /** Returns the present users and settings, for {@link reset}. */
+  configuration(): Configuration {
+    const server = this.#server.context();
+    return { users: server.users.state.get(), settings: this.#initialSettings && allSettings(server) };
+  }
+
+  /** Undoes faults, clears logs and statistics, and returns to `wanted` or the first configuration. Connections stay open. */
+  reset(wanted?: Configuration): void {
     const server = this.#server.context();
     this.endFaults();
     this.commands.clear();
-    server.users.state.update(() => this.#options.acl.initial);
-    if (this.#initialSettings === undefined) return;
+    resetStatistics(server);
+    for (const part of ['slowLog', 'spikes'] as const) native.resetActivity(activityId(server), part);
+    server.users.log.entries.length = 0;
+    server.users.state.update(() => wanted?.users ?? this.#options.acl.initial);
+    const settings = wanted?.settings ?? this.#initialSettings;
+    if (settings === undefined) return;
     const present = allSettings(server);
-    const changes = [...this.#initialSettings].filter(([name, value]) => present.get(name) !== value);
+    const changes = [...settings].filter(([name, value]) => present.get(name) !== value);
     // The keyspace changes at once, and the other settings before the next request. Only a closed store can fail.
     applySettings(new Map(changes), server).catch(() => {});
   }

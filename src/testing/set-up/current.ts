@@ -1,12 +1,13 @@
-/** The store of a test file, for port 6379 and `REDIS_URL`. */
+/** The store of a test file, for port 6379 and the addresses in the environment. */
 
 import { messageOf } from '../../kinds.js';
 import { formatAddress } from '../../net/address.js';
 import { REDIS_PORT } from '../../redis-client/redis-address.js';
 import { testGlobal } from '../../test-global.js';
 import { type AddressPattern, patternOf, type TestAddress } from '../network/addresses.js';
-import { routeTo } from '../network/redirect.js';
-import { type StoreRoute, storeRoutes, TestRedis } from '../test-redis.js';
+import { network, routeTo } from '../network/redirect.js';
+import { acceptMainInstances } from '../realm/classes.js';
+import { type StoreRoute, type StoreState, storeRoutes, TestRedis } from '../test-redis.js';
 import { keepImmediatesRunning } from './immediates.js';
 
 /** The line that installs the redirect, for each test runner. */
@@ -22,14 +23,19 @@ export function wrongRunner(file: keyof typeof SET_UP_LINES): TypeError {
   return new TypeError(`holdfast/testing/${file} does not fit this test runner; use ${others.join(', or ')}`);
 }
 
-/** Reads `REDIS_URL` for each connection, because a later set-up file or a test may change it to a real server. */
-function defaultPatterns({ REDIS_URL: url = '' }: NodeJS.ProcessEnv): AddressPattern[] {
-  try {
-    return [{ port: REDIS_PORT }, patternOf(url, 'REDIS_URL')];
-  } catch {
-    // A test may set an invalid value on purpose, and this function also runs for its HTTP requests.
-    return [{ port: REDIS_PORT }];
-  }
+/** Reads the variables for each connection, because a later set-up file or a test may change them to a real server. */
+function defaultPatterns(env: NodeJS.ProcessEnv): AddressPattern[] {
+  const { REDIS_URL: url = '', REDIS_HOST: host, REDIS_PORT: port } = env;
+  const addresses = [REDIS_PORT, url];
+  if (Number(port) > 0) addresses.push(formatAddress({ host: host || 'localhost', port: Number(port) }));
+  return addresses.flatMap((address) => {
+    try {
+      return patternOf(address, 'the address');
+    } catch {
+      // A test may set an invalid value on purpose, and this function also runs for its HTTP requests.
+      return [];
+    }
+  });
 }
 
 /** A value that cannot be redirected, such as the path of a socket, would let the tests write to a real server. */
@@ -41,14 +47,23 @@ function checkUrl(url: string): void {
   }
 }
 
+/** The states of the stores with an address. */
+export type States = ReadonlyMap<StoreRoute, StoreState>;
+
+/** Returns the present states, for {@link beginTestFile}. */
+export function presentStates(): States {
+  const routes = storeRoutes().filter((route) => route.patterns().length > 0);
+  return new Map(routes.map((route) => [route, route.redis.state()]));
+}
+
 /**
  * Prepares the stores for the next test file.
  *
  * If each file has its own global object, the stores of the previous file are closed. Otherwise the files also share
  * their modules, and so the client that an application creates when it is loaded. The stores are then reset, because
- * that client has to stay connected.
+ * that client has to stay connected. A store in `states` returns to that state instead of its first one.
  */
-export function beginTestFile(): void {
+export function beginTestFile(states?: States): void {
   const global = testGlobal();
   const { process } = global;
   // The tests would write to the store in memory, and their child processes to the one of `holdfast exec`.
@@ -60,26 +75,37 @@ export function beginTestFile(): void {
   const hasDefault = storeRoutes().some((route) => route.isDefault && route.global === global);
   if (!hasDefault) checkUrl(process.env.REDIS_URL);
   for (const route of storeRoutes()) {
-    if (route.global !== global) void route.redis.closeWith('');
-    else if (hasDefault && route.patterns().length > 0) {
-      route.redis.reset();
-      route.isInherited = !route.isDefault;
-    }
+    if (route.global !== global) endTestFile(route.global);
+    else if (hasDefault) inherit(route, states?.get(route));
   }
   if (hasDefault) return;
+  acceptMainInstances(global);
   keepImmediatesRunning(global);
   new TestRedis({}, () => defaultPatterns(process.env));
 }
 
+/** Prepares a store of an earlier test file with the same modules. */
+function inherit(route: StoreRoute, state: StoreState | undefined): void {
+  // Without an address, only the earlier file can reach the keys. But all files share the `Date` that it has moved.
+  if (route.patterns().length === 0) route.redis.clock.restore();
+  else {
+    route.redis.resetTo(state);
+    route.isInherited = !route.isDefault;
+  }
+}
+
 /**
- * Closes the stores of a finished test file. Its forgotten clients receive no further replies. An error would
- * make them log after the end of the file, which fails the run in Jest.
+ * Closes the stores of a finished test file. Its forgotten clients receive no further replies, and its new ones never
+ * connect. An error would make them log after the end of the file, which fails the run in Jest.
  *
- * A store with an address stays until the next file begins. Otherwise a forgotten timer could reach a real server.
+ * The addresses become free, because the next file can belong to a project that tests with a real server.
  */
 export function endTestFile(global: object): void {
+  const { ended } = network();
   for (const route of storeRoutes()) {
-    if (route.global === global && route.patterns().length === 0) void route.redis.closeWith('');
+    if (route.global !== global) continue;
+    ended.set(route.realm, [...(ended.get(route.realm) ?? []), ...route.patterns()]);
+    void route.redis.closeWith('');
   }
 }
 

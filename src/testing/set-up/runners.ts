@@ -7,7 +7,7 @@ import { testGlobal } from '../../test-global.js';
 import { clearInterval, clearTimeout, nextTick, setInterval, setTimeout } from '../../timers.js';
 import { network } from '../network/redirect.js';
 import { storeRoutes } from '../test-redis.js';
-import { beginTestFile, endTestFile, wrongRunner } from './current.js';
+import { beginTestFile, endTestFile, presentStates, type States, wrongRunner } from './current.js';
 
 /** Jest ends a worker by force if it does not exit within 500 ms. */
 const TEARDOWN_POLL_MS = 50;
@@ -22,25 +22,37 @@ interface Jest {
 /** Prepares a test file of Jest. */
 export function setUpJest(jest: Jest | undefined): void {
   if (jest === undefined) throw wrongRunner('jest');
-  preventExit();
+  followJest(jest);
   beginTestFile();
-  endWithJest(jest);
 }
+
+/** The test files of Jest that have not ended yet, by their global objects. */
+const jestFiles = new Map<object, Jest>();
+let teardownPoll: NodeJS.Timeout | undefined;
 
 /**
  * Closes the stores of the running test file after its end. They do not close in `afterAll`, because Jest runs these hooks
  * in the order of their definition. A hook of the test file that closes its client would come too late.
  */
-export function endWithJest(jest: Jest): void {
-  const global = testGlobal();
-  const poll = setInterval(() => {
-    if (jest.isEnvironmentTornDown?.() === false) return;
-    clearInterval(poll);
-    if (jest.isEnvironmentTornDown === undefined) return;
+export function followJest(jest: Jest | undefined): void {
+  if (jest?.isEnvironmentTornDown === undefined) return;
+  preventExit();
+  jestFiles.set(testGlobal(), jest);
+  teardownPoll ??= setInterval(endFinishedFiles, TEARDOWN_POLL_MS).unref();
+  // The next file may connect before the next poll.
+  network().beforeRouting = endFinishedFiles;
+}
+
+function endFinishedFiles(): void {
+  for (const [global, jest] of jestFiles) {
+    if (!jest.isEnvironmentTornDown?.()) continue;
+    jestFiles.delete(global);
     endTestFile(global);
-    // Otherwise the next file has begun.
-    if (testGlobal() === global) allowExitNow();
-  }, TEARDOWN_POLL_MS).unref();
+  }
+  if (jestFiles.size > 0 || teardownPoll === undefined) return;
+  clearInterval(teardownPoll);
+  teardownPoll = undefined;
+  allowExitNow();
 }
 
 let exitTimer: NodeJS.Timeout | undefined;
@@ -66,7 +78,7 @@ function preventExit(): void {
 
 /** The part of the class `Runner` of Mocha that is needed here. */
 interface MochaRunner {
-  on(event: string, listener: (subject: { readonly file?: string }) => void): void;
+  on(event: string, listener: (subject: { readonly file?: string; readonly root?: boolean }) => void): void;
   run(...args: unknown[]): unknown;
 }
 
@@ -83,13 +95,20 @@ function mochaRunner(): MochaRunner | undefined {
  */
 function followMocha(prototype: MochaRunner): void {
   const { run } = prototype;
-  let current: string | undefined;
-  const enter = ({ file }: { readonly file?: string }): void => {
-    if (!file || file === current) return;
-    if (current !== undefined) beginTestFile();
-    current = file;
-  };
+  let afterGlobalSetUp: States | undefined;
   prototype.run = function (...args) {
+    // With `--watch` and in a worker of `--parallel`, one process has several runs. Each repeats the root hooks.
+    if (afterGlobalSetUp === undefined) afterGlobalSetUp = presentStates();
+    else beginTestFile(afterGlobalSetUp);
+    let current: string | undefined;
+    let afterRootHooks: States | undefined;
+    const enter: Parameters<MochaRunner['on']>[1] = ({ file, root }) => {
+      if (!file || root || file === current) return;
+      current = file;
+      // Root hooks run once for all files, so each file must begin with the keys that they have written.
+      if (afterRootHooks === undefined) afterRootHooks = presentStates();
+      else beginTestFile(afterRootHooks);
+    };
     preventExit();
     this.on('suite', enter);
     this.on('test', enter);

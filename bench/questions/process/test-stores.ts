@@ -1,0 +1,45 @@
+/** The cost of `holdfast/testing` for a test suite. */
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { holdfastVersion } from '../../harness/machine.js';
+import type { Question } from '../../harness/question.js';
+import type { Size } from '../../harness/result.js';
+import { cost, table } from '../cluster/figures.js';
+import { counted } from './measuring.js';
+
+const PROGRAM = fileURLToPath(new URL('../../../test/testing/programs/many-stores.mjs', import.meta.url));
+const STORES: Readonly<Record<Size, number>> = { tiny: 10, quick: 1_000, default: 10_000, full: 10_000 };
+
+/** The time to load the package and to create a test store, and the memory that closed stores leave. */
+export const testStores: Question = {
+  id: 'test-stores',
+  title: 'How much time and memory does holdfast/testing add to my tests?',
+  method:
+    'A new process imports holdfast/testing. It then creates stores one after the other, connects a socket to each, ' +
+    'subscribes, and closes the store but not the socket. The first 300 stores only warm up. Times are CPU time of all threads.',
+  seconds: { full: 40 },
+  async run(context) {
+    const count = STORES[context.size];
+    const add = table(context, {
+      id: 'cost',
+      title: `${counted(count)} test stores`,
+      columns: [
+        cost('import', 'ms'),
+        cost('a store with a connection', 'ms'),
+        cost('growth of the resident memory', 'bytes'),
+      ],
+    });
+    const system = {
+      name: 'holdfast/testing',
+      version: holdfastVersion(),
+      setup: 'testRedis() with one key',
+      acknowledged: 'in the memory of one process',
+    };
+    await context.attempt(system.name, async () => {
+      const { stdout } = await promisify(execFile)(process.execPath, ['--expose-gc', PROGRAM, String(count)]);
+      const { importMs, storeMs, residentBytes } = JSON.parse(stdout);
+      add(system, undefined, [importMs, storeMs, Math.max(0, residentBytes)]);
+    });
+  },
+};

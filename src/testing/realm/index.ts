@@ -1,0 +1,45 @@
+/** Prepares the exports of the package for a test file of Jest. `src/commonjs.cjs` calls it, outside of the sandbox. */
+import { OptimisticTransaction } from '../../commands/api/optimistic.js';
+import { Transaction } from '../../commands/api/transaction.js';
+import { JsonValues } from '../../commands/json/values.js';
+import { StoreReads } from '../../engine/engine.js';
+import { Members } from '../../engine/members.js';
+import { ChangeFeed } from '../../feeds/feed.js';
+import { Health } from '../../health.js';
+import { Keyspace } from '../../keyspace.js';
+import { Store } from '../../store.js';
+import { testGlobal } from '../../test-global.js';
+import { Upstream } from '../../upstream/index.js';
+import { acceptMainInstances } from './classes.js';
+import { prepareIoredis } from './ioredis.js';
+import { adopting, adoptResultsOf } from './results.js';
+
+/** The classes with methods that return containers. Their base classes are included. */
+const CLASSES = [
+  Store,
+  Keyspace,
+  StoreReads,
+  Transaction,
+  OptimisticTransaction,
+  JsonValues,
+  ChangeFeed,
+  Members,
+  Upstream,
+  Health,
+];
+
+for (const { prototype } of CLASSES) adoptResultsOf(prototype);
+
+/**
+ * Returns a copy of the exports of a module, whose functions return values of the running test file. It is a copy
+ * because `jest.spyOn` cannot change a namespace, and because a change must not reach the next test file.
+ */
+export function exportsForSandbox(namespace: Readonly<Record<string, unknown>>): object {
+  acceptMainInstances(testGlobal());
+  if ('createRedis' in namespace || 'createMock' in namespace) prepareIoredis();
+  const entries = Object.entries(namespace).map(([name, value]) => {
+    const isPlainFunction = typeof value === 'function' && /^[a-z]/.test(name);
+    return [name, isPlainFunction ? adopting(value as () => unknown) : value];
+  });
+  return Object.defineProperty(Object.fromEntries(entries), '__esModule', { value: true });
+}
