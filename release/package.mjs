@@ -26,10 +26,12 @@ const pack = (folder) => {
 function required({ types, require, default: code }) {
   const path = types.replace(/\.ts$/, '.cts');
   const module = `./${basename(code)}`;
-  writeFileSync(
-    join(MAIN, path),
-    `// @ts-ignore: Node.js loads ES modules with require().\nexport * from '${module}';\n`,
+  // `export *` leaves out the default export.
+  const hasDefault = /^export default /m.test(readFileSync(join(MAIN, types), 'utf8'));
+  const lines = ['*', ...(hasDefault ? ['{ default }'] : [])].map(
+    (names) => `// @ts-ignore: Node.js loads ES modules with require().\nexport ${names} from '${module}';\n`,
   );
+  writeFileSync(join(MAIN, path), lines.join(''));
   return { types: path, default: require ?? code };
 }
 
@@ -86,6 +88,11 @@ if (process.argv.includes('--split')) {
 }
 
 for (const field of DEVELOPMENT) delete manifest[field];
+// With `"module": "commonjs"`, which ts-jest sets, TypeScript 5 ignores `exports` and reads this field instead.
+const subpaths = Object.entries(manifest.exports).filter(([name, { types }]) => name !== '.' && types);
+manifest.typesVersions = {
+  '*': Object.fromEntries(subpaths.map(([name, { types }]) => [name.slice('./'.length), [types]])),
+};
 for (const [name, entry] of Object.entries(manifest.exports)) {
   // The first condition that matches wins, so `require` must precede `types`.
   if (entry.types !== undefined)

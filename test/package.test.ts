@@ -38,7 +38,10 @@ test('the tarball contains the compiled code and the documentation only', { time
     manifest.exports['./node-redis'].default,
     manifest.exports['./ioredis'].default,
     manifest.exports['./ioredis'].require.types,
+    manifest.typesVersions['*'].testing[0],
   ];
+  const mockTypes = join(OUT, 'holdfast', manifest.exports['./testing/ioredis-mock'].require.types);
+  expect(readFileSync(mockTypes, 'utf8')).toContain('export { default }');
   expect(entries.filter((path) => !existsSync(join(OUT, 'holdfast', path)))).toEqual([]);
   const built = readdirSync(join(ROOT, 'build')).flatMap(
     (name) => /^holdfast\.(.+)\.node$/.exec(name)?.[1] ?? [],

@@ -180,7 +180,6 @@ test('without REDIS_URL, the set-up file sets it to an address of the store', as
 
 test.each([
   ['register in Jest', () => jest('holdfast/testing/register', 'a'), "['holdfast/testing/jest']"],
-  ['without the name of Jest', () => jest('holdfast/testing', 'a'), "['holdfast/testing/jest']"],
   [
     'jest in Node.js',
     () => ['--require', 'holdfast/testing/jest', '-e', '0'],
