@@ -2,6 +2,7 @@
 import type { Question } from '../harness/question.js';
 import { clusterQuestions } from './cluster/index.js';
 import { processQuestions } from './process/index.js';
+import { testStores } from './test-stores.js';
 
 /** In the order of the report. */
-export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions];
+export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions, testStores];

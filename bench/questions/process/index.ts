@@ -5,7 +5,6 @@ import { eventLoop } from './event-loop.js';
 import { files } from './files.js';
 import { growth } from './growth.js';
 import { memory } from './memory.js';
-import { testStores } from './test-stores.js';
 
 /** In the order of the report. */
-export const processQuestions: readonly Question[] = [calls, memory, files, growth, eventLoop, testStores];
+export const processQuestions: readonly Question[] = [calls, memory, files, growth, eventLoop];

@@ -2,7 +2,7 @@
  * Lets `instanceof` in the sandbox of a test runner accept the errors and promises of the main context.
  *
  * A sandbox has its own `Error`, `TypeError` and `Promise`. The addon and Node.js always use those of the main context,
- * and in Jest so does the whole package. An application would then take another branch for `error instanceof Error` than
+ * and in Jest so does the whole package. An application would then take another branch for the class of an error than
  * in production. Errors arrive in many ways, such as events, causes and abort signals, so they cannot all be converted.
  */
 import { runInThisContext } from 'node:vm';

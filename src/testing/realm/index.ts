@@ -31,7 +31,7 @@ const CLASSES = [
 for (const { prototype } of CLASSES) adoptResultsOf(prototype);
 
 /**
- * Returns a copy of the exports of a module, whose functions return values of the running test file. It is a copy
+ * Returns a copy of the exports of a module. Its functions return values of the running test file. It is a copy
  * because `jest.spyOn` cannot change a namespace, and because a change must not reach the next test file.
  */
 export function exportsForSandbox(namespace: Readonly<Record<string, unknown>>): object {

@@ -40,7 +40,7 @@ function changePrototypes(root: unknown, global: typeof globalThis): void {
   }
 }
 
-/** Returns a function like `original`, whose results pass through {@link adopt}. */
+/** Returns a function that calls `original`, and passes its result through {@link adopt}. */
 export function adopting<F extends Callable>(original: F): F {
   return new Proxy(original, { apply: (_, self, args) => adopt(Reflect.apply(original, self, args)) });
 }

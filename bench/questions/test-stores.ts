@@ -2,13 +2,13 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { holdfastVersion } from '../../harness/machine.js';
-import type { Question } from '../../harness/question.js';
-import type { Size } from '../../harness/result.js';
-import { cost, table } from '../cluster/figures.js';
-import { counted } from './measuring.js';
+import { holdfastVersion } from '../harness/machine.js';
+import type { Question } from '../harness/question.js';
+import type { Size } from '../harness/result.js';
+import { cost, table } from './cluster/figures.js';
+import { counted } from './process/measuring.js';
 
-const PROGRAM = fileURLToPath(new URL('../../../test/testing/programs/many-stores.mjs', import.meta.url));
+const PROGRAM = fileURLToPath(new URL('../../test/testing/programs/many-stores.mjs', import.meta.url));
 const STORES: Readonly<Record<Size, number>> = { tiny: 10, quick: 1_000, default: 10_000, full: 10_000 };
 
 /** The time to load the package and to create a test store, and the memory that closed stores leave. */
