@@ -3,6 +3,12 @@ import type { Question } from '../harness/question.js';
 import { clusterQuestions } from './cluster/index.js';
 import { consoleQuestions } from './console/index.js';
 import { processQuestions } from './process/index.js';
+import { testStores } from './test-stores.js';
 
 /** In the order of the report. */
-export const questions: readonly Question[] = [...clusterQuestions, ...processQuestions, ...consoleQuestions];
+export const questions: readonly Question[] = [
+  ...clusterQuestions,
+  ...processQuestions,
+  testStores,
+  ...consoleQuestions,
+];

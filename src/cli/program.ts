@@ -65,7 +65,10 @@ function demo(finish: Finish): Command {
 const EXEC_OPTIONS = ['maxMemory', 'maxMemoryPolicy', 'notifyKeyspaceEvents', 'limits'];
 
 function exec(finish: Finish): Command {
+  // Without the separator, an unknown flag belongs to the command, and the action names the real mistake.
+  const hasSeparator = process.argv.includes('--');
   return withFlags(new Command('exec'), flagsWithoutVariables(EXEC_OPTIONS))
+    .allowUnknownOption(!hasSeparator)
     .description(
       'run a command with a new store in memory, in REDIS_URL, REDIS_HOST and REDIS_PORT; exit with its exit code',
     )

@@ -59,6 +59,7 @@ const ENTRIES = [
   'src/console/page/main.tsx',
   'src/testing/index.ts',
   'src/testing/ioredis-mock/index.ts',
+  'src/testing/realm/index.ts',
   'src/testing/register.ts',
   'src/testing/vitest.ts',
 ];
