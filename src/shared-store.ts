@@ -15,6 +15,8 @@ interface Shared {
   readonly opening: Promise<Store>;
   /** Returns the names of the options that differ. It is a function, so that printing the global object shows no secret. */
   changedNames(options: OpenOptions): string[];
+  /** The global object of the caller. In Jest, each test file has its own, and must not see the data of an earlier one. */
+  readonly owner: WeakRef<object>;
   /** The listeners that the last call has added. */
   readonly listeners: Listener[];
 }
@@ -25,7 +27,7 @@ type Listener = [event: string, listener: () => void];
 const REGISTRY = Symbol.for('holdfast.sharedStores');
 
 function sharedStores(): Map<string, Shared> {
-  const global = testGlobal() as { [REGISTRY]?: Map<string, Shared> };
+  const global = globalThis as { [REGISTRY]?: Map<string, Shared> };
   global[REGISTRY] ??= new Map();
   return global[REGISTRY];
 }
@@ -51,12 +53,13 @@ export async function openShared(id: string, options: OpenOptions = {}): Promise
   const stores = sharedStores();
   for (let shared = stores.get(id); shared !== undefined; shared = stores.get(id)) {
     const changed = shared.changedNames(options);
+    const isOwn = shared.owner.deref() === testGlobal();
     // With other options, this call may be the edit that corrects the reason of the failure.
     const store = await shared.opening.catch((error) => {
-      if (changed.length === 0) throw error;
+      if (isOwn && changed.length === 0) throw error;
       return undefined;
     });
-    if (store !== undefined && !store.isClosed && store.health.isLive) {
+    if (isOwn && store !== undefined && !store.isClosed && store.health.isLive) {
       if (changed.length > 0) throw otherOptions(id, changed);
       if (options.on !== undefined) replaceListeners(store, shared, options.on);
       return store;
@@ -72,7 +75,12 @@ async function openFirst(id: string, options: OpenOptions): Promise<Store> {
   const first = settingsOf(options);
   const changedNames = (later: OpenOptions) => differences(first, settingsOf(later));
   const listeners = listenersOf(options.on);
-  const shared: Shared = { opening: open(options), changedNames, listeners };
+  const shared: Shared = {
+    opening: open(options),
+    changedNames,
+    listeners,
+    owner: new WeakRef(testGlobal()),
+  };
   sharedStores().set(id, shared);
   try {
     return await shared.opening;

@@ -105,7 +105,7 @@ describe('between the files of one process', { timeout: 2 * TIMEOUT_MS }, () => 
   }
 
   test.each([
-    ['realm', 'values and errors belong to the running file', 10],
+    ['realm', 'values and errors belong to the running file', 14],
     ['ended-file', 'a store ends with its file, also without the set-up file', 2],
   ])('%s in Jest: %s', async (name, _, count) => {
     writeTwice(name, `require('./${name}.cjs');`);

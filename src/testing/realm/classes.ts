@@ -17,7 +17,8 @@ const hasInstance = Function.prototype[Symbol.hasInstance];
 export function acceptMainInstances(global: typeof globalThis): void {
   for (const name of NAMES) {
     const [own, main] = [global[name], mainGlobal[name]];
-    if (own === main) continue;
+    // An application can replace a class, for example by Bluebird, which calls private methods of each instance.
+    if (own === main || !Function.prototype.toString.call(own).includes('[native code]')) continue;
     Object.defineProperty(own, Symbol.hasInstance, {
       configurable: true,
       // Subclasses inherit this function, and must not accept each error of the main context.

@@ -4,7 +4,7 @@
  */
 import { createRequire } from 'node:module';
 import { isMap } from 'node:util/types';
-import { adopting } from './results.js';
+import { adopt } from './results.js';
 
 type Ioredis = typeof import('ioredis');
 type Transformer = (args: unknown[]) => unknown[];
@@ -17,16 +17,29 @@ export function prepareIoredis(): void {
   isPrepared = true;
   const { Command, Redis }: Ioredis = createRequire(import.meta.url)('ioredis');
   acceptForeignMaps(Command);
-  Command.prototype.transformReply = adopting(Command.prototype.transformReply);
+  const { transformReply } = Command.prototype;
+  Command.prototype.transformReply = function (this: InstanceType<Ioredis['Command']>, reply) {
+    const value = transformReply.call(this, reply);
+    // ioredis converts the replies in a transaction afterwards, and would skip the objects of the sandbox.
+    return this.name === 'exec' && !Reflect.get(this, 'replyEncoding') ? value : adopt(value);
+  };
   for (const name of ['pipeline', 'multi']) {
     const apply = (start: () => { exec?: () => unknown }, self: unknown, args: unknown[]) => {
       const started = Reflect.apply(start, self, args);
       // With `pipeline: false`, the result is the promise of the command `MULTI`.
-      if (started.exec !== undefined) started.exec = adopting(started.exec);
+      if (started.exec !== undefined) started.exec = adoptingWithoutCallback(started.exec);
       return started;
     };
     Reflect.set(Redis.prototype, name, new Proxy(Reflect.get(Redis.prototype, name), { apply }));
   }
+}
+
+/** A caller with a callback ignores the promise, so a derived one would reject without a handler. */
+function adoptingWithoutCallback(exec: () => unknown): () => unknown {
+  return function (this: unknown, ...args: unknown[]) {
+    const result = Reflect.apply(exec, this, args);
+    return typeof args[0] === 'function' ? result : adopt(result);
+  };
 }
 
 /** ioredis accepts a `Map` for commands such as `HSET`, but takes one of the sandbox for an object without fields. */
