@@ -323,16 +323,17 @@ export class Store extends ServerCommands implements AsyncDisposable {
 
   /**
    * Returns whether every shard would keep a majority if this process were killed now. False if another peer is down or
-   * has not caught up, and true for a store without peers. An application that ends with {@link close} does not need it.
+   * has not caught up, and true for a store without peers.
+   *
+   * With `dir` and after `health.drain()`, a call also reports that this process has finished its work. The result is then
+   * true as well if all connected peers have reported the same. So peers that all stop do not wait for each other.
    *
    * @throws HoldfastError `CLOSED`, or the error of a faulted store.
    * @example
    * if (!(await store.safeToStop())) console.log('postpone the maintenance of this machine');
    */
   safeToStop(): Promise<boolean> {
-    return this.#unlessClosed(async () => {
-      return (await this.#parts.changeMembers({ action: 'stop', name: this.name })).done;
-    });
+    return this.#unlessClosed(() => this.#parts.safeToStop(this.health.state === 'draining'));
   }
 
   /**

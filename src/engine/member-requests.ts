@@ -33,8 +33,11 @@ export type MemberChange =
   | { readonly action: 'remove'; readonly name: string }
   /** Passes the vote of a member to the replica with another name, in a single step. */
   | { readonly action: 'replace'; readonly name: string; readonly by: string }
-  /** Changes nothing: asks whether all shards keep a majority when the peer stops. */
-  | { readonly action: 'stop'; readonly name: string };
+  /**
+   * Changes no member: asks whether all shards keep a majority when the peer stops. `isStopping`: the peer itself asks, has
+   * finished its work, and stays only as long as another process needs its vote.
+   */
+  | { readonly action: 'stop'; readonly name: string; readonly isStopping?: boolean };
 
 /**
  * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.

@@ -59,6 +59,13 @@ export class EngineParts {
     throw new HoldfastError('ERR', 'a store without peers and dir has no members');
   }
 
+  /** See `Store.safeToStop`. */
+  async safeToStop(isDraining: boolean): Promise<boolean> {
+    // Without a directory, the data ends with the last process. So that one waits for a successor in any case.
+    const isStopping = isDraining && this.#engine.cluster?.dir !== undefined;
+    return (await this.changeMembers({ action: 'stop', name: this.#name, isStopping })).done;
+  }
+
   #refuse(feature: Feature): never {
     throw refusalOf(this.#engine.kind, this.#name, feature);
   }

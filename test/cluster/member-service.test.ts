@@ -34,6 +34,7 @@ function serviceOf(up: readonly string[], deps: Partial<MemberServiceDeps> = {})
     change: () => ({ done: true }),
     recover: () => ({ done: true }),
     peers: () => peers,
+    areOthersStopping: () => false,
     now: () => 0,
     ...deps,
   });

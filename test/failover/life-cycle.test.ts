@@ -150,6 +150,19 @@ test('a witness closes last without a warning', async () => {
   expect(unsafeCloses).toEqual([]);
 });
 
+test('peers with directories that all stop do not wait for each other, but for one that still works', async () => {
+  const [a, b, c] = (await found(['a', 'b', 'c'], {}, true)).founders;
+  await a.close();
+  for (const store of [b, c]) store.health.drain();
+  await expect.poll(() => b.safeToStop(), SOON).toBe(false);
+  await expectWorking(c);
+  expect(await b.safeToStop()).toBe(false);
+
+  await expect.poll(() => c.safeToStop(), SOON).toBe(true);
+  await c.close();
+  await expect.poll(() => b.safeToStop(), SOON).toBe(true);
+});
+
 describe('a single store', () => {
   test('grows into a cluster under any name', async () => {
     const dir = newDirectory();

@@ -36,11 +36,15 @@ export interface MemberServiceDeps {
   readonly recover: () => MemberReply;
   /** Returns the known processes. */
   readonly peers: () => readonly PeerInfo[];
+  /** Whether each connected process has reported {@link MemberService.isStopping}. */
+  readonly areOthersStopping: () => boolean;
   readonly now: () => Milliseconds;
 }
 
 /** Passes requests about the members to the leader of shard 0, and collects the reports of all leaders. */
 export class MemberService {
+  /** Whether this process has finished its work, and stays only as long as another one needs its vote. */
+  isStopping = false;
   readonly #deps: MemberServiceDeps;
   readonly #reports = new Map<ShardId, ShardReport & { readonly atMs: Milliseconds }>();
   readonly #pending = new Map<number, { readonly to: MemberId; readonly end: (reply: unknown) => void }>();
@@ -55,7 +59,7 @@ export class MemberService {
 
   /** Requests a change from the leader. Rejects with `ERR` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
-    if (request.action === 'stop') return this.#canStop(request.name);
+    if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
     if (request.action === 'recover') return this.#deps.recover();
     const reply = await this.#ask(request);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
@@ -172,6 +176,15 @@ export class MemberService {
     return late === undefined ? { done: true, version } : waiting(`shard ${late.shard} does not use it yet`);
   }
 
+  /**
+   * Suppose that all three members are stopped together. The first one closes, because the other two are a majority. Each
+   * of those would then keep its vote for the other one until its time limit, although neither has any work left.
+   */
+  #mayStop(name: string, isStopping: boolean): MemberReply {
+    this.isStopping ||= isStopping;
+    return isStopping && this.#deps.areOthersStopping() ? { done: true } : this.#canStop(name);
+  }
+
   /** Whether each shard keeps a majority if this peer stops. */
   #canStop(name: string): MemberReply {
     const peers = this.#deps.peers();
@@ -215,6 +228,8 @@ export interface Report {
   readonly resp: RespPort | undefined;
   /** Missing if it has no directory. */
   readonly disk?: DiskReport | undefined;
+  /** See {@link MemberService.isStopping}. */
+  readonly isStopping?: boolean;
   /** The newest members that it knows. Only in the first report of a connection, and after a change. */
   readonly members?: Configuration | undefined;
 }

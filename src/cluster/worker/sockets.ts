@@ -79,6 +79,8 @@ export class Sockets implements Network {
   readonly #relayOf = new Map<ShardId, MessagePort>();
   readonly #relayed = new Map<MessagePort, readonly HostStatus[]>();
   readonly connected = new Map<MemberId, ConnectedPeer>();
+  /** The connected processes that have reported `isStopping`. */
+  readonly #stopping = new Set<MemberId>();
   readonly #placement = new Placement();
   readonly #respPorts = new RespPorts();
   readonly #subscribers: SubscriberCounts;
@@ -111,6 +113,7 @@ export class Sockets implements Network {
       change: (request) => owner.change(request),
       recover: () => owner.recover(),
       peers: () => this.#infos(),
+      areOthersStopping: () => [...this.connected.keys()].every((peer) => this.#stopping.has(peer)),
       now: () => native.boottimeMs(),
     });
     this.#owner = owner;
@@ -268,13 +271,15 @@ export class Sockets implements Network {
     const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const disk = this.#fsync && diskReportOf(this.#fsync, statuses);
-    const state = JSON.stringify([reach, disk]);
+    const { isStopping } = this.service;
+    const state = JSON.stringify([reach, disk, isStopping]);
     if (led.length === 0 && state === this.#reportedState) return;
     const frame = encodeJson(FrameKind.report, {
       clusterId: this.#membership.clusterId,
       reach,
       shards: led,
       disk,
+      isStopping,
       resp: this.#respPorts.of(this.#self.id),
       members: this.#reportedState === undefined ? this.known.newest : undefined,
     } satisfies Report);
@@ -356,6 +361,7 @@ export class Sockets implements Network {
     const peer = this.connected.get(id);
     if (peer === undefined) return;
     this.connected.delete(id);
+    this.#stopping.delete(id);
     this.#placement.down(id);
     this.#subscribers.down(id);
     this.#respPorts.down(peer, this.known.members?.some(({ name }) => name === peer.name) ?? false);
@@ -404,7 +410,8 @@ export class Sockets implements Network {
     }
   }
 
-  #reported(from: MemberId, { clusterId, reach, shards, resp, disk, members }: Report): void {
+  #reported(from: MemberId, report: Report): void {
+    const { clusterId, reach, shards, resp, disk, isStopping, members } = report;
     const membership = this.#membership;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
@@ -412,6 +419,7 @@ export class Sockets implements Network {
     if (sender === undefined) return;
     const hasNewPort = this.#respPorts.set(sender, resp);
     this.#placement.reported(from, reach);
+    if (isStopping === true) this.#stopping.add(from);
     // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
     // left of a cluster that has ended, its members are outdated, and are ignored.
     const { isVoter, isServing } = membership.helloOf(from)?.cluster ?? {};
@@ -421,6 +429,9 @@ export class Sockets implements Network {
       this.#link?.setPeers(this.known.targets());
     }
     if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
+    // A process ignores reports until it belongs to the cluster, and a follower does not repeat an unchanged one.
+    // Without another report, `WAITAOF` in that process would never count the disk of this one.
+    if (before !== clusterId) this.#reportedState = undefined;
     if (!membership.sharesCluster(from)) return;
     this.service.reported(shards);
     this.#owner.reported(from, shards, disk);
