@@ -113,7 +113,10 @@ export class Terminals {
     const startedAtMs = stopwatchMs();
     const hasPassword = mayHavePassword(text);
     // After a restart, or through a load balancer, the transaction of the page has begun in another process.
-    if (input.isSet('isInTransaction')) this.#transactional.add(name);
+    if (input.isSet('isInTransaction') && !this.#idle.get(name)?.isInTransaction) {
+      this.#drop(name);
+      this.#transactional.add(name);
+    }
     const lineOf = (reply: ReplyValue, terminal: Terminal | undefined, isStreaming = false): CommandLine => ({
       type: 'reply',
       reply: replyOf(reply),

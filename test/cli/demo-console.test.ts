@@ -1,15 +1,23 @@
 import { readdirSync } from 'node:fs';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { LiveDemo } from '../../dist/cli/demo/live/demo.js';
 import { serveConsole } from '../../dist/console/index.js';
 import type { DemoAction, DemoState } from '../../dist/console/protocol.js';
-import { Client } from '../console/support.js';
+import { Client, saveEmptyRdb } from '../console/support.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { isAlive } from '../support/processes.js';
 import { childrenOf, printed, startInTest } from './run-cli.js';
 
 const WITHIN_MS = 180_000;
 const NAMES = ['a', 'b', 'c'];
+
+/** On a busy machine, loading the demo's own data takes long. So only one test does it. */
+let emptyRdb: string;
+beforeAll(async () => {
+  const dir = temporaryDirectory();
+  emptyRdb = await saveEmptyRdb(dir.path);
+  return dir.remove;
+});
 
 let tmp: string;
 beforeEach(() => {
@@ -37,8 +45,8 @@ class DemoPage extends Client {
   }
 }
 
-async function startDemo() {
-  const demo = startInTest(['demo', '--console'], { TMPDIR: tmp });
+async function startDemo(...flags: string[]) {
+  const demo = startInTest(['demo', '--console', ...flags], { TMPDIR: tmp });
   return { demo, page: new DemoPage(await printed(demo, /(http:\S+)\n/)) };
 }
 
@@ -84,7 +92,7 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
   });
 
   it('leaves nothing when it is killed itself while all peers are paused', async () => {
-    const { demo, page } = await startDemo();
+    const { demo, page } = await startDemo('--rdb', emptyRdb);
     await page.click('pause', NAMES);
     await page.demo(({ peers }) => peers.every(({ state }) => state === 'paused'));
     const processes = await childrenOf(demo.child.pid);
@@ -93,7 +101,7 @@ describe('demo --console', { timeout: WITHIN_MS }, () => {
   });
 
   it('counts the writes of deleted and overwritten keys as lost, also after their round is removed', async () => {
-    const options = { rdb: undefined, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
+    const options = { rdb: emptyRdb, shards: 2, inFlight: 32, keep: false, roundWrites: 400 };
     await using demo = new LiveDemo(options, () => {}, new AbortController().signal);
     await demo.start();
     // The published types omit the option `demo`, so a literal with it would not compile.

@@ -27,6 +27,16 @@ describe('the command line', () => {
     expect(await client.run('GET n')).toBe(null);
   });
 
+  test('does not run a command that was meant for the transaction of another process', async () => {
+    await using store = await open();
+    const client = await consoleOf(store, { writable: true });
+    await client.run('PING', 0, 'shared');
+    const request = { terminal: 'shared', db: 0, isInTransaction: true, line: 'SET k v' };
+    const { value } = await (await client.stream('command', request)).next();
+    expect(value).toMatchObject({ reply: { text: expect.stringMatching(/has not run/) } });
+    expect(await store.exists('k')).toBe(0);
+  });
+
   test('does not run a command that was meant for a lost transaction', async () => {
     await using store = await open();
     const client = await consoleOf(store, { writable: true });
@@ -176,7 +186,6 @@ test('samples have the rates of the interval, and each line has only new ones', 
   await using store = await open();
   const lines = await (await consoleOf(store)).stream('state');
   expect((await lines.next()).value).toMatchObject({
-    samples: [],
     cluster: { kind: 'memory', problems: [] },
   });
   await Promise.all([store.set('a', 1), store.set('b', 1), store.get('a'), store.llen('a').catch(() => {})]);

@@ -27,8 +27,9 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   );
 
   await cluster.stop('c');
-  const degraded = await client.cluster((view) =>
-    /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? ''),
+  const degraded = await client.cluster(
+    (view) =>
+      /^c must/.test(peerOf(view, 'b')?.safeToStop?.reason ?? '') && peerOf(view, 'a')?.links[2] === false,
   );
   expect(titlesOf(degraded)).toContain('c is down');
   expect(peerOf(degraded, 'c')).toMatchObject({ isUp: false, links: [null, null, null] });

@@ -1,5 +1,6 @@
 /** A client of the console's API, as the page is one. */
-import type { Health, Store } from 'holdfast';
+import { join } from 'node:path';
+import { type Health, Keyspace, type Store } from 'holdfast';
 import { type ServeConsoleOptions, serveConsole } from 'holdfast/console';
 import { onTestFinished } from 'vitest';
 import type {
@@ -100,4 +101,12 @@ export async function itemsUntil<Item>(
     if (items.some(isLast)) break;
   }
   return all;
+}
+
+/** Writes an RDB file without keys into `dir`, and returns its path. */
+export async function saveEmptyRdb(dir: string): Promise<string> {
+  using empty = new Keyspace();
+  const path = join(dir, 'empty.rdb');
+  await empty.save(path);
+  return path;
 }

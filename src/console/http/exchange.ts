@@ -21,6 +21,7 @@ const STATUS_OF: Readonly<Record<string, number>> = {
   NOPERM: 403,
   NOT_FOUND: 404,
   ERR: 409,
+  CONFLICT: 409,
   WRONGTYPE: 409,
   CROSSSLOT: 409,
   TOO_LARGE: 413,

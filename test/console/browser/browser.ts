@@ -50,6 +50,8 @@ export async function goTo(page: Page, screen: string): Promise<void> {
 
 /** Opens a key by its address, as a bookmark does. */
 export async function openKey(page: Page, key: string): Promise<void> {
+  // A page that is still loading would replace the address with that of its first screen.
+  await page.getByRole('navigation').waitFor();
   await page.goto(new URL(`#/keys?${new URLSearchParams({ key })}`, page.url()).href);
   await shows(region(page, 'Open key').getByRole('heading'), key);
 }

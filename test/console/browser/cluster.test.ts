@@ -1,9 +1,8 @@
 /** The screens "Cluster" and "Demo" in Chromium, while real processes fail. */
-import { join } from 'node:path';
-import { Keyspace } from 'holdfast';
 import type { Page } from 'playwright-core';
 import { describe, expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../../support/cluster.js';
+import { saveEmptyRdb } from '../support.js';
 import { button, goTo, region, shows } from './browser.js';
 import { NAMES, ServedPeers, startDemo } from './peers.js';
 import { expectAccessible, IN_BROWSER, POLL, useBrowser } from './tabs.js';
@@ -86,10 +85,8 @@ describe('a cluster in a browser', IN_BROWSER, () => {
   test('the demo loses no write when its peers are killed and paused', async () => {
     // On a busy machine, loading the demo's own data can take longer than a call may.
     using dir = temporaryDirectory();
-    using empty = new Keyspace();
-    const rdb = join(dir.path, 'empty.rdb');
-    await empty.save(rdb);
-    await using demo = await startDemo('--in-flight', '2', '--rdb', rdb);
+    const rdb = await saveEmptyRdb(dir.path);
+    await using demo = await startDemo('--in-flight', '16', '--rdb', rdb);
     const page = await openTab(demo.url);
     const figure = (label: string) => page.locator('.stats > div', { hasText: label });
     const numberIn = async (label: string, part: string) =>

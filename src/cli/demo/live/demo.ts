@@ -130,6 +130,7 @@ export class LiveDemo implements DemoControl, AsyncDisposable {
     clearInterval(this.#sampler);
     process.off('SIGCONT', this.#pauseAgain);
     // The replica waits for its pending writes, which is quick only while the peers run.
+    for (const peer of this.#peers) peer.act('resume');
     await this.#store?.close();
     await this.#cluster.dispose();
     await this.#work;

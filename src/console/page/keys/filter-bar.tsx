@@ -1,5 +1,5 @@
 /** The search, and the choice of a type and a database. */
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Database, KEY_TYPES, type KeyType } from '../../protocol.js';
 import { literalPattern } from '../parts/bytes.js';
 import { Choice } from '../parts/controls.js';
@@ -38,8 +38,9 @@ export function SearchField() {
   const [text, setText] = useState(applied);
   const input = useRef<HTMLInputElement>(null);
   useShortcuts({ '/': () => input.current?.select() });
-  useEffect(() => setText(applied), [applied]);
-  useEffect(() => {
+  // A passive effect can run after the next keystroke, and would then replace the text with an older one.
+  useLayoutEffect(() => setText(applied), [applied]);
+  useLayoutEffect(() => {
     const timer = setTimeout(() => searchFor(text), TYPING_MS);
     return () => clearTimeout(timer);
   }, [text]);
