@@ -12,6 +12,9 @@ import type { ConsoleOptions } from './options.js';
 /** The parts of a store that the console reads. */
 export type Inside = StoreInside<Store>;
 
+/** What a request shows without regard to the patterns of its user. */
+export type Scope = 'keys' | 'channels' | 'keys and channels';
+
 /** Returns the newest store of `health`, which may still be opening. */
 export function insideOf(health: Health): Inside | undefined {
   return health.watched.inside as Inside | undefined;
@@ -93,15 +96,16 @@ export class Access {
   }
 
   /**
-   * Rejects with `NOPERM` unless the user may read all keys and channels. A rule such as `+@all ~app:*` allows `MONITOR`
-   * and `SLOWLOG`, but their entries contain the keys, values and messages of all other users.
+   * Rejects with `NOPERM` unless the user may read all of `scope`. A rule such as `+@all ~app:*` allows `MONITOR`, `SLOWLOG`
+   * and `KEYS`, but they show the data of all other users. Even a name can be a secret, such as the id of a session.
    */
-  async requireAllData(signal: AbortSignal): Promise<void> {
+  async requireAll(scope: Scope, signal: AbortSignal): Promise<void> {
     const permissions = await this.permissions();
-    const hasKeys =
-      permissions?.readablePatterns.includes('*') ?? (await readsAllKeys(await this.connect(signal)));
-    if (hasKeys && (await this.channelFilter(signal))(Buffer.from(randomUUID()))) return;
-    const reason = 'the commands of other clients need a user that may read all keys and channels';
+    const hasKeys = async () =>
+      permissions?.readablePatterns.includes('*') ?? readsAllKeys(await this.connect(signal));
+    const hasChannels = async () => (await this.channelFilter(signal))(Buffer.from(randomUUID()));
+    if ((scope === 'channels' || (await hasKeys())) && (scope === 'keys' || (await hasChannels()))) return;
+    const reason = `this shows the data of other users, so it needs a user that may read all ${scope}`;
     throw new HoldfastError('NOPERM', `NOPERM ${reason}`);
   }
 }

@@ -1,7 +1,9 @@
 /** The slow log, the live commands, and the channels with their messages. */
 import { METER } from '../commands/api/meter.js';
+import { HoldfastError } from '../errors.js';
 import { codeOf } from '../kinds.js';
 import { type Argument, native, type ReplyValue } from '../native/addon.js';
+import { Topic } from '../native/addon-subscriber.js';
 import { withoutPasswords } from '../resp/acl/redact.js';
 import { descriptionOf } from '../resp/command.js';
 import { splitInline } from '../resp-codec/inline.js';
@@ -10,6 +12,7 @@ import type { Access } from './access.js';
 import { excerptOf, toBytes } from './bytes.js';
 import { bufferOf, type Connection, itemsOf } from './connection.js';
 import type { Input } from './input.js';
+import { LISTED_CHANNELS_MAX } from './keys/heavy-reads.js';
 import type { Batch, ChannelList, LiveCommand, LiveMessage, SlowLog } from './protocol.js';
 
 const SLOW_ENTRIES = 128;
@@ -48,7 +51,7 @@ function shownArguments(argv: readonly Argument[]): Pick<LiveCommand, 'argv' | '
 }
 
 export async function slowLog(access: Access, signal: AbortSignal): Promise<SlowLog> {
-  await access.requireAllData(signal);
+  await access.requireAll('keys and channels', signal);
   const reply = await (await access.connect(signal)).call('SLOWLOG', 'GET', SLOW_ENTRIES);
   const entries = itemsOf(reply).map((entry) => {
     const [id, atSeconds, micros, argv, client] = itemsOf(entry);
@@ -63,8 +66,22 @@ export async function slowLog(access: Access, signal: AbortSignal): Promise<Slow
   return { entries };
 }
 
+/** Returns the number of channels with subscribers, or 0 if another server does not report it to this user. */
+async function channelCount(access: Access, connection: Connection): Promise<number> {
+  const { data } = access.opened().engine;
+  if (data !== undefined) return native.subscribedNames(data.keyspaces[0] ?? 0, Topic.channel);
+  const [info] = await connection.pipeline([['INFO', 'stats']]);
+  return Number(/^pubsub_channels:(\d+)/m.exec(String(info))?.[1] ?? 0);
+}
+
 export async function channels(access: Access, signal: AbortSignal): Promise<ChannelList> {
   const connection = await access.connect(signal);
+  // `PUBSUB CHANNELS` has no pages, and an open screen repeats it. Some applications have a channel for each of their users.
+  const count = await channelCount(access, connection);
+  if (count > LISTED_CHANNELS_MAX) {
+    const reason = `a list of ${count} channels would stall this process; listen to a name or a pattern instead`;
+    throw new HoldfastError('TOO_LARGE', reason);
+  }
   const all = itemsOf(await connection.call('PUBSUB', 'CHANNELS')).map(bufferOf);
   const allowed = all.filter(await access.channelFilter(signal));
   const shown = allowed
@@ -145,7 +162,7 @@ function monitored(line: string): LiveCommand {
 
 /** The stream `monitor`. */
 export async function* liveCommands(access: Access, signal: AbortSignal): AsyncIterable<Batch<LiveCommand>> {
-  await access.requireAllData(signal);
+  await access.requireAll('keys and channels', signal);
   const collector = new Collector<LiveCommand>();
   await collector.follow(subscriber(access, signal, 'MONITOR'), (reply) => {
     const line = String(reply);
@@ -158,7 +175,7 @@ export async function* liveCommands(access: Access, signal: AbortSignal): AsyncI
     collector.add(0, () => ({ atMs: native.wallMs(), db: 0, client: 'store', ...shownArguments(argv) })),
   );
   try {
-    yield* collector.lines(signal, () => access.requireAllData(signal));
+    yield* collector.lines(signal, () => access.requireAll('keys and channels', signal));
   } finally {
     stop();
   }

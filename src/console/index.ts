@@ -72,9 +72,10 @@ function healthOf(store: Store | Health): Health {
  * const handler = consoleHandler(store, {
  *   basePath: '/admin/store',
  *   hosts: ['shop.example.com'],
- *   authorize: async ({ headers }) => {
+ *   authorize: ({ headers }) => {
  *     const session = /\bsession=(\w+)/.exec(headers.cookie ?? '')?.[1];
- *     return (await store.hget(`session:${session}`, 'role')) === 'admin';
+ *     // A local read also works without a quorum, when the console is needed most.
+ *     return session !== undefined && store.local.hget(`session:${session}`, 'role') === 'admin';
  *   },
  * });
  * createServer((request, response) => handler(request, response, () => response.end('the shop'))).listen(3000);

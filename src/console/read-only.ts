@@ -2,6 +2,7 @@
 import { factOf } from '../commands/facts.js';
 import { descriptionOf, excerpt, nameOf } from '../resp/command.js';
 import { CATALOG, type Description } from '../resp/reference/catalog.js';
+import type { Scope } from './access.js';
 import type { CommandHelp } from './protocol.js';
 
 /** Commands with the flag `admin` that only report. `CONFIG GET` and `ACL LIST` are missing, because they show passwords. */
@@ -9,6 +10,20 @@ const REPORTS =
   /^(monitor|client\|list|slowlog\|(get|len)|latency\|(doctor|graph|histogram|history|latest))$/;
 /** After these commands, the connection would no longer have exactly one reply for each request. */
 const BREAKS_REPLIES = /^(client\|reply|p?sync|replconf|[ps]?unsubscribe|script\|debug)$/;
+/** The console cannot show invalidations, and `REDIRECT` would send them to another client. */
+const TRACKING = /^client\|(tracking|caching)$/;
+/** Commands that name no key or channel, so that the patterns of the ACL do not limit their replies. */
+const SCOPES: readonly (readonly [RegExp, Scope])[] = [
+  [/^(keys|scan|randomkey|cluster\|getkeysinslot)$/, 'keys'],
+  [/^pubsub\|(shard)?channels$/, 'channels'],
+  [/^(monitor|slowlog\|get|acl\|log)$/, 'keys and channels'],
+];
+
+/** Returns what a user must be able to read completely for this request, if anything. */
+export function scopeOf(argv: readonly Buffer[]): Scope | undefined {
+  const name = descriptionOf(argv)?.name ?? '';
+  return SCOPES.find(([names]) => names.test(name))?.[1];
+}
 
 /** Whether a command leaves the data, the settings and the other clients unchanged. */
 function isReadOnly({ name, flags, categories }: Description): boolean {
@@ -23,7 +38,9 @@ function isReadOnly({ name, flags, categories }: Description): boolean {
 function reasonAgainst({ name, flags }: Description): string | undefined {
   // `RESET` would turn a restricted user into `default`, which often has all permissions and no password.
   if (flags.includes('no_auth')) return 'the console manages the user and the protocol of its connection';
-  return BREAKS_REPLIES.test(name) ? 'the console cannot show its replies; use redis-cli' : undefined;
+  return BREAKS_REPLIES.test(name) || TRACKING.test(name)
+    ? 'the console cannot show its replies; use redis-cli'
+    : undefined;
 }
 
 /** Returns the text of an error reply if the console does not send this request to the store. */

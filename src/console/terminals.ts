@@ -2,6 +2,7 @@
 import { HoldfastError } from '../errors.js';
 import { stopwatchMs } from '../histogram.js';
 import { codeOf, messageOf } from '../kinds.js';
+import { limits } from '../limits.js';
 import type { ReplyValue } from '../native/addon.js';
 import type { Permissions } from '../resp/acl/permissions.js';
 import { withoutPasswords } from '../resp/acl/redact.js';
@@ -11,11 +12,11 @@ import { splitInline } from '../resp-codec/inline.js';
 import { clearTimeout, setTimeout } from '../timers.js';
 import type { Access } from './access.js';
 import { excerptOf } from './bytes.js';
-import type { Connection } from './connection.js';
+import { type Connection, isDenial } from './connection.js';
 import type { Input } from './input.js';
-import { heavyReadRefusal } from './keys/heavy-reads.js';
+import { heavyReadRefusal, remoteReadRefusal } from './keys/heavy-reads.js';
 import type { CommandLine, Reply } from './protocol.js';
-import { refusalOf } from './read-only.js';
+import { refusalOf, scopeOf } from './read-only.js';
 
 const TERMINALS_MAX = 16;
 const IDLE_MS = 5 * 60_000;
@@ -62,10 +63,16 @@ class Terminal {
   isInTransaction = false;
   isWatching = false;
   idleTimer: NodeJS.Timeout | undefined;
-  #hasQueuedSelect = false;
+  /** The databases that the open transaction selects. */
+  readonly #queuedDbs = new Set<number>();
 
   constructor(connection: Connection) {
     this.connection = connection;
+  }
+
+  /** Returns the databases in which the next command may run, if the prompt shows `db`. A queued `SELECT` can fail. */
+  databasesFor(db: number): number[] {
+    return this.isInTransaction ? [this.connection.db ?? db, ...this.#queuedDbs] : [db];
   }
 
   async run(argv: readonly Buffer[], db: number): Promise<ReplyValue> {
@@ -74,13 +81,14 @@ class Terminal {
     const [reply = null] = await connection.pipeline([argv]);
     const name = nameOf(argv[0]);
     if (name === 'SELECT' && reply === 'OK') connection.db = Number(String(argv[1]));
-    if (name === 'SELECT' && reply === 'QUEUED') this.#hasQueuedSelect = true;
+    if (name === 'SELECT' && reply === 'QUEUED') this.#queuedDbs.add(Number(String(argv[1])));
     if (name === 'MULTI' && reply === 'OK') this.isInTransaction = true;
     if ((name === 'WATCH' || name === 'UNWATCH') && reply === 'OK') this.isWatching = name === 'WATCH';
     if (this.isInTransaction && (name === 'EXEC' || (name === 'DISCARD' && reply === 'OK'))) {
       // A `SELECT` can fail inside `EXEC`. So the next command selects the database of the prompt again.
-      if (this.#hasQueuedSelect) connection.db = undefined;
-      [this.isInTransaction, this.isWatching, this.#hasQueuedSelect] = [false, false, false];
+      if (this.#queuedDbs.size > 0) connection.db = undefined;
+      this.#queuedDbs.clear();
+      [this.isInTransaction, this.isWatching] = [false, false];
     }
     return reply;
   }
@@ -111,7 +119,9 @@ export class Terminals {
       input.bytes('line', LINE_BYTES_MAX),
     ];
     const startedAtMs = stopwatchMs();
-    const hasPassword = mayHavePassword(text);
+    const words = wordsOf(text);
+    // A line with an open quote can be any command.
+    const hasPassword = words instanceof HoldfastError || containsPassword(words);
     // After a restart, or through a load balancer, the transaction of the page has begun in another process.
     if (input.isSet('isInTransaction')) this.#transactional.add(name);
     const lineOf = (reply: ReplyValue, terminal: Terminal | undefined, isStreaming = false): CommandLine => ({
@@ -123,7 +133,10 @@ export class Terminals {
       isStreaming,
       ...(hasPassword && { hasPassword }),
     });
-    const argv = this.#parse(text, name, db, await this.#access.permissions());
+    const permissions = await this.#access.permissions();
+    const allowed = words instanceof HoldfastError ? words : await this.#askStore(words, db, signal);
+    // No `await` may follow before the terminal is taken, because it could lose its transaction meanwhile.
+    const argv = allowed instanceof HoldfastError ? allowed : this.#check(allowed, name, db, permissions);
     if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
     const terminal = this.#take(name) ?? new Terminal(await this.#access.open(signal));
     const close = () => terminal.connection.close();
@@ -143,22 +156,28 @@ export class Terminals {
     }
   }
 
+  /** Returns the request, or an error reply if it would show the user foreign data, or stall another process. */
+  async #askStore(argv: Buffer[], db: number, signal: AbortSignal): Promise<Buffer[] | HoldfastError> {
+    const scope = scopeOf(argv);
+    try {
+      if (scope !== undefined) await this.#access.requireAll(scope, signal);
+      if (this.#access.opened().engine.data !== undefined) return argv;
+      const refusal = await remoteReadRefusal(argv, db, () => this.#access.connect(signal));
+      return refusal === undefined ? argv : refuse(refusal);
+    } catch (error) {
+      if (isDenial(error)) return error as HoldfastError;
+      throw error;
+    }
+  }
+
   /** Returns the request, or the error reply with which the console refuses it. */
-  #parse(
-    line: Buffer,
+  #check(
+    argv: Buffer[],
     name: string,
     db: number,
     permissions: Permissions | undefined,
   ): Buffer[] | HoldfastError {
     const { data } = this.#access.opened().engine;
-    const refuse = (text: string) => new HoldfastError('ERR', text);
-    let argv: Buffer[];
-    try {
-      argv = splitInline(line);
-    } catch (error) {
-      return refuse(`ERR ${messageOf(error)}`);
-    }
-    if (argv.length === 0) return refuse('ERR the line has no command');
     const terminal = this.#idle.get(name);
     if (terminal?.connection.isClosed) this.#take(name);
     if (!this.#idle.has(name) && this.#transactional.delete(name)) return refuse(LOST);
@@ -166,9 +185,12 @@ export class Terminals {
       return refuse('ERR Command not allowed inside a transaction');
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
     const isEstimated = data !== undefined && permissions?.denialOf(argv) === undefined;
+    const databases = (terminal?.databasesFor(db) ?? [db]).filter(isDatabase);
     const refusal =
       refusalOf(argv, this.#isWritable) ??
-      (isEstimated ? heavyReadRefusal(argv, db, data.keyspaces) : undefined);
+      (isEstimated
+        ? databases.map((one) => heavyReadRefusal(argv, one, data.keyspaces)).find(Boolean)
+        : undefined);
     return refusal === undefined ? argv : refuse(refusal);
   }
 
@@ -201,17 +223,24 @@ export class Terminals {
   }
 }
 
-function mayHavePassword(line: Buffer): boolean {
+const refuse = (text: string) => new HoldfastError('ERR', text);
+const isDatabase = (db: number) => Number.isInteger(db) && db >= 0 && db < limits.databases;
+
+/** Returns the words of a line, or an error reply. */
+function wordsOf(line: Buffer): Buffer[] | HoldfastError {
   try {
     const argv = splitInline(line);
-    const command = descriptionOf(argv);
-    return (
-      command !== undefined && !withoutPasswords(command, argv).every((word, at) => argv[at]?.equals(word))
-    );
-  } catch {
-    // A line with an open quote can be any command.
-    return true;
+    return argv.length === 0 ? refuse('ERR the line has no command') : argv;
+  } catch (error) {
+    return refuse(`ERR ${messageOf(error)}`);
   }
+}
+
+function containsPassword(argv: readonly Buffer[]): boolean {
+  const command = descriptionOf(argv);
+  return (
+    command !== undefined && !withoutPasswords(command, argv).every((word, at) => argv[at]?.equals(word))
+  );
 }
 
 function first([name = '']: Iterable<string>): string {

@@ -4,7 +4,7 @@ import { createRedis } from 'holdfast/ioredis';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { isTraced } from '../../dist/commands/api/meter.js';
 import type { DemoAction, DemoState, LiveCommand } from '../../dist/console/protocol.js';
-import { consoleOf, itemsUntil } from './support.js';
+import { consoleOf, eventually, itemsUntil } from './support.js';
 
 const clientsOf = async (store: Store) => (await store.metrics()).clients;
 const lineOf = ({ argv }: LiveCommand) => argv.map(({ data }) => data).join(' ');
@@ -39,7 +39,7 @@ describe('the command line', () => {
     });
     await client.run('WATCH k');
     await client.run('CLIENT KILL TYPE normal', 0, 'killer');
-    await expect.poll(async () => (await clientsOf(store))?.connected).toBe(1);
+    await eventually(async () => (await clientsOf(store))?.connected).toBe(1);
     expect(await client.run('SET k v')).toMatch(/has not run/);
     expect(await client.run('EXISTS k')).toBe('0');
   });
@@ -72,6 +72,8 @@ describe('the command line', () => {
     await store.call('HSET', 'hash', ...words.flatMap((word, at) => [at, word]));
     await store.call('ZADD', 'zset', ...words.flatMap((word, at) => [at, word]));
     await Promise.all(words.map((word) => store.call('XADD', 'stream', '*', 'word', word)));
+    await store.call('XGROUP', 'CREATE', 'stream', 'group', 0);
+    await store.call('XREADGROUP', 'GROUP', 'group', 'reader', 'STREAMS', 'stream', '>');
     await store.sadd('small', 'member');
     const client = await consoleOf(store);
     const heavy = [
@@ -79,19 +81,45 @@ describe('the command line', () => {
       'LCS short short; LRANGE list 0 -1; LPOS list x COUNT 1; SORT_RO list LIMIT 0 1 ALPHA; SORT_RO small GET *',
       'SMEMBERS set; SUNION small set; SRANDMEMBER small -100000000; SSCAN set 0 COUNT 5000; HGETALL hash; HVALS hash',
       'ZRANGE zset 0 -1; ZRANGE zset 0 1 BYSCORE; ZRANGEBYSCORE zset 0 +inf LIMIT 0 -1; XRANGE stream - +',
-      'XREAD COUNT 0 STREAMS stream 0',
+      'XREAD COUNT 0 STREAMS stream 0; XPENDING stream group - + 9000; XPENDING stream group IDLE 1 - + 9000',
+      `EXISTS${' small'.repeat(20_000)}`,
     ].flatMap((line) => line.split('; '));
     for (const line of heavy)
-      expect(await client.run(line), line).toMatch(/^TOO_LARGE the command has not run/);
+      expect(await client.run(line), line.slice(0, 80)).toMatch(/^TOO_LARGE the command has not run/);
     expect((await store.metrics()).commands.filter(({ source }) => source === 'resp')).toEqual([]);
     const light = [
       'SCAN 0 COUNT 100; STRLEN string; GETRANGE string -10 -1; BITCOUNT string; LRANGE list -5 -1; LINDEX list 7',
       'SCARD set; SSCAN set 0; SRANDMEMBER set 5; SMEMBERS small; HGET hash 1; HSCAN hash 0 COUNT 50; TTL hash',
       'ZRANGE zset 0 9 WITHSCORES; ZRANGE zset 0 +inf BYSCORE LIMIT 0 9; XREVRANGE stream + - COUNT 9; MEMORY USAGE zset',
       'XREAD COUNT 2 STREAMS stream 0; XINFO STREAM stream; XPENDING stream group; EXISTS list set',
+      'XPENDING stream group - + 9 reader; XPENDING stream group IDLE 9000 - + 9',
     ].flatMap((line) => line.split('; '));
     for (const line of light) expect(String(await client.run(line)), line).not.toMatch(/^(TOO_LARGE|ERR)/);
     expect(await client.run('KEYS *', 1)).toEqual([]);
+  });
+
+  test('of a light client does not walk all keys of its peer', async () => {
+    await using peer = await open({ resp: { port: 0 } });
+    await peer.call('MSET', ...Array.from({ length: 10_001 }, (_, at) => [`key:${at}`, 'v']).flat());
+    await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+    const client = await consoleOf(store);
+    for (const line of ['KEYS *', 'SCAN 0 COUNT 1000000'])
+      expect(await client.run(line)).toMatch(/^TOO_LARGE the command has not run/);
+    expect(await client.run('SCAN 0')).toHaveLength(2);
+    expect(await client.run('KEYS *', 1)).toEqual([]);
+  });
+
+  test('estimates a queued read in the database in which it will run', async () => {
+    await using store = await open();
+    await store.set('long', 'x'.repeat(3_000_000));
+    const client = await consoleOf(store);
+    await client.run('MULTI', 1);
+    expect(await client.run('GET long', 1)).toBe('QUEUED');
+    for (const line of ['SELECT 0', 'SELECT 99', 'SELECT x'])
+      expect(await client.run(line, 1)).toBe('QUEUED');
+    expect(await client.run('GET long', 1)).toMatch(/^TOO_LARGE/);
+    await client.run('MULTI', 0, 'second');
+    expect(await client.run('GET long', 1, 'second')).toMatch(/^TOO_LARGE/);
   });
 
   test('ends a blocking command and a subscription with their requests', async () => {
@@ -103,10 +131,10 @@ describe('the command line', () => {
       { terminal: 'first', db: 0, line: 'BLPOP jobs 0' },
       request.signal,
     );
-    await expect.poll(() => clientsOf(store)).toMatchObject({ blocked: 1 });
+    await eventually(() => clientsOf(store)).toMatchObject({ blocked: 1 });
     request.abort();
     await expect(blocked).rejects.toThrow();
-    await expect.poll(() => clientsOf(store)).toMatchObject({ blocked: 0, connected: 0 });
+    await eventually(() => clientsOf(store)).toMatchObject({ blocked: 0, connected: 0 });
     await store.rpush('jobs', 'job');
     expect(await store.llen('jobs')).toBe(1);
 
@@ -117,7 +145,7 @@ describe('the command line', () => {
       reply: { items: [{}, { data: 'news' }, { data: 'ahoy' }] },
     });
     await lines.return();
-    await expect.poll(() => clientsOf(store)).toMatchObject({ connected: 0 });
+    await eventually(() => clientsOf(store)).toMatchObject({ connected: 0 });
   });
 });
 
@@ -138,8 +166,8 @@ test('live commands include the methods of this store only, hide passwords, and 
   expect(items[1]).toMatchObject({ client: 'store', argv: [{}, {}, { length: 2_000 }] });
   expect(items.at(-1)).toMatchObject({ db: 0, argv: [{ data: 'set' }, {}, { data: { hex: 'ff' } }] });
   expect(items.map(lineOf)).toContain('auth (redacted) (redacted)');
-  await expect.poll(isTraced).toBe(false);
-  await expect.poll(() => clientsOf(store)).toMatchObject({ connected: 1 });
+  await eventually(isTraced).toBe(false);
+  await eventually(() => clientsOf(store)).toMatchObject({ connected: 1 });
 });
 
 test('a flood of messages is counted instead of kept, and a huge message does not end the stream', async () => {
@@ -154,10 +182,19 @@ test('a flood of messages is counted instead of kept, and a huge message does no
     for (const { message } of items) expect(message).toEqual({ data: 'x'.repeat(2_048), length: 3_000 });
     seen += items.length + dropped;
   }
-  await expect.poll(() => store.publish('news:last', 'ahoy')).toBeGreaterThan(0);
+  await eventually(() => store.publish('news:last', 'ahoy')).toBeGreaterThan(0);
   const timer = setInterval(() => void store.publish('news:last', 'ahoy'), 50);
   const [last] = await itemsUntil(lines, () => true).finally(() => clearInterval(timer));
   expect(last).toMatchObject({ channel: { data: 'news:last' }, message: { data: 'ahoy' } });
+});
+
+test.each(['a peer', 'a light client'])('%s does not list very many channels', async (place) => {
+  await using peer = await open({ resp: { port: 0 } });
+  await using light = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+  await using _feed = await peer.subscribe(Array.from({ length: 2_001 }, (_, at) => `room:${at}`));
+  const client = await consoleOf(place === 'a peer' ? peer : light);
+  await expect(client.call('channels')).rejects.toThrow('2001 channels');
+  if (place === 'a peer') expect(await client.run('PUBSUB CHANNELS')).toMatch(/^TOO_LARGE/);
 });
 
 test('the slow log has the commands of Redis clients', async () => {
@@ -175,10 +212,7 @@ test('the slow log has the commands of Redis clients', async () => {
 test('samples have the rates of the interval, and each line has only new ones', async () => {
   await using store = await open();
   const lines = await (await consoleOf(store)).stream('state');
-  expect((await lines.next()).value).toMatchObject({
-    samples: [],
-    cluster: { kind: 'memory', problems: [] },
-  });
+  expect((await lines.next()).value?.cluster).toMatchObject({ kind: 'memory', problems: [] });
   await Promise.all([store.set('a', 1), store.set('b', 1), store.get('a'), store.llen('a').catch(() => {})]);
   const all = [];
   for await (const { samples } of lines) {

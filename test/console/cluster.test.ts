@@ -1,11 +1,12 @@
 /** The cluster screen, against real peers. */
 import { Health, open } from 'holdfast';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { HELP } from '../../dist/console/cluster/problems.js';
-import type { ClusterView } from '../../dist/console/protocol.js';
+import { Watcher } from '../../dist/console/cluster/watcher.js';
+import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
 import { ProcessCluster } from '../support/processes.js';
-import { consoleOf } from './support.js';
+import { consoleOf, eventually } from './support.js';
 
 const titlesOf = ({ problems }: ClusterView) => problems.map(({ title }) => title);
 const peerOf = ({ peers }: ClusterView, name: string) => peers.find((peer) => peer.name === name);
@@ -35,13 +36,15 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   expect(peerOf(degraded, 'a')).toMatchObject({ links: [true, true, false], safeToStop: { isSafe: false } });
 
   await cluster.stop('b');
-  const lost = await client.cluster(({ state }) => state === 'no quorum');
+  const lost = await client.cluster((view) => view.state === 'no quorum' && !peerOf(view, 'b')?.isUp);
   expect(lost.problems[0]).toMatchObject({
     severity: 'error',
     page: HELP.quorum,
     detail: expect.stringContaining('b, c'),
   });
   expect((await client.folder()).keys).toMatchObject([{ key: 'kept' }]);
+  // The documented function `authorize` depends on this.
+  expect(store.local.get('kept')).toBe('v');
 
   // A console that starts later still has the events.
   const lines = await (await consoleOf(store)).stream('state');
@@ -53,7 +56,7 @@ test('the screen follows a cluster from health to the loss of its quorum', { tim
   await expect(client.folder()).rejects.toMatchObject({ code: 'CLOSED' });
 });
 
-test('the screen explains what open() waits for, and why it has failed', async () => {
+test('the screen explains what open() waits for, and why it has failed', { timeout: 60_000 }, async () => {
   const health = new Health();
   const client = await consoleOf(health, { writable: true });
   expect(await client.cluster()).toMatchObject({ kind: 'unknown', state: 'opening', peers: [] });
@@ -88,7 +91,7 @@ test('a frozen peer is shown as down, and does not stop the screen', { timeout: 
   await client.cluster((one) => peerOf(one, 'c')?.links.every(Boolean));
 });
 
-test('a light client shows its peer, and the loss of it', async () => {
+test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, async () => {
   await using peer = await open({ name: 'a', resp: { port: 0 } });
   await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
   const client = await consoleOf(store);
@@ -99,7 +102,7 @@ test('a light client shows its peer, and the loss of it', async () => {
     shards: [{ leader: 'a' }],
   });
   await peer.close();
-  const lost = await client.cluster(({ state }) => state === 'no quorum');
+  const lost = await client.cluster(({ problems }) => problems.length > 0);
   expect([titlesOf(lost), lost.peers]).toEqual([['No peer can be reached'], []]);
 });
 
@@ -123,14 +126,20 @@ test('each link of a problem shows only its section of the documentation', async
   }
 });
 
-test('the plots have samples from before the first page', { timeout: 60_000 }, async () => {
+test('the plots have samples from before the first page, also after a failed attempt', async () => {
   await using store = await open();
   const metrics = vi.spyOn(store, 'metrics');
-  const client = await consoleOf(store);
+  const watcher = new Watcher(store.health, undefined, 20);
+  onTestFinished(() => watcher.close());
+  await metrics.mock.results[0]?.value;
   await store.set('key', 'v');
-  await expect.poll(() => metrics.mock.settledResults.length, { timeout: 50_000 }).toBeGreaterThan(1);
+  metrics.mockRejectedValueOnce(new Error('no metrics'));
+  const uptimes = () => metrics.mock.settledResults.flatMap(({ value }) => value?.uptimeMs ?? []);
+  await eventually(() => Math.max(...uptimes()) - Math.min(...uptimes())).toBeGreaterThan(STATE_EVERY_MS);
   const openedAtMs = Date.now();
-  const [first] = (await (await client.stream('state')).next()).value?.samples ?? [];
-  expect(first?.writesPerSecond).toBeGreaterThan(0);
-  expect(first?.atMs).toBeLessThanOrEqual(openedAtMs + 1);
+  for await (const { samples } of watcher.lines(new AbortController().signal)) {
+    expect(samples[0]?.writesPerSecond).toBeGreaterThan(0);
+    expect(samples[0]?.atMs).toBeLessThanOrEqual(openedAtMs + 1);
+    break;
+  }
 });

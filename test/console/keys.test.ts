@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import type { Edit, Expectation, Folder, Row, TreeRequest } from '../../dist/console/protocol.js';
 import { TestCluster } from '../support/cluster.js';
 import { startRedis } from '../support/redis.js';
-import { type Client, consoleOf } from './support.js';
+import { type Client, consoleOf, eventually } from './support.js';
 
 const range = (count: number) => Array.from({ length: count }, (_, at) => at);
 const numbered = (prefix: string, count: number) =>
@@ -247,7 +247,7 @@ test('looking at keys counts no hit, and omits expired keys and fields', async (
   await store.hset('hash', { stays: 1, expires: 2 });
   await store.call('HPEXPIRE', 'hash', 1, 'FIELDS', 1, 'expires');
   await store.call('SET', 'gone', 'v', 'PX', 1);
-  await expect.poll(async () => [await store.exists('gone'), await store.hlen('hash')]).toEqual([0, 1]);
+  await eventually(async () => [await store.exists('gone'), await store.hlen('hash')]).toEqual([0, 1]);
   const { hits } = (await store.metrics()).keyspace ?? {};
   const client = await consoleOf(store);
   expect((await client.folder()).keys).toMatchObject([{ key: 'hash' }]);

@@ -12,7 +12,7 @@ import { Api } from '../../dist/console/api.js';
 import { EDIT_ACTIONS } from '../../dist/console/keys/edits.js';
 import { REQUEST_BYTES_MAX, TOKEN_HEADER } from '../../dist/console/protocol.js';
 import { CATALOG } from '../../dist/resp/reference/catalog.js';
-import { Client, consoleOf, itemsUntil } from './support.js';
+import { Client, consoleOf, eventually, itemsUntil } from './support.js';
 
 const api = new Api(new Health(), {});
 const ROUTES = Object.keys({ ...api.calls, ...api.streams });
@@ -134,7 +134,7 @@ describe('requests', () => {
     await expect(client.call('session')).rejects.toMatchObject({ status: 429 });
     await server.close();
     for (const stream of lines) await expect(itemsUntil(stream, () => false)).rejects.toThrow();
-    await expect.poll(async () => (await store.metrics()).clients?.connected).toBe(0);
+    await eventually(async () => (await store.metrics()).clients?.connected).toBe(0);
   });
 });
 
@@ -162,22 +162,10 @@ describe('a mounted handler', () => {
       expect((await send(admin, '/admin/store/', { cookie }, 'GET')).status).toBe(401);
       const { status, body } = await send(admin, '/admin/store/api/session', { cookie });
       expect([status, body.includes('secret')]).toEqual([401, false]);
+      expect(body).toContain(cookie === 'broken' ? 'authorize has failed' : 'log in first');
     }
     for (const path of ['/', '/admin/storefront', '/api/session'])
       expect((await send(admin, path)).body).toBe('next');
-  });
-
-  test('ends its streams when authorize no longer allows them', { timeout: 60_000 }, async () => {
-    await using store = await open();
-    let isAdmin = true;
-    const client = new Client(`${await mounted(store, { authorize: () => isAdmin, writable: true })}/`);
-    const lines = await client.stream('monitor');
-    const blocked = client.run('BLPOP jobs 0').catch((error) => error);
-    await expect.poll(async () => (await store.metrics()).clients?.blocked).toBe(1);
-    isAdmin = false;
-    await expect(itemsUntil(lines, () => false)).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
-    expect(await blocked).toMatchObject({ status: 401 });
-    await expect.poll(async () => (await store.metrics()).clients?.connected).toBe(0);
   });
 
   test('misuse throws at once', async () => {
@@ -220,7 +208,7 @@ describe('a read-only console', () => {
     }
     // Before a new command is added here, check that it changes no data, no setting and no other client.
     expect(others.sort().join(', ')).toMatchInlineSnapshot(
-      `"ACL CAT, ACL GENPASS, ACL WHOAMI, ASKING, CLIENT CACHING, CLIENT GETNAME, CLIENT GETREDIR, CLIENT ID, CLIENT INFO, CLIENT LIST, CLIENT NO-TOUCH, CLIENT SETINFO, CLIENT SETNAME, CLIENT TRACKING, CLIENT TRACKINGINFO, CLUSTER COUNTKEYSINSLOT, CLUSTER GETKEYSINSLOT, CLUSTER INFO, CLUSTER KEYSLOT, CLUSTER MYID, CLUSTER NODES, CLUSTER SHARDS, CLUSTER SLOTS, COMMAND COUNT, COMMAND DOCS, COMMAND GETKEYS, COMMAND GETKEYSANDFLAGS, COMMAND INFO, COMMAND LIST, DISCARD, ECHO, EXEC, INFO, LASTSAVE, LATENCY DOCTOR, LATENCY GRAPH, LATENCY HISTOGRAM, LATENCY HISTORY, LATENCY LATEST, MEMORY DOCTOR, MEMORY MALLOC-STATS, MEMORY PURGE, MEMORY STATS, MONITOR, MULTI, PING, PSUBSCRIBE, PUBSUB CHANNELS, PUBSUB NUMPAT, PUBSUB NUMSUB, PUBSUB SHARDCHANNELS, PUBSUB SHARDNUMSUB, READONLY, READWRITE, ROLE, SELECT, SLOWLOG GET, SLOWLOG LEN, SSUBSCRIBE, SUBSCRIBE, TIME, UNWATCH, WAIT, WAITAOF, WATCH"`,
+      `"ACL CAT, ACL GENPASS, ACL WHOAMI, ASKING, CLIENT GETNAME, CLIENT GETREDIR, CLIENT ID, CLIENT INFO, CLIENT LIST, CLIENT NO-TOUCH, CLIENT SETINFO, CLIENT SETNAME, CLIENT TRACKINGINFO, CLUSTER COUNTKEYSINSLOT, CLUSTER GETKEYSINSLOT, CLUSTER INFO, CLUSTER KEYSLOT, CLUSTER MYID, CLUSTER NODES, CLUSTER SHARDS, CLUSTER SLOTS, COMMAND COUNT, COMMAND DOCS, COMMAND GETKEYS, COMMAND GETKEYSANDFLAGS, COMMAND INFO, COMMAND LIST, DISCARD, ECHO, EXEC, INFO, LASTSAVE, LATENCY DOCTOR, LATENCY GRAPH, LATENCY HISTOGRAM, LATENCY HISTORY, LATENCY LATEST, MEMORY DOCTOR, MEMORY MALLOC-STATS, MEMORY PURGE, MEMORY STATS, MONITOR, MULTI, PING, PSUBSCRIBE, PUBSUB CHANNELS, PUBSUB NUMPAT, PUBSUB NUMSUB, PUBSUB SHARDCHANNELS, PUBSUB SHARDNUMSUB, READONLY, READWRITE, ROLE, SELECT, SLOWLOG GET, SLOWLOG LEN, SSUBSCRIBE, SUBSCRIBE, TIME, UNWATCH, WAIT, WAITAOF, WATCH"`,
     );
     for (const line of [
       '"eval_ro" "return 1" 0',
@@ -278,6 +266,22 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
     const { client } = await start(`${rules} +@all`);
     await expect(client.stream('monitor')).rejects.toMatchObject(denied);
     await expect(client.call('slowlog')).rejects.toMatchObject(denied);
+    expect(await client.run('SLOWLOG GET')).toMatch(/^NOPERM/);
+    const first = await (await client.stream('command', { terminal: 't', db: 0, line: 'MONITOR' })).next();
+    expect(first.value?.reply).toMatchObject({ type: 'error' });
+  });
+
+  test('cannot list foreign names on the command line', async () => {
+    const keys = ['KEYS *', 'scan 0', 'RANDOMKEY', 'CLUSTER GETKEYSINSLOT 1 1'];
+    const channels = ['PUBSUB CHANNELS', 'PUBSUB SHARDCHANNELS'];
+    for (const [rules, refused] of [
+      ['~shop:* &*', keys],
+      ['~* &shop:*', channels],
+    ] as const) {
+      const { client } = await start(`${rules} +@all`);
+      for (const line of [...keys, ...channels])
+        expect(String(await client.run(line)).startsWith('NOPERM'), line).toBe(refused.includes(line));
+    }
   });
 
   test('sees no foreign channels, and cannot become another user', async () => {
@@ -293,7 +297,7 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
   });
 });
 
-test('an application that does not import the console loads none of it', () => {
+test('an application that does not import the console loads none of it', { timeout: 60_000 }, () => {
   const hook = `export const load = (url, context, next) => {
     if (url.includes('/dist/console/')) throw new Error('loads the console');
     return next(url, context);

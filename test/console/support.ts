@@ -1,7 +1,7 @@
 /** A client of the console's API, as the page is one. */
 import type { Health, Store } from 'holdfast';
 import { type ServeConsoleOptions, serveConsole } from 'holdfast/console';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type {
   Calls,
   ClusterView,
@@ -101,3 +101,6 @@ export async function itemsUntil<Item>(
   }
   return all;
 }
+
+/** `expect.poll` without its limit of one second, which a slow machine exceeds. The limit of the test still applies. */
+export const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 180_000, interval: 10 });

@@ -33,13 +33,16 @@ export class Watcher {
   #samples: Sample[] = [];
   /** The metrics at the end of the last sample, and their store. */
   #sampled: { readonly inside: Inside; readonly metrics: StoreMetrics } | undefined;
-  readonly #idleTimer = setInterval(() => void this.#sampleWhileIdle(), IDLE_SAMPLE_MS).unref();
+  readonly #idleTimer: NodeJS.Timeout;
 
-  constructor(health: Health, demo: DemoControl | undefined) {
+  constructor(health: Health, demo: DemoControl | undefined, idleSampleMs = IDLE_SAMPLE_MS) {
     this.#health = health;
     this.#demo = demo;
     this.#everyMs = demo === undefined ? STATE_EVERY_MS : DEMO_EVERY_MS;
-    void this.#sampleWhileIdle();
+    // A missing sample must not end the application as an unhandled rejection.
+    const sample = () => void this.#sampleWhileIdle().catch(() => {});
+    this.#idleTimer = setInterval(sample, idleSampleMs).unref();
+    sample();
   }
 
   /** Ends after a line with the state `closing`, because an open stream would delay the end of the HTTP server. */

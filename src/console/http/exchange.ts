@@ -8,8 +8,6 @@ import { badRequest } from '../input.js';
 import { type FailedLine, type Failure, REQUEST_BYTES_MAX } from '../protocol.js';
 import { SECURITY_HEADERS } from './guard.js';
 
-/** The time for which a browser may stop sending its request or reading its response. */
-const STALL_MS = 30_000;
 const JSON_TYPE = 'application/json';
 
 /** Other codes mean that the store cannot serve the request now. */
@@ -31,10 +29,12 @@ const STATUS_OF: Readonly<Record<string, number>> = {
 export class Exchange {
   readonly #request: IncomingMessage;
   readonly #response: ServerResponse;
+  readonly #stallMs: number;
   readonly #ended = new AbortController();
   #isStreaming = false;
 
-  constructor(request: IncomingMessage, response: ServerResponse) {
+  constructor(request: IncomingMessage, response: ServerResponse, stallMs: number) {
+    this.#stallMs = stallMs;
     this.#request = request;
     this.#response = response;
     response.once('close', () => this.#ended.abort());
@@ -130,7 +130,7 @@ export class Exchange {
   }
 
   async #unlessStalled<T>(waiting: Promise<T>): Promise<T> {
-    const timer = setTimeout(() => this.destroy(), STALL_MS);
+    const timer = setTimeout(() => this.destroy(), this.#stallMs);
     try {
       return await waiting;
     } finally {

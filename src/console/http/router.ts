@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { HoldfastError } from '../../errors.js';
 import type { Health } from '../../health.js';
-import { sleep } from '../../timers.js';
+import { queueMicrotask, sleep } from '../../timers.js';
 import { Api } from '../api.js';
 import { Input } from '../input.js';
 import type { ConsoleOptions } from '../options.js';
@@ -14,8 +14,18 @@ import { checkSite, checkToken } from './guard.js';
 
 /** Requests to the API at the same time, including streams. A page has up to six. */
 const REQUESTS_MAX = 64;
-/** How often `authorize` is asked again for a stream, and the time after which the stream needs a new request. */
-const AUTHORIZED = { againMs: 5_000, streamMs: 15 * 60_000 } as const;
+/** Requests that may wait for an earlier response on their connection. A browser sends none. */
+const PIPELINED_MAX = 16;
+
+/** The time limits of requests. */
+export const TIMES = {
+  /** The time for which a browser may stop sending its request or reading its response. */
+  stallMs: 30_000,
+  /** How often `authorize` is asked again for a stream. */
+  authorizeEveryMs: 5_000,
+  /** The time after which a stream of a mounted handler needs a new request. */
+  streamMs: 15 * 60_000,
+};
 
 /** A request of `node:http`, Express or Fastify. */
 export interface AnyRequest {
@@ -47,12 +57,16 @@ const routeOf = <Route>(routes: Readonly<Record<string, Route>>, path: string): 
 /** The HTTP side of one console, on its own port or mounted. It knows the running requests, to limit and to end them. */
 export class Router {
   readonly #options: RouterOptions;
+  readonly #times: typeof TIMES;
   readonly #api: Api;
+  /** The number of waiting requests of each connection. */
+  readonly #pipelined = new WeakMap<object, number>();
   /** The requests to the API, with the end of their work. */
   readonly #running = new Map<Exchange, Promise<unknown>>();
   #isClosed = false;
 
-  constructor(health: Health, options: RouterOptions) {
+  constructor(health: Health, options: RouterOptions, times = TIMES) {
+    this.#times = times;
     this.#options = options;
     this.#api = new Api(health, options);
   }
@@ -63,12 +77,33 @@ export class Router {
     if (path === undefined && next !== undefined) return void next();
     if ('hijack' in response) response.hijack();
     const raw = request.raw ?? (request as IncomingMessage);
-    const exchange = new Exchange(raw, 'hijack' in response ? response.raw : response);
-    // Each connection to the store listens to the signal.
-    setMaxListeners(0, exchange.signal);
-    this.#serve(request, raw, path, exchange)
-      .catch((error) => exchange.fail(error))
-      .catch(() => exchange.destroy());
+    const rawResponse = 'hijack' in response ? response.raw : response;
+    this.#inTurn(raw, rawResponse, () => {
+      const exchange = new Exchange(raw, rawResponse, this.#times.stallMs);
+      // Each connection to the store listens to the signal.
+      setMaxListeners(0, exchange.signal);
+      this.#serve(request, raw, path, exchange)
+        .catch((error) => exchange.fail(error))
+        .catch(() => exchange.destroy());
+    });
+  }
+
+  /**
+   * Calls `serve` when the earlier responses of the connection are complete. One packet can contain a thousand requests
+   * for files, which need no token. Served together, they would use up the descriptors and the memory of the application.
+   * A waiting response also receives no event `close`, so its work would outlive the connection.
+   */
+  #inTurn({ socket }: IncomingMessage, response: ServerResponse, serve: () => void): void {
+    if (response.socket !== null) return void serve();
+    const count = (change: number) =>
+      this.#pipelined.set(socket, (this.#pipelined.get(socket) ?? 0) + change);
+    if (this.#pipelined.get(socket) === PIPELINED_MAX) return void socket.destroy();
+    count(1);
+    response.once('socket', () => {
+      count(-1);
+      // Node.js has not finished the assignment of the socket yet.
+      queueMicrotask(serve);
+    });
   }
 
   /** Returns the path relative to the page, if the console has it. */
@@ -104,6 +139,7 @@ export class Router {
       if (authorize === undefined || (await authorize(request as never)) === true) return;
     } catch {
       // The error belongs to the application, and could show a stranger how its login works.
+      throw new HoldfastError('UNAUTHORIZED', "the application's function authorize has failed");
     }
     throw new HoldfastError('UNAUTHORIZED', 'the application does not allow this request; log in first');
   }
@@ -116,12 +152,12 @@ export class Router {
     const { signal } = exchange;
     const ask = async (): Promise<never> => {
       for (;;) {
-        await sleep(AUTHORIZED.againMs, undefined, { signal });
+        await sleep(this.#times.authorizeEveryMs, undefined, { signal });
         await this.#authorize(request);
       }
     };
     const expire = async (): Promise<never> => {
-      await sleep(AUTHORIZED.streamMs, undefined, { signal });
+      await sleep(this.#times.streamMs, undefined, { signal });
       throw new HoldfastError('TIMEOUT', 'the application has to authorize this stream anew; start it again');
     };
     Promise.race([ask(), expire()])

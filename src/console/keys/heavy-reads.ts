@@ -10,23 +10,32 @@
  */
 import { native } from '../../native/addon.js';
 import type { ValuePart } from '../../native/addon-browse.js';
+import { Topic } from '../../native/addon-subscriber.js';
 import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
 import type { Description } from '../../resp/reference/catalog.js';
-import { REPLY_BYTES_MAX } from '../connection.js';
+import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
 import { NO_ROWS, partOf } from './local-source.js';
 
 /** The number of keys that a command may visit. */
 const KEYS_MAX = 10_000;
+/** The number of channels up to which they are listed. */
+export const LISTED_CHANNELS_MAX = 2_000;
+/** The number of words of a read. The estimate itself takes time for each of them. */
+const WORDS_MAX = 1_000;
 /** `BITCOUNT` and `BITPOS` copy nothing, so they read this number of bytes in the time of one byte of a reply. */
 const BITS_SPEEDUP = 16;
 
 const WALKS_KEYS = /^(keys|cluster\|(count|get)keysinslot)$/;
+const CHANNEL_LISTS: Readonly<Record<string, Topic>> = {
+  'pubsub|channels': Topic.channel,
+  'pubsub|shardchannels': Topic.shardChannel,
+};
 const RANGE = /^(getrange|substr|lrange|zrange|zrevrange)$/;
 /** Commands in which `COUNT` or `LIMIT` bounds the work. `SORT` and `GEOSEARCH` apply it only at their end. */
 const COUNTED = /^([hsz]scan|x(rev)?range|xread|z(rev)?range(byscore|bylex)?)$/;
 const RANDOM = /^[hsz]rand/;
 /** Commands without the flag `fast` that read at most a few elements. */
-const SHORT = /^(lindex|geo(dist|hash|pos)|xpending|memory\|usage|object\|.*|xinfo\|(groups|consumers))$/;
+const SHORT = /^(lindex|geo(dist|hash|pos)|memory\|usage|object\|.*|xinfo\|(groups|consumers))$/;
 
 /** Returns the greatest number that is `distance` words after `token`, because an option can be repeated. */
 function optionOf(argv: readonly Buffer[], token: string, distance: number): number | undefined {
@@ -55,12 +64,39 @@ function elementsOf(
     const count = optionOf(argv, 'COUNT', 1) ?? optionOf(argv, 'LIMIT', 2);
     return Math.min(length, count ?? (name.endsWith('scan') ? 1 : length));
   }
+  if (name === 'xpending') {
+    const count = argv[nameOf(argv[3]) === 'IDLE' ? 7 : 5];
+    // Entries stay pending after their deletion, so an empty stream can have many.
+    return Math.min(Math.max(1, length), Number(String(count)) || 0);
+  }
   // Without `FULL`, the reply is a summary.
   if (name === 'xinfo|stream' && argv.length === 3) return 0;
   if (name === 'bitcount' || name === 'bitpos') return length / BITS_SPEEDUP;
   if (name === 'get' || name === 'mget' || !(flags.includes('fast') || SHORT.test(name))) return length;
   // A command that names no element, such as `HLEN`, reads none.
   return typeName === 'string' || name === 'exists' || name.startsWith('memory') ? 0 : argv.length - 2;
+}
+
+const refusal = (advice: string) =>
+  `TOO_LARGE the command has not run, because it would stall the store. ${advice}`;
+const WALK_REFUSAL = refusal(`Search on the keys screen, or use SCAN with a COUNT of up to ${KEYS_MAX}`);
+
+function walksManyKeys(argv: readonly Buffer[]): boolean {
+  const name = descriptionOf(argv)?.name ?? '';
+  return WALKS_KEYS.test(name) || (name === 'scan' && (optionOf(argv, 'COUNT', 1) ?? 0) > KEYS_MAX);
+}
+
+/** As {@link heavyReadRefusal}, if another process has the data. It only checks the number of keys. */
+export async function remoteReadRefusal(
+  argv: readonly Buffer[],
+  db: number,
+  connect: () => Promise<Connection>,
+): Promise<string | undefined> {
+  if (!walksManyKeys(argv)) return undefined;
+  const connection = await connect();
+  await connection.select(db);
+  const [size] = await connection.pipeline([['DBSIZE']]);
+  return typeof size === 'number' && size > KEYS_MAX ? WALK_REFUSAL : undefined;
 }
 
 /** Returns the text of an error reply if a request reads too much of `keyspaces`. Writes are never refused. */
@@ -73,12 +109,12 @@ export function heavyReadRefusal(
   if (command === undefined || command.flags.includes('write') || command.categories.includes('@scripting'))
     return undefined;
   const { name } = command;
-  const refusal = (advice: string) =>
-    `TOO_LARGE the command has not run, because it would stall this process. ${advice}`;
+  if (argv.length > WORDS_MAX) return refusal(`Use at most ${WORDS_MAX} words`);
+  const topic = CHANNEL_LISTS[name];
+  if (topic !== undefined && native.subscribedNames(keyspaces[0] ?? 0, topic) > LISTED_CHANNELS_MAX)
+    return refusal('Ask for single channels with PUBSUB NUMSUB');
   const keyCount = () => keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
-  const visited = WALKS_KEYS.test(name) ? Infinity : name === 'scan' ? (optionOf(argv, 'COUNT', 1) ?? 0) : 0;
-  if (visited > KEYS_MAX && keyCount() > KEYS_MAX)
-    return refusal(`Search on the keys screen, or use SCAN with a COUNT of up to ${KEYS_MAX}`);
+  if (walksManyKeys(argv) && keyCount() > KEYS_MAX) return WALK_REFUSAL;
   // `GET pattern` can return any key for each element.
   if (name === 'sort_ro' && argv.slice(2).some((word) => nameOf(word) === 'GET')) return refusal('Omit GET');
   const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
