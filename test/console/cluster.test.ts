@@ -5,6 +5,7 @@ import { HELP } from '../../dist/console/cluster/problems.js';
 import { Watcher } from '../../dist/console/cluster/watcher.js';
 import { type ClusterView, STATE_EVERY_MS } from '../../dist/console/protocol.js';
 import { freePeers, TestCluster } from '../support/cluster.js';
+import { freePort } from '../support/ports.js';
 import { ProcessCluster } from '../support/processes.js';
 import { consoleOf, eventually } from './support.js';
 
@@ -92,8 +93,9 @@ test('a frozen peer is shown as down, and does not stop the screen', { timeout: 
 });
 
 test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, async () => {
-  await using peer = await open({ name: 'a', resp: { port: 0 } });
-  await using store = await open({ connect: `127.0.0.1:${peer.respAddress?.port}` });
+  const port = await freePort();
+  await using peer = await open({ name: 'a', resp: { port } });
+  await using store = await open({ connect: `127.0.0.1:${port}` });
   const client = await consoleOf(store);
   const view = await client.cluster(({ peers }) => peers.length > 0);
   expect(view).toMatchObject({
@@ -102,8 +104,13 @@ test('a light client shows its peer, and the loss of it', { timeout: 60_000 }, a
     shards: [{ leader: 'a' }],
   });
   await peer.close();
+  await eventually(async () => (await store.metrics()).serverConnections).toBe(0);
+  const status = vi.spyOn(store, 'status');
   const lost = await client.cluster(({ problems }) => problems.length > 0);
   expect([titlesOf(lost), lost.peers]).toEqual([['No peer can be reached'], []]);
+  expect(status).not.toHaveBeenCalled();
+  await using _restarted = await open({ name: 'a', resp: { port } });
+  await client.cluster(({ peers, problems }) => peers.length > 0 && problems.length === 0);
 });
 
 test('a store near its memory limit has a warning', async () => {

@@ -96,7 +96,9 @@ export class Survey {
   async refresh(): Promise<void> {
     const { store, engine } = this.inside;
     const own = [this.#metrics.refresh(() => store.metrics())];
-    if (engine.cluster === undefined && engine.status) own.push(this.#status.refresh(() => store.status()));
+    // Without a connection, the call of a light client would wait, and delay the `close()` of its store.
+    if (engine.cluster === undefined && engine.status && engine.remote?.connections !== 0)
+      own.push(this.#status.refresh(() => store.status()));
     // The first line of a page should be complete, even if the machine is slow.
     const patienceMs = this.metrics === undefined ? REPLY_MS_MAX : PATIENCE_MS;
     await within(patienceMs, own);
