@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { type Health, Keyspace, type Store } from 'holdfast';
 import { type ServeConsoleOptions, serveConsole } from 'holdfast/console';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type {
   Calls,
   ClusterView,
@@ -110,3 +110,6 @@ export async function saveEmptyRdb(dir: string): Promise<string> {
   await empty.save(path);
   return path;
 }
+
+/** `expect.poll` without its limit of one second, which a slow machine exceeds. The limit of the test still applies. */
+export const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 180_000, interval: 10 });
