@@ -67,6 +67,17 @@ describe('the console in a browser', IN_BROWSER, () => {
     await shows(list, '1,473 keys');
   });
 
+  test('follows the keys of a small store, and counts the memory of keys without a prefix', async () => {
+    const { store, url } = await writableConsole();
+    const page = await openTab(url);
+    await page.getByText('No keys yet').waitFor();
+    await store.call('MSET', 'cart:1', 'a', 'cart:2', 'b', 'report', 'c'.repeat(1_000_000));
+    await treeRow(page, 'report').waitFor();
+    await shows(region(page, 'Open key'), /Without a prefix1 key1[.\d]* MBcart:2 keys/);
+    await store.call('FLUSHALL');
+    await page.getByText('No keys yet').waitFor();
+  });
+
   test('shows each type, in pages', async () => {
     const { store, url } = await writableConsole();
     await fillShop(store);
@@ -271,6 +282,9 @@ describe('the console in a browser', IN_BROWSER, () => {
     const subscription = await runCommand(page, 'SUBSCRIBE news');
     await store.publish('news', 'extra');
     await shows(subscription, '"extra"');
+    await field.fill('GET list');
+    await page.keyboard.press('Enter');
+    await page.locator('input:invalid').waitFor();
     await page.keyboard.press('Escape');
     await shows(subscription, '(stopped)');
 

@@ -8,6 +8,7 @@ import { useShortcuts } from '../shell/shortcuts.js';
 import { clear, history, promptOf, terminal } from './terminal.js';
 
 const SUGGESTIONS_MAX = 8;
+const RUNNING = 'A command is running. Esc stops it.';
 
 const normalized = (text: string): string => text.trimStart().replaceAll(/\s+/g, ' ').toUpperCase();
 
@@ -111,12 +112,17 @@ function useLine(commands: readonly CommandHelp[]) {
 
 const isStopKey = ({ key, ctrlKey }: KeyboardEvent): boolean => key === 'Escape' || (ctrlKey && key === 'c');
 
+/** Shows `message` in the browser's bubble at the field. */
+function complain(field: HTMLInputElement | null, message: string): void {
+  field?.setCustomValidity(message);
+  field?.reportValidity();
+}
+
 /** A browser joins pasted lines. `DEL a` and `GET b` would become one command that also deletes `b`. */
 function refuseLines(event: TargetedClipboardEvent<HTMLInputElement>): void {
   if (!/[\r\n]/.test(event.clipboardData?.getData('text').trim() ?? '')) return;
   event.preventDefault();
-  event.currentTarget.setCustomValidity('Paste one line at a time.');
-  event.currentTarget.reportValidity();
+  complain(event.currentTarget, 'Paste one line at a time.');
 }
 
 function RunButton({ running }: { running: AbortController | undefined }) {
@@ -147,7 +153,7 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
   const focus = () => input.current?.focus();
   useShortcuts({ '/': focus });
   useLayoutEffect(focus, []);
-  useLayoutEffect(() => input.current?.setCustomValidity(''), [text]);
+  useLayoutEffect(() => input.current?.setCustomValidity(''), [text, running]);
   const onKeyDown = (event: KeyboardEvent) => {
     const action = running && isStopKey(event) ? () => running.abort() : actionFor(event);
     if (action !== undefined) event.preventDefault();
@@ -155,7 +161,8 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
   };
   const submit = (event: Event) => {
     event.preventDefault();
-    if (running || text.trim() === '') return;
+    if (text.trim() === '') return;
+    if (running) return complain(input.current, RUNNING);
     onRun(text.trim());
     type('');
   };
@@ -174,7 +181,7 @@ export function Prompt({ commands, isWritable, onRun }: PromptProps) {
           aria-describedby="syntax"
           aria-expanded={suggestions.length > 0}
           aria-activedescendant={suggestions.length > 0 ? `suggestion-${shown}` : undefined}
-          placeholder={running ? 'A command is running. Esc stops it.' : 'Type a command'}
+          placeholder={running ? RUNNING : 'Type a command'}
           autocapitalize="off"
           autocomplete="off"
           spellcheck={false}

@@ -1,4 +1,5 @@
 /** What the space for a value shows while no key is open: where the memory goes. */
+import type { Folder, Subfolder } from '../../protocol.js';
 import { Meter, State } from '../parts/controls.js';
 import { counted, size } from '../parts/format.js';
 import { Text } from '../parts/text.js';
@@ -6,13 +7,22 @@ import type { TreeModel } from './tree-model.js';
 
 const PREFIXES_MAX = 12;
 
+/** Returns the folders and, with an empty prefix, the keys outside them. One such key can hold most of the memory. */
+function sharesOf(pages: readonly Folder[]): Subfolder[] {
+  const folders = pages.flatMap((page) => page.folders);
+  const rest = (field: 'count' | 'bytes') =>
+    folders.reduce((left, folder) => left - folder[field], pages.at(-1)?.[field] ?? 0);
+  const outside = { prefix: '', count: rest('count'), bytes: Math.max(0, rest('bytes')) };
+  return outside.count > 0 ? [...folders, outside] : folders;
+}
+
 export function Overview({ model }: { model: TreeModel }) {
   const { pages } = model.root;
   const last = pages.at(-1);
   if (last?.count === 0) return null;
   // The folders precede the keys. Before the last of them has arrived, a larger one could still follow.
   const hasAllFolders = last !== undefined && (last.next === undefined || last.keys.length > 0);
-  const largest = pages.flatMap(({ folders }) => folders).sort((a, b) => b.bytes - a.bytes);
+  const largest = sharesOf(pages).sort((a, b) => b.bytes - a.bytes);
   if (!hasAllFolders || largest.length < 2) {
     return (
       <State icon="key" title="No key is open">
@@ -28,9 +38,13 @@ export function Overview({ model }: { model: TreeModel }) {
         {largest.slice(0, PREFIXES_MAX).map(({ prefix, count, bytes }) => (
           <li key={JSON.stringify(prefix)}>
             <div class="row">
-              <span class="mono clip">
-                <Text value={prefix} />
-              </span>
+              {prefix === '' ? (
+                <span>Without a prefix</span>
+              ) : (
+                <span class="mono clip">
+                  <Text value={prefix} />
+                </span>
+              )}
               <span class="muted number spread">{counted(count, 'key')}</span>
               <span class="number">{size(bytes)}</span>
             </div>

@@ -7,7 +7,7 @@ import { counted, size } from '../parts/format.js';
 import { Failed, useLoad } from '../parts/load.js';
 import { useWatched } from '../parts/watched.js';
 import { call } from '../shell/api.js';
-import { connection } from '../shell/connection.js';
+import { connection, live } from '../shell/connection.js';
 import { hrefOf, navigate, route } from '../shell/route.js';
 import { NewKeyDialog } from './edit-dialog.js';
 import { Filters, filterOf, NO_SEARCH, SearchField, search } from './filter-bar.js';
@@ -33,6 +33,7 @@ function useModel(filter: Filter): TreeModel {
       recoveries = next.recoveries;
     });
   }, [model]);
+  useEffect(() => live.listen(() => model.followStore()), [model]);
   return model;
 }
 
@@ -80,7 +81,7 @@ function NoRows({ model, onAdd }: { model: TreeModel; onAdd: (() => void) | unde
   );
   return (
     <State icon="key" title="No keys yet" action={add}>
-      Write a key from your application, and refresh this list.
+      The keys that your application writes appear here.
     </State>
   );
 }

@@ -11,8 +11,14 @@ import {
 import { after, hexOf, startsWith } from '../parts/bytes.js';
 import { Watched } from '../parts/watched.js';
 import { FailureError, failureOf, OFFLINE, stream } from '../shell/api.js';
+import { live } from '../shell/connection.js';
 
 const SMALL_KEYS_MAX = 50_000;
+/** Up to this number of keys in the store, a scan is cheap enough to repeat every second. */
+const FOLLOWED_KEYS_MAX = 2_000;
+
+/** The number of keys in the latest sample. It is always 0 for a kind of store that does not report it. */
+const keysInStore = (): number => live.value?.samples.at(-1)?.keys ?? 0;
 
 export type Filter = Omit<TreeRequest, 'prefix' | 'cursor'>;
 
@@ -48,6 +54,8 @@ export class TreeModel {
   readonly #open = new Map<string, Listing>();
   /** Each request reads all keys and occupies one of the browser's six connections, so they run one after the other. */
   #queue: Promise<void> = Promise.resolve();
+  /** The number of keys in the store that {@link followStore} has last acted on. */
+  #keysInStore = keysInStore();
 
   constructor(filter: Filter) {
     this.filter = filter;
@@ -100,6 +108,17 @@ export class TreeModel {
   /** Like {@link refresh}, for an occasion on which little may have changed. That is not worth long scans. */
   refreshIfSmall(...keys: Bytes[]): void {
     if ((this.root.pages[0]?.count ?? 0) <= SMALL_KEYS_MAX) this.refresh(...keys);
+  }
+
+  /**
+   * Refreshes if the number of keys in the store has changed, and was or is small. So the first keys of an application appear
+   * without a click, and the tree is empty after `FLUSHALL`. A running request is left alone, because a refresh would abort it.
+   */
+  followStore(): void {
+    const [before, now] = [this.#keysInStore, keysInStore()];
+    if (before === now || [...this.#open.values()].some(({ progress }) => progress !== undefined)) return;
+    this.#keysInStore = now;
+    if (Math.min(before, now) <= FOLLOWED_KEYS_MAX) this.refresh();
   }
 
   #add(prefix: Bytes): Listing {
