@@ -159,7 +159,10 @@ describe('a mounted handler', () => {
       (await send(admin, '/admin/store/api/session', { cookie: 'admin', [TOKEN_HEADER]: undefined })).status,
     ).toBe(401);
     for (const cookie of ['guest', 'truthy', 'broken']) {
-      expect((await send(admin, '/admin/store/', { cookie }, 'GET')).status).toBe(401);
+      expect(await send(admin, '/admin/store/', { cookie }, 'GET')).toMatchObject({
+        status: 401,
+        body: expect.stringMatching(/^holdfast console: the application/),
+      });
       const { status, body } = await send(admin, '/admin/store/api/session', { cookie });
       expect([status, body.includes('secret')]).toEqual([401, false]);
       expect(body).toContain(cookie === 'broken' ? 'authorize has failed' : 'log in first');

@@ -111,7 +111,11 @@ export class Exchange {
     // Otherwise the server would read a body of any length before the next request of the connection.
     if (!this.#request.complete && this.#request.httpVersionMajor === 1 && !this.#response.headersSent)
       this.#response.setHeader('connection', 'close');
-    return this.json(failure, STATUS_OF[failure.code] ?? 503);
+    const status = STATUS_OF[failure.code] ?? 503;
+    // The API has only `POST`. So this request comes from the address bar, and a person reads the response.
+    if (this.#request.method === 'GET')
+      return this.send(status, 'text/plain', `holdfast console: ${failure.message}\n`);
+    return this.json(failure, status);
   }
 
   #start(status: number, type: string, headers = {}): void {

@@ -23,8 +23,11 @@ import {
   type Visit,
 } from './source.js';
 
-/** The time after which a scan lets the application continue. */
-const SLICE_MS = 1;
+/**
+ * The time after which a scan lets the application continue. It is half as long as the application's last turn, within
+ * these limits. With a fixed slice of 1 ms, an application with turns of 10 ms would make the scan eleven times slower.
+ */
+const SLICE_MS = { min: 1, max: 3 } as const;
 const KEYS_PER_CALL = 256;
 const FACTS_PER_KEY = 4;
 /** Selects only the facts about a key. */
@@ -36,6 +39,14 @@ let lastTurn: Promise<void> = Promise.resolve();
 function ownTurn(): Promise<void> {
   lastTurn = lastTurn.then(() => nextTurn());
   return lastTurn;
+}
+
+/** Waits for a turn, and returns the time at which its slice ends. */
+async function nextSlice(): Promise<number> {
+  const pausedAtMs = stopwatchMs();
+  await ownTurn();
+  const nowMs = stopwatchMs();
+  return nowMs + Math.min(Math.max((nowMs - pausedAtMs) / 2, SLICE_MS.min), SLICE_MS.max);
 }
 
 function visitBatch({ names, facts }: KeyBatch, types: readonly string[], visit: Visit): void {
@@ -99,8 +110,7 @@ export class LocalSource implements KeySource {
     for (const [shard, id] of this.#keyspaces.entries()) {
       let batch: KeyBatch | undefined;
       while (batch?.cursor !== 0) {
-        await ownTurn();
-        const endMs = stopwatchMs() + SLICE_MS;
+        const endMs = await nextSlice();
         do {
           batch = native.browseKeys(id, batch?.cursor ?? 0, query);
           visitBatch(batch, query.types, visit);
