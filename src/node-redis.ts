@@ -19,6 +19,18 @@ const FINAL_CODES = ['CLOSED', 'NOT_PEER', 'NOT_SUPPORTED'];
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));
 
+/**
+ * `createClient(socketOptions(store))` looks like the call for ioredis, and would silently connect to a Redis server on
+ * localhost. Only in that case does node-redis find this value as its `url`, and each use of it throws. Sockets ignore it.
+ */
+const MISPLACED = { toString: refuseMisplaced, startsWith: refuseMisplaced };
+
+function refuseMisplaced(): never {
+  throw new TypeError(
+    'pass socketOptions(store) as the option socket: createClient({ socket: socketOptions(store) })',
+  );
+}
+
 /** The option `socket` that connects a client of node-redis 4.7, 5 or 6 to a store. */
 export interface StoreSocketOptions {
   /** Always 0, on which no server can listen. */
@@ -47,10 +59,7 @@ export interface StoreSocketOptions {
  */
 export function socketOptions(store: Store): StoreSocketOptions {
   checkStore(store);
-  const socket = optionsFor(store);
-  // `createClient(socketOptions(store))` looks like the call for ioredis. Without this property, it would silently
-  // connect to a Redis server on localhost.
-  return Object.assign({ socket }, socket);
+  return Object.assign(optionsFor(store), { url: MISPLACED });
 }
 
 function optionsFor(store: Store): StoreSocketOptions {

@@ -103,7 +103,7 @@ export function consoleHandler<Request = IncomingMessage>(
 }
 
 /**
- * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for {@link consoleHandler}.
+ * Serves the console on its own port, protected by a token. `store` can be a `Health`, as for `consoleHandler`.
  *
  * @throws TypeError or RangeError at once, for an unknown or invalid option.
  * @throws HoldfastError `IO` if the port cannot be used. Its `cause` is the error of the system, such as `EADDRINUSE`.

@@ -12,7 +12,7 @@ export interface DemoControl {
   act(action: DemoAction): void | Promise<void>;
 }
 
-/** The options that {@link consoleHandler} and {@link serveConsole} have in common. */
+/** The options that `consoleHandler` and {@link serveConsole} have in common. */
 export interface ConsoleOptions {
   /** Whether the console may change data and run commands that affect the server or other clients. Default: false. */
   writable?: boolean | undefined;
@@ -29,7 +29,7 @@ export interface ConsoleOptions {
   demo?: DemoControl | undefined;
 }
 
-/** Options of {@link consoleHandler}. */
+/** Options of `consoleHandler`. */
 export interface ConsoleHandlerOptions<Request = IncomingMessage> extends ConsoleOptions {
   /**
    * Returns whether a request may use the console, for example after a look at its session. It receives the request of

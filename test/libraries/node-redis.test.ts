@@ -49,12 +49,10 @@ const STORES = [
 ];
 
 test.each([createClient4, createClient5, createClient])(
-  'options that are not passed as `socket` reach the store instead of localhost (%#)',
+  'options that are not passed as `socket` throw instead of reaching localhost (%#)',
   async (create) => {
-    const store = await inMemory();
-    const client = await connected((create as (options: object) => Client)(socketOptions(store)));
-    await client.set('k', 'v');
-    expect(await store.get('k')).toBe('v');
+    const options = socketOptions(await inMemory());
+    expect(() => (create as (options: object) => Client)(options)).toThrow(/as the option socket/);
   },
 );
 
