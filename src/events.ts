@@ -25,6 +25,10 @@ export interface PeerStatus {
   readonly hasVote: boolean;
   /** Set for a witness, which has a log but no data. */
   readonly isWitness?: true;
+  /** Its option `zone`, if it has one. */
+  readonly zone?: string;
+  /** Set for a member that is being removed, while its shards move to the others. */
+  readonly isLeaving?: true;
   /** Whether this peer is connected to it. Always true for this peer itself. */
   readonly up: boolean;
   /** If it is not connected: why the last attempt failed, if there was one. */

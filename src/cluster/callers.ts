@@ -5,7 +5,7 @@
 
 import type { ShardId } from '../engine/router.js';
 import type { RequestOutcome } from './entry-payload.js';
-import type { FromWorker, ToShard } from './protocol.js';
+import type { FromWorker, Lane, ToShard } from './protocol.js';
 import type { Abandoned } from './shard/session.js';
 
 /** Sends a message to the thread of a caller. */
@@ -31,6 +31,7 @@ interface IdRange {
 /** The callers of one shard. */
 export class Callers {
   readonly #shard: ShardId;
+  readonly #lane: { readonly lane: Lane } | undefined;
   readonly #requestCounts = new Map<Caller, number>();
   /** The first parts of a long request of each caller. */
   readonly #parts = new Map<Caller, ToShard[]>();
@@ -39,8 +40,9 @@ export class Callers {
   /** The caller of each pending barrier. */
   readonly #barriers: Caller[] = [];
 
-  constructor(shard: ShardId) {
+  constructor(shard: ShardId, lane?: Lane) {
     this.#shard = shard;
+    this.#lane = lane && { lane };
   }
 
   /**
@@ -105,7 +107,13 @@ export class Callers {
       // `postMessage` copies the whole memory of a view, so a part is first copied to memory of its own.
       const isWhole = position - start === outcomes.length;
       const part = isWhole ? outcomes : new Uint8Array(outcomes.subarray(start, position));
-      range.caller({ type: 'outcomes', shard: this.#shard, base: base - range.offset, outcomes: part });
+      range.caller({
+        type: 'outcomes',
+        shard: this.#shard,
+        base: base - range.offset,
+        outcomes: part,
+        ...this.#lane,
+      });
       start = position;
     };
     for (const { kind, seq, replyEnd } of decoded) {
@@ -129,7 +137,7 @@ export class Callers {
     const range = this.#ranges.find(({ lastId }) => lastId >= firstId);
     if (range === undefined) return;
     const abandoned = [{ ...requests, firstId: firstId - range.offset }];
-    range.caller({ type: 'abandoned', shard: this.#shard, abandoned });
+    range.caller({ type: 'abandoned', shard: this.#shard, abandoned, ...this.#lane });
   }
 
   #dropBefore(id: number): void {

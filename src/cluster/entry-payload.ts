@@ -164,6 +164,34 @@ export function replaceRequests(
   return writer.take();
 }
 
+/** Returns a request chunk without its first `count` requests. */
+export function skipRequests(requests: Uint8Array, count: number): Uint8Array {
+  const view = viewOf(requests);
+  let at = 0;
+  for (let left = count; left > 0 && at + LENGTH_BYTES <= requests.length; left--)
+    at += LENGTH_BYTES + view.getUint32(at, true);
+  return requests.subarray(at);
+}
+
+/** Returns the session of a run, or 0 if the run belongs to none. */
+export function sessionOfRun(run: Uint8Array): SessionId {
+  return run.length < RUN_HEADER_BYTES ? 0 : readU64(viewOf(run), 0);
+}
+
+/** Splits the outcomes that a replica has collected by their sessions. `native/src/replica/guests.rs` describes the layout. */
+export function splitGuestOutcomes(collected: Uint8Array): Map<SessionId, Buffer> {
+  const view = viewOf(collected);
+  const parts = new Map<SessionId, Uint8Array[]>();
+  for (let at = 0; at < collected.length; ) {
+    const session = readU64(view, at);
+    const start = at + 8 + LENGTH_BYTES;
+    at = start + view.getUint32(start - LENGTH_BYTES, true);
+    if (!parts.has(session)) parts.set(session, []);
+    parts.get(session)?.push(collected.subarray(start, at));
+  }
+  return new Map([...parts].map(([session, list]) => [session, Buffer.concat(list)]));
+}
+
 /** Encodes a run with one request of the leader, or one that manages a session. */
 export function encodeControl(...argv: readonly Argument[]): Buffer {
   const writer = new RequestWriter();
@@ -179,9 +207,9 @@ export function encodeControlResp(resp: Uint8Array): Buffer {
 }
 
 /** Encodes the frame that sends session runs to the leader. */
-export function encodeProposal(shard: number, runs: readonly Uint8Array[]): Buffer {
+export function encodeProposal(shard: number, runs: readonly Uint8Array[], isGuest = false): Buffer {
   const bytes = runs.reduce((sum, run) => sum + LENGTH_BYTES + run.byteLength, 0);
-  const writer = beginFrame(FrameKind.propose, shard, bytes);
+  const writer = beginFrame(isGuest ? FrameKind.guestPropose : FrameKind.propose, shard, bytes);
   for (const run of runs) writer.u32(run.byteLength).bytes(run);
   return endFrame(writer);
 }

@@ -1,7 +1,7 @@
 /** The messages between the threads of one peer. */
 
 import type { MessagePort } from 'node:worker_threads';
-import type { SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
+import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { RespPort } from '../events.js';
@@ -14,11 +14,15 @@ import type { RequestOutcome } from './entry-payload.js';
 import type { Abandoned } from './shard/session.js';
 import type { ShardTimings } from './timings.js';
 
+/** Marks the messages about reads that the leader executes (rule H2). Their request ids count separately. */
+export type Lane = 'reads' | undefined;
+
 /** From the application's thread to a worker, about one shard. */
 export type ToShard =
   | {
       readonly type: 'requests';
       readonly shard: ShardId;
+      readonly lane?: Lane;
       readonly count: number;
       readonly requests: Uint8Array;
       /** Whether this is a part of a long request, and not the last one. */
@@ -27,6 +31,8 @@ export type ToShard =
   /** The callers have cancelled these requests. Those that are not sent yet have no effect. */
   | { readonly type: 'withdraw'; readonly shard: ShardId; readonly ids: readonly number[] }
   | { readonly type: 'barrier'; readonly shard: ShardId }
+  /** With spread data: a caller begins or ceases to need this shard in the memory of this process. */
+  | { readonly type: 'borrow'; readonly shard: ShardId; readonly change: 1 | -1 }
   | { readonly type: 'compact'; readonly shard: ShardId }
   | {
       readonly type: 'transfer';
@@ -71,8 +77,9 @@ export interface Founded {
 /**
  * The place of a process in a shard. `voter`: its vote is committed. `spare`: it has the data, and no vote is due to it,
  * because it is no member or another process votes under its name. `joining`: it waits for the data or for its vote.
+ * `guest`: the placement table does not give this shard to the process.
  */
-export type Standing = 'voter' | 'spare' | 'joining';
+export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
 /** The state of one shard. */
 export interface HostStatus extends RaftStatus {
@@ -103,12 +110,20 @@ export interface HostStatus extends RaftStatus {
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
   readonly isCompacting?: boolean;
   readonly snapshots?: SnapshotCounts | undefined;
+  /** With spread data: whether this process has the keys and has caught up. */
+  readonly isHeld?: boolean;
+  /** With spread data: the names of the voters. */
+  readonly copies?: readonly string[] | undefined;
+  /** With spread data: whether a running process still copies the shard, to receive a vote. */
+  readonly awaitsVoter?: boolean;
+  /** With spread data, in shard 0: the moves that run or are planned. */
+  readonly moves?: readonly MoveStatus[];
 }
 
 /** The voters and the version of a shard, as its leader reports them. */
 export type ShardReport = Pick<
   HostStatus,
-  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision'
+  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision' | 'copies'
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
 };
@@ -133,6 +148,8 @@ export interface PeerInfo {
   /** Set for a running process that belongs to no cluster yet, and so has no data. */
   readonly isEmpty?: true;
   readonly isWitness?: true;
+  readonly zone?: string;
+  readonly isLeaving?: true;
   /** Whether it is connected, or this process itself. */
   readonly up: boolean;
   /** If it is not: why the last connection or attempt failed. */
@@ -175,11 +192,17 @@ export type FromWorker =
   | {
       readonly type: 'outcomes';
       readonly shard: ShardId;
+      readonly lane?: Lane;
       /** The difference between request ids and sequence numbers. */
       readonly base: number;
       readonly outcomes: Uint8Array;
     }
-  | { readonly type: 'abandoned'; readonly shard: ShardId; readonly abandoned: readonly Abandoned[] }
+  | {
+      readonly type: 'abandoned';
+      readonly shard: ShardId;
+      readonly lane?: Lane;
+      readonly abandoned: readonly Abandoned[];
+    }
   /** The first `count` pending barriers have ended or failed. */
   | {
       readonly type: 'barriers';
@@ -194,6 +217,8 @@ export type FromWorker =
   | { readonly type: 'transferred'; readonly id: number; readonly begun: boolean }
   | Founded
   | { readonly type: 'ready'; readonly shard: ShardId }
+  /** With spread data: this process has caught up with a shard, or ceases to follow it. */
+  | { readonly type: 'holds'; readonly shard: ShardId; readonly isHeld: boolean }
   | { readonly type: 'event'; readonly event: HostEvent }
   | { readonly type: 'fault'; readonly failure: Failure }
   | { readonly type: 'drained' }

@@ -18,6 +18,7 @@ export interface ConnectedPeer {
   readonly name: string;
   /** Where it can be reached. Empty if it accepts no connections. */
   readonly address: string;
+  readonly zone?: string;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
   /**
@@ -109,9 +110,9 @@ export class ShardTransport {
     return this.#network.hasCapacity(leader, 'bulk');
   }
 
-  /** Sends session runs to the leader. */
-  propose(to: MemberId, runs: readonly Uint8Array[]): boolean {
-    return this.#network.send(to, 'bulk', encodeProposal(this.#shard, runs));
+  /** Sends session runs to the leader. `isGuest`: the leader has to return their outcomes (rule H3). */
+  propose(to: MemberId, runs: readonly Uint8Array[], isGuest = false): boolean {
+    return this.#network.send(to, 'bulk', encodeProposal(this.#shard, runs, isGuest));
   }
 
   /** Informs a peer that its requests were refused. */

@@ -16,6 +16,17 @@ export interface VersionStatus {
   readonly rollbackUntilMs?: number;
 }
 
+/** The change of one copy of a shard, in a cluster with `copies`. */
+export interface MoveStatus {
+  readonly shard: number;
+  /** The member that gives up its copy. Missing if the shard gains a copy. */
+  readonly from?: string | undefined;
+  /** The member that receives a copy. Missing if the shard loses one, because there are fewer members than `copies`. */
+  readonly to?: string | undefined;
+  /** Whether the move has begun. Otherwise it is planned, and can still change. */
+  readonly isRunning: boolean;
+}
+
 /** The snapshots of a shard since this peer was opened. */
 export interface SnapshotCounts {
   /** Number of started snapshots. */

@@ -15,7 +15,7 @@ import type { ReadHandle } from '../native/read-handle.js';
 import type { PeerRole } from '../net/handshake.js';
 import type { PeerCredentials } from '../net/tls.js';
 import type { Role } from '../raft/types.js';
-import type { ClusterMetrics, SnapshotCounts, VersionStatus } from './cluster-status.js';
+import type { ClusterMetrics, MoveStatus, SnapshotCounts, VersionStatus } from './cluster-status.js';
 import type { StoreLoadOptions, StoreLoadResult } from './load.js';
 import type { MemberReply, MemberRequest } from './member-requests.js';
 
@@ -63,6 +63,10 @@ export interface ShardStatus {
   readonly synced?: Readonly<Record<string, number>>;
   /** Cluster version of the last applied entry. */
   readonly version: number;
+  /** With `copies`: whether this peer has the keys of the shard. If not, the indexes and sizes above do not describe it. */
+  readonly isHeld?: boolean;
+  /** With `copies`: the names of the members that vote in this shard now. */
+  readonly copies?: readonly string[] | undefined;
 }
 
 /** The state of a store on one peer. */
@@ -75,6 +79,8 @@ export interface StoreStatus {
   readonly peers: readonly PeerStatus[];
   /** The cluster version, and the peers that prevent a higher one. */
   readonly version: VersionStatus;
+  /** With `copies`: the moves that run, followed by those that are planned. */
+  readonly moves?: readonly MoveStatus[];
 }
 
 /** Synchronous reads that the metrics count. A `Keyspace` does not pay for this. */
@@ -128,6 +134,16 @@ export interface Attachment {
   readonly status: StoreStatus;
 }
 
+/** The part of a cluster that exists only with the option `copies`. */
+export interface Spread {
+  readonly copies: number;
+  /**
+   * Follows a shard without a vote until `work` has ended. Calls `work` when the keyspace of the shard contains all
+   * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
+   */
+  borrow<T>(shard: number, work: () => T | Promise<T>, signal?: AbortSignal): Promise<T>;
+}
+
 /**
  * One kind of store. A part that it does not have is missing, and `EngineParts` refuses the calls that need this part.
  *
@@ -173,6 +189,8 @@ export interface LocalData {
 export interface Cluster {
   /** The data directory, or `undefined` if the log is only in memory. */
   readonly dir: string | undefined;
+  /** Set if each shard is kept on only some of the members. */
+  readonly spread?: Spread | undefined;
   /** Whether this peer is connected to a working majority. */
   readonly hasQuorum: boolean;
   /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */

@@ -12,7 +12,7 @@ import { codeOf } from '../kinds.js';
 import { native } from '../native/addon.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { mkdirPrivateSync } from '../private-files.js';
-import { type Member, memberIdOf } from '../raft/configuration.js';
+import { type Member, memberIdOf, type PlacementTable } from '../raft/configuration.js';
 import type { Timers } from '../raft/types.js';
 import { shortageOf } from '../shortage.js';
 import { clearTimeout, setTimeout } from '../timers.js';
@@ -43,6 +43,9 @@ export interface FoundingRecord {
   /** The first members. Later ones are in the logs (section 2.15). */
   readonly members: readonly Member[];
   readonly shards: number;
+  /** With spread data: the number of members that keep each shard, and the first placement table (rule H4). */
+  readonly copies?: number;
+  readonly placement?: PlacementTable;
   readonly timers: Timers;
   readonly limits: FoundingLimits;
   /** The first cluster version: the newest one that all founders support. */
@@ -64,6 +67,7 @@ export interface IdentityOptions {
   /** The configuration of this process. A directory of a cluster with another one is refused. */
   readonly expected?: {
     readonly shards: number;
+    readonly copies?: number | undefined;
     readonly limits?: FoundingLimits | undefined;
   };
   /** The id of this system start. Default: {@link readBootId}. */
@@ -519,10 +523,14 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
     throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
   }
   if (founding === null || options.expected === undefined) return;
-  const { shards, limits } = options.expected;
+  const { shards, copies, limits } = options.expected;
   if (founding.shards !== shards) {
     const reason = `belongs to a cluster with shards: ${founding.shards}, which cannot be changed to ${shards}`;
     throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
+  }
+  if (founding.copies !== copies) {
+    const reason = `belongs to a cluster with ${copiesText(founding.copies)}, which cannot be changed to ${copiesText(copies)}`;
+    throw new HoldfastError('FOREIGN', `${dir} ${reason}. Restore a backup into a new cluster instead`);
   }
   const differing = limits && differingLimit(founding.limits, limits);
   if (differing !== undefined) {
@@ -530,6 +538,11 @@ function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOpt
     const reason = `belongs to a cluster with limits.${name}: ${left}, which cannot be changed to ${right}`;
     throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
   }
+}
+
+/** Describes the option `copies` in an error. */
+export function copiesText(copies: number | undefined): string {
+  return copies === undefined ? 'full copies' : `copies: ${copies}`;
 }
 
 /**

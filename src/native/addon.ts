@@ -10,6 +10,7 @@ import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
+import type { NativeGuests } from './addon-guests.js';
 import type {
   NativeRdbCheck,
   NativeRdbCompose,
@@ -338,6 +339,7 @@ export interface Native
   extends NativeActivity,
     NativeBacklog,
     NativeBrowse,
+    NativeGuests,
     NativeReadLease,
     NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
@@ -435,11 +437,11 @@ export interface Native
     waitMs: number,
   ): Buffer | null | false;
   /** Wakes this thread through `socket` when the other thread has finished the entry. Returns the id of the waiter. */
-  replicaWakeAtEnd(id: number, socket: number): number;
+  replicaWakeAtEnd(id: number, socket: number, isRead?: boolean): number;
   /** Whether another thread still executes the entry. */
-  replicaIsExecuting(id: number): boolean;
+  replicaIsExecuting(id: number, isRead?: boolean): boolean;
   /** Returns the outcomes of an entry that another thread has executed, `null` for none. */
-  replicaCollect(id: number): Buffer | null;
+  replicaCollect(id: number, isRead?: boolean): Buffer | null;
   /** The outcomes of the session's requests from `firstSeq` on, as far as the replica has kept them. */
   replicaRemembered(id: number, session: number, firstSeq: number, seenIndex: number): Buffer;
   /** Returns the bytes of long requests of which parts are missing. */

@@ -35,6 +35,9 @@ export interface Hello {
   /** The highest cluster version that it knows to be committed, or 0. */
   readonly clusterVersion: number;
   readonly shards: number;
+  /** The option `copies`. Missing if each member holds all shards. */
+  readonly copies?: number | undefined;
+  readonly zone?: string | undefined;
   readonly role: PeerRole;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
   readonly lostData: boolean;
@@ -251,6 +254,8 @@ function readHello(value: unknown): Hello {
     versions: { oldest: integer(versions, 'oldest'), newest: integer(versions, 'newest') },
     clusterVersion: integer(fields, 'clusterVersion'),
     shards: integer(fields, 'shards'),
+    ...(fields.copies !== undefined && { copies: integer(fields, 'copies') }),
+    ...(fields.zone !== undefined && { zone: text(fields, 'zone', NAME_LENGTH_MAX) }),
     role: peerRole(fields),
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),

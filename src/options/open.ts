@@ -101,6 +101,12 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * Default: 1.
    */
   shards?: number;
+  /** Number of members that keep each shard. Fixed at the first start of the cluster. Default: all members. */
+  copies?: number | undefined;
+  /** The failure domain of this peer. With `copies`, the copies of a shard are kept in different zones. */
+  zone?: string | undefined;
+  /** With `copies`: hash tags such as `'{config}'`. This process keeps their keys in its memory for `store.local`. */
+  hold?: string | readonly string[] | undefined;
   /**
    * When a write is synced to disk: before it is acknowledged (`'always'`), or within a second
    * (`'everysec'`). Needs `dir`. Default: `'always'`.

@@ -334,6 +334,27 @@ export const OPTIONS = {
     flag: '--shards',
     help: 'number of shards, each with its own log and leader; fixed at the first start of the cluster',
   },
+  copies: {
+    kind: kind.integer(1, 9),
+    defaultText: 'all members',
+    stores: DATA,
+    flag: '--copies',
+    help: 'number of members that keep each shard, so that more members hold more data; fixed at the first start of the cluster',
+  },
+  zone: {
+    kind: kind.asciiName,
+    defaultText: 'none',
+    stores: DATA,
+    flag: '--zone',
+    help: 'failure domain of this peer; with `copies`, the copies of a shard are kept in different zones',
+  },
+  hold: {
+    kind: kind.hashTags,
+    defaultText: 'none',
+    stores: DATA,
+    flag: false,
+    help: 'with `copies`: hash tags of the keys that this process keeps in its memory for `store.local`',
+  },
   fsync: {
     kind: kind.choice('mode', ['always', 'everysec']),
     default: 'always',

@@ -215,6 +215,13 @@ function oneOrMore(description: string, check: (value: unknown, name: string) =>
   return { description: `${description}, or a list`, check: checkAll };
 }
 
+/** Hash tags with their braces. */
+export const hashTags = oneOrMore('hash tag', (value, name) => {
+  const given = checks.text(value, name);
+  if (/^\{[^}]+\}$/.test(given)) return given;
+  throw new TypeError(`${name} must contain hash tags such as '{config}', not ${JSON.stringify(given)}`);
+});
+
 /** Ports or Unix domain sockets on which peers serve Redis clients. */
 export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
   const given = addressText(value, name);

@@ -17,6 +17,10 @@ export interface Member {
   readonly hasLeft?: true;
   /** Set if the process has a log but no data (rule W1). */
   readonly isWitness?: true;
+  /** H4: the failure domain of the process. The copies of a shard are kept in different zones. */
+  readonly zone?: string;
+  /** H5: set if the member is being removed, and its shards move to the others first. */
+  readonly isLeaving?: true;
 }
 
 /** I2: returns the id of a process, the first 48 bits of its incarnation. 0 means no member, so 0 becomes 1. */
@@ -65,7 +69,14 @@ export interface Configuration {
   readonly revision?: number;
   /** The processes that close, and some that have closed recently. */
   readonly departures?: readonly Departure[];
+  /** H4: with spread data, the number of members that should hold each shard. Only shard 0 has this field. */
+  readonly copies?: number;
+  /** H4: with spread data, the names of the members that should hold each shard. Only shard 0 has this field. */
+  readonly placement?: PlacementTable;
 }
+
+/** A row of member names for each shard. That of shard 0 is empty, because all members hold it. */
+export type PlacementTable = readonly (readonly string[])[];
 
 /** Returns the number of the decision of shard 0 that a configuration contains. */
 export function revisionOf({ revision = 0 }: Configuration): number {
@@ -131,8 +142,9 @@ function equal(left: readonly MemberId[], right: readonly MemberId[]): boolean {
 
 /** Encodes a configuration as the data of a log entry. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  const { members, outgoing, version, revision, departures } = configuration;
-  return new TextEncoder().encode(JSON.stringify({ members, outgoing, version, revision, departures }));
+  const { members, outgoing, version, revision, departures, copies, placement } = configuration;
+  const fields = { members, outgoing, version, revision, departures, copies, placement };
+  return new TextEncoder().encode(JSON.stringify(fields));
 }
 
 /** Decodes the data of a log entry. */

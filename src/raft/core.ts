@@ -1,6 +1,7 @@
 import { type Configuration, electorateOf, witnessOf } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
+import { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { LIMITS } from './limits.js';
 import { Log } from './log.js';
@@ -56,6 +57,7 @@ export class Core {
   readonly connected: Set<MemberId>;
   readonly contacts: Contacts = new Contacts(this);
   readonly delay: Delay = new Delay(this);
+  readonly holding: Holding;
   /** The snapshot that the host is loading. */
   installing: SnapshotMark | undefined;
   readonly reads: ReadState[] = [];
@@ -79,6 +81,7 @@ export class Core {
     this.commit = options.snapshot.index;
     this.applying = options.snapshot.index;
     this.applied = options.snapshot.index;
+    this.holding = new Holding(this, options);
     invariant(
       this.log.last.term <= this.term,
       'storage: no log entry has a higher term than the stored term',

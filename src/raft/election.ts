@@ -78,8 +78,8 @@ export class Election {
 
   /** E11: whether this peer may campaign. */
   get electable(): boolean {
-    const { votes, mayBeNeeded, installing, log } = this.#core;
-    if (!votes && !mayBeNeeded) return false;
+    const { votes, mayBeNeeded, installing, log, holding } = this.#core;
+    if ((!votes && !mayBeNeeded) || holding.isDropped) return false;
     return installing === undefined && this.#recovery.mayCampaign && this.#isComplete(log.last);
   }
 

@@ -62,11 +62,14 @@ export class Follower {
    */
   onAppend(message: Append): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { log, output, installing, commit, unsynced } = this.#core;
+    const { log, output, installing, commit, unsynced, holding } = this.#core;
+    holding.received();
     // The host is installing a snapshot, and has already been told whether to keep the log. New entries could
     // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
     // leader probes again.
     if (installing !== undefined) return;
+    // Without the data, the entries could not be applied. The next heartbeat reply asks for a snapshot (rule H7).
+    if (holding.isDropped) return;
     log.checkCommitted(message.prevIndex, message.prevTerm, commit);
     if (!this.#matches(message.prevIndex, message.prevTerm)) {
       const hint = log.findConflictByTerm(message.prevIndex, message.prevTerm);
@@ -112,12 +115,13 @@ export class Follower {
   #raiseCommit(commit: LogIndex): void {
     const { rules, log } = this.#core;
     this.#core.reportedCommit = Math.max(this.#core.reportedCommit, commit);
-    this.#core.advanceCommit(rules.knownCommit(commit, this.#matched, log.lastIndex));
+    if (!this.#core.holding.isDropped)
+      this.#core.advanceCommit(rules.knownCommit(commit, this.#matched, log.lastIndex));
   }
 
   onHeartbeat(message: Heartbeat): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
-    const { output, id, term, now } = this.#core;
+    const { output, id, term, now, holding, installing } = this.#core;
     this.#raiseCommit(message.commit);
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
@@ -135,6 +139,8 @@ export class Follower {
       readRound: message.readRound,
       repliedAt: now,
       wantsLease: this.readLease.request(),
+      wantsLog: holding.needsLog,
+      lacksData: holding.isDropped && installing === undefined,
     });
   }
 
@@ -172,6 +178,7 @@ export class Follower {
   }
 
   onSnapshotChunk(sentAt: Milliseconds): void {
+    this.#core.holding.received();
     this.#leaderSentAt = Math.max(this.#leaderSentAt, sentAt);
   }
 
@@ -179,7 +186,10 @@ export class Follower {
   acceptSnapshot(mark: SnapshotMark): SnapshotVerdict {
     const core = this.#core;
     if (core.role === 'leader' || core.installing !== undefined) return 'refused';
-    if (mark.index <= core.commit) {
+    // H7: a process without data also needs the snapshot at its own commit index. It does not reply to an older one,
+    // because the leader would continue with entries.
+    if (core.holding.isDropped && mark.index < core.commit) return 'refused';
+    if (!core.holding.isDropped && mark.index <= core.commit) {
       core.log.checkCommitted(mark.index, mark.term, core.commit);
       // The snapshot is not newer than this peer's commit index, so loading it could take the state back. The
       // refusal still reports how far the log matches, so that the leader continues with entries. Only
@@ -196,6 +206,8 @@ export class Follower {
   snapshotInstalled(mark: SnapshotMark, configuration: Configuration): void {
     const core = this.#core;
     core.installing = undefined;
+    core.holding.isDropped = false;
+    core.holding.received();
     core.log.restore(mark, configuration);
     core.commit = Math.max(core.commit, mark.index);
     core.applying = Math.max(core.applying, mark.index);
@@ -229,6 +241,8 @@ export class Follower {
       readRound: 0,
       repliedAt: 0,
       wantsLease: false,
+      wantsLog: false,
+      lacksData: false,
     });
   }
 }

@@ -61,7 +61,8 @@ export class Leadership {
     // W2: without an entry of its term, a witness commits nothing, has no lease and changes no members.
     if (core.isWitness) return;
     this.#append('noop', core.time());
-    this.#heartbeatAt = this.#nextHeartbeat();
+    // H1: a process that receives no entries learns of this leader only from a heartbeat.
+    this.#heartbeatAt = core.holding.isSpread ? core.now : this.#nextHeartbeat();
   }
 
   get uncommittedBytes(): number {

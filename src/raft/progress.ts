@@ -84,6 +84,11 @@ export class Progress {
   lostState = false;
   /** The follower may be loading a snapshot until this time, so no other one is sent. */
   loadingUntil: Milliseconds = Number.NEGATIVE_INFINITY;
+  /** H1, H7: what the follower has reported in its newest heartbeat reply. */
+  wantsLog = false;
+  lacksData = false;
+  /** Replies to heartbeats up to this time are outdated for these two fields. */
+  reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
 
   constructor(id: MemberId, next: LogIndex, now: Milliseconds) {
     this.id = id;
@@ -178,6 +183,8 @@ export class Progress {
   }
 
   status(votes: boolean): FollowerStatus {
-    return { id: this.id, votes, match: this.match, state: this.state, lostState: this.lostState };
+    const { id, match, lostState, lacksData } = this;
+    const state = lacksData && this.state === 'replicate' ? 'probe' : this.state;
+    return { id, votes, match, state, lostState, lacksData };
   }
 }

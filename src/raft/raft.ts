@@ -3,6 +3,7 @@ import { encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
+import type { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
 import { Promises } from './lease.js';
@@ -326,6 +327,11 @@ export class Raft {
   /** Whether this process has a log but no data. */
   get isWitness(): boolean {
     return this.#core.isWitness;
+  }
+
+  /** H1, H7: whether this process follows the log and has the data. The host sets `isWanted` and `isDropped`. */
+  get holding(): Holding {
+    return this.#core.holding;
   }
 
   /** Returns the size of all entries after `index`. */

@@ -64,6 +64,11 @@ export class Replication {
     }
   }
 
+  /** H1: whether a follower receives the log. With spread data, the other ones only get heartbeats. */
+  #receivesLog({ id, wantsLog }: Progress): boolean {
+    return !this.#core.holding.isSpread || wantsLog || this.#core.peers.includes(id);
+  }
+
   progress(id: MemberId): Progress | undefined {
     return this.#progress.get(id);
   }
@@ -102,7 +107,8 @@ export class Replication {
 
   status(): FollowerStatus[] {
     const voters = this.#core.peers;
-    return [...this.all].map((progress) => progress.status(voters.includes(progress.id)));
+    const following = [...this.all].filter((progress) => this.#receivesLog(progress));
+    return following.map((progress) => progress.status(voters.includes(progress.id)));
   }
 
   takeSnapshots(): MemberId[] {
@@ -125,10 +131,19 @@ export class Replication {
     }
     this.#isCommitDelayed = false;
     for (const progress of this.all) {
-      if (progress.lostState || !this.maySendTo(progress.id)) continue;
-      if (progress.state === 'probe') this.#probe(progress);
+      if (progress.lostState || !this.maySendTo(progress.id) || !this.#receivesLog(progress)) continue;
+      if (progress.lacksData) this.#restoreData(progress);
+      else if (progress.state === 'probe') this.#probe(progress);
       else if (progress.state === 'replicate') this.#replicate(progress);
     }
+  }
+
+  /** H7: requests a snapshot for a follower that has dropped its data, unless one is under way or has just failed. */
+  #restoreData(progress: Progress): void {
+    if (progress.state === 'snapshot' || this.#core.now < Math.max(progress.loadingUntil, progress.probeAt))
+      return;
+    progress.becomeSnapshot();
+    this.#snapshots.push(progress.id);
   }
 
   /**
@@ -213,7 +228,7 @@ export class Replication {
     for (const progress of this.all) {
       if (progress.inflights.count === 0 || now - progress.waitingSince <= delay.electionTimeoutMs) continue;
       progress.waitingSince = now;
-      if (this.maySendTo(progress.id)) this.#send(progress, 'probe');
+      if (this.maySendTo(progress.id) && this.#receivesLog(progress)) this.#send(progress, 'probe');
     }
   }
 
@@ -263,6 +278,12 @@ export class Replication {
     progress.round = Math.max(progress.round, message.readRound);
     progress.roundTripMs = this.#core.now - progress.ackedAt;
     progress.replied(message.repliedAt, this.#core.now);
+    if (message.sentAt <= progress.reportedAt) return;
+    progress.reportedAt = message.sentAt;
+    progress.wantsLog = message.wantsLog;
+    progress.lacksData = message.lacksData;
+    // A follower that asks again later must not count as current before it has replied to entries (rule C3).
+    if (!this.#receivesLog(progress)) progress.becomeProbe(progress.match + 1, this.#core.now);
   }
 
   /**
@@ -270,6 +291,11 @@ export class Replication {
    */
   onSnapshotReply(progress: Progress, message: SnapshotReply): void {
     progress.ackedAt = Math.max(progress.ackedAt, message.sentAt);
+    if (progress.lacksData) {
+      // Heartbeats use the other connection, so a reply from before the load can still arrive. It would cause another snapshot.
+      progress.lacksData = false;
+      progress.reportedAt = this.#core.now;
+    }
     this.#accepted(progress, message.index);
     progress.checkInvariants();
   }

@@ -113,6 +113,10 @@ export interface HeartbeatReply extends Envelope {
   readonly repliedAt: Milliseconds;
   /** F1: whether the follower requests a read lease. */
   readonly wantsLease: boolean;
+  /** H1: whether the follower requests the log. A voter receives it in any case. */
+  readonly wantsLog: boolean;
+  /** H7: whether the follower has dropped its data, so that only a snapshot can continue its log. */
+  readonly lacksData: boolean;
 }
 /**
  * Entries of the leader's log. The follower accepts them only if its log has `prevTerm` at `prevIndex`
@@ -264,6 +268,10 @@ export interface RaftOptions {
   readonly id: MemberId;
   /** W2: whether this process has no data, so that it passes each leadership on. Default: false. */
   readonly isWitness?: boolean;
+  /** H1: whether a process without a vote receives the log only on request. Default: false. */
+  readonly isSpread?: boolean;
+  /** H7: whether the data at `snapshot` was dropped. Default: false. */
+  readonly isDropped?: boolean;
   /** The configuration at `snapshot`. Later ones are in `entries`. */
   readonly configuration: Configuration;
   readonly timers: Timers;
@@ -377,4 +385,6 @@ export interface FollowerStatus {
   readonly state: 'probe' | 'replicate' | 'snapshot';
   /** I4: the follower lost acknowledged data, and no longer counts for commits. */
   readonly lostState: boolean;
+  /** H7: the follower has dropped its data, and needs a snapshot that is not older than its commit index. */
+  readonly lacksData: boolean;
 }

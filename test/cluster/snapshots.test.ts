@@ -19,6 +19,7 @@ import {
   encodeSnapshotOffer,
   type SnapshotAck,
 } from '../../src/net/codec/snapshot-codec.js';
+import type { Holding } from '../../src/raft/holding.js';
 import type { SnapshotMark } from '../../src/raft/types.js';
 import { until } from '../net/links.js';
 
@@ -94,6 +95,8 @@ const setUp = (overrides: Overrides = {}) => {
       limitWrites: () => {},
       snapshotLoaded: () => note('loaded'),
       raft: {
+        holding: { isSpread: false, isDropped: false } as Holding,
+        followers: () => [],
         status: () => status,
         bytesAfter: (index) => (Math.max(0, status.lastIndex - index) * logBytes) / status.lastIndex,
         configurationAt: () => configuration,
@@ -116,6 +119,7 @@ const setUp = (overrides: Overrides = {}) => {
       },
       appliedTerm: 1,
       receivedBytes: 0,
+      drop: () => {},
       save: () => ({ version: 1, time, sessions: Buffer.alloc(0) }),
       restore: () => {},
     },

@@ -87,6 +87,8 @@ describe('link', () => {
       readRound: 0,
       repliedAt: 2,
       wantsLease: true,
+      wantsLog: true,
+      lacksData: false,
     });
     await until(() => b.frames.length === 2);
     const [heartbeats, replies] = b.frames.map(({ frame }) => frame);

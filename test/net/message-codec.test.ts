@@ -95,6 +95,8 @@ describe('messages', () => {
       readRound: 1,
       repliedAt: 1,
       wantsLease: false,
+      wantsLog: true,
+      lacksData: false,
     } as const;
     const { body } = only(encodeHeartbeatReplies([{ shard: 0, message: reply }]));
     expect(() => decodeHeartbeats(body)).toThrow(/heartbeatReply among heartbeats/);

@@ -38,6 +38,8 @@ export const heartbeatReply: fc.Arbitrary<HeartbeatReply> = fc.record({
   readRound: count,
   repliedAt: time,
   wantsLease: fc.boolean(),
+  wantsLog: fc.boolean(),
+  lacksData: fc.boolean(),
 });
 
 export const message: fc.Arbitrary<Message> = fc.oneof(

@@ -20,29 +20,34 @@ use napi_derive::napi;
 use parking_lot::{Mutex, RwLock};
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 const CLOSED: &str = "CLOSED";
 const CORRUPT: &str = "CORRUPT";
 const FAULTED: &str = "FAULTED";
-const IO: &str = "IO";
+pub(super) const IO: &str = "IO";
 pub(super) const VERSION: &str = "VERSION";
 pub(super) const NS_PER_MS: f64 = 1_000_000.0;
 /// After this time, the worker passes the rest of an entry to the apply thread, even if all requests are short.
-const INLINE_NS_MAX: u64 = 2_000_000;
+pub(super) const INLINE_NS_MAX: u64 = 2_000_000;
 /// Outcomes up to this size are copied. A Buffer that keeps the memory of Rust needs a finalizer, which costs more.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
 /// A replica, and the thread that executes its long entries.
-struct Shard {
+pub(super) struct Shard {
     replica: Mutex<Replica>,
-    background: Background<Result<Outcomes, Refused>>,
+    background: Executor,
+    /// Executes the long reads of other processes. Only a leader with spread data starts it.
+    pub reader: OnceLock<Executor>,
 }
+
+/// A thread that returns outcomes.
+pub(super) type Executor = Background<Result<Outcomes, Refused>>;
 
 static REPLICAS: LazyLock<RwLock<HashMap<u32, Arc<Shard>>>> = LazyLock::new(Default::default);
 
-fn shard(id: u32) -> Result<Arc<Shard>, Refused> {
+pub(super) fn shard(id: u32) -> Result<Arc<Shard>, Refused> {
     let found = REPLICAS.read().get(&id).cloned();
     found.ok_or_else(|| Refused::new(CLOSED, "the replica was closed".to_string()))
 }
@@ -53,11 +58,16 @@ pub(super) fn registered(id: u32) -> Result<Arc<Registered>, Refused> {
 }
 
 /// Runs `work` on a replica. A panic leaves a state that no other peer has: the keyspace refuses every call afterwards.
-fn with_replica<T>(id: u32, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
+pub(super) fn with_replica<T>(id: u32, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
     shard(id)?.run(work)
 }
 
 impl Shard {
+    fn executor(&self, is_read: Option<bool>) -> &Executor {
+        let reader = self.reader.get().filter(|_| is_read == Some(true));
+        reader.unwrap_or(&self.background)
+    }
+
     fn run<T>(&self, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Refused> {
         let mut replica = self.replica.lock();
         if replica.registered().keyspace.is_faulted() {
@@ -108,6 +118,7 @@ pub fn replica_create(
     let shard = Shard {
         replica: Mutex::new(Replica::new(registered)),
         background: Background::new().map_err(|error| Refused::new(IO, error.to_string()))?,
+        reader: OnceLock::new(),
     };
     REPLICAS.write().insert(id, Arc::new(shard));
     close_with_thread(&env, id);
@@ -260,7 +271,7 @@ pub fn replica_apply<'env>(
     let (mut outcomes, until_ns) = (Outcomes::default(), boottime_ns() + INLINE_NS_MAX);
     let stopped = shard.run(|replica| replica.apply_inline(index, &parsed, own, &mut outcomes, until_ns))?;
     let Some(position) = stopped.map_err(|error| refused(&error))? else {
-        return encoded(env, outcomes).map(Either::A);
+        return encoded(env, outcomes.into_bytes()).map(Either::A);
     };
     // The parsed requests borrow memory of JavaScript, which the apply thread must not use after this call.
     let (owner, payload) = (shard.clone(), payload.to_vec());
@@ -270,39 +281,43 @@ pub fn replica_apply<'env>(
         Ok(outcomes)
     });
     if shard.background.wait(Duration::from_millis(wait_ms.into())) {
-        replica_collect(env, id).map(Either::A)
+        replica_collect(env, id, None).map(Either::A)
     } else {
         Ok(Either::B(false))
     }
 }
 
 /// Wakes this thread through `socket` when the apply thread has finished the entry. Returns the id of the waiter.
+/// With `is_read`, this function and the next two refer to the thread for reads instead.
 #[napi(catch_unwind)]
-pub fn replica_wake_at_end(env: Env, id: u32, socket: i64) -> Result<f64, Refused> {
+pub fn replica_wake_at_end(env: Env, id: u32, socket: i64, is_read: Option<bool>) -> Result<f64, Refused> {
     let socket = socket_by_id(env.raw(), socket)
         .map_err(|_| Refused::new(IO, "the wake-up socket of this thread is closed".to_string()))?;
     let (waiter, wake) = socket.new_waiter();
-    shard(id)?.background.on_result(wake);
+    shard(id)?.executor(is_read).on_result(wake);
     Ok(waiter as f64)
 }
 
 /// Whether the entry is still being executed.
 #[napi(catch_unwind)]
-pub fn replica_is_executing(id: u32) -> bool {
-    shard(id).is_ok_and(|shard| !shard.background.wait(Duration::ZERO))
+pub fn replica_is_executing(id: u32, is_read: Option<bool>) -> bool {
+    shard(id).is_ok_and(|shard| !shard.executor(is_read).wait(Duration::ZERO))
 }
 
 /// Returns the outcomes of an entry that took longer, null for none.
 #[napi(catch_unwind)]
-pub fn replica_collect(env: &Env, id: u32) -> Result<Option<BufferSlice<'_>>, Refused> {
-    let applied = shard(id)?.background.take();
+pub fn replica_collect(
+    env: &Env,
+    id: u32,
+    is_read: Option<bool>,
+) -> Result<Option<BufferSlice<'_>>, Refused> {
+    let applied = shard(id)?.executor(is_read).take();
     let outcomes =
         applied.ok_or_else(|| Refused::new(FAULTED, "no entry has been executed".to_string()))??;
-    encoded(env, outcomes)
+    encoded(env, outcomes.into_bytes())
 }
 
-fn encoded(env: &Env, outcomes: Outcomes) -> Result<Option<BufferSlice<'_>>, Refused> {
-    let bytes = outcomes.into_bytes();
+pub(super) fn encoded(env: &Env, bytes: Vec<u8>) -> Result<Option<BufferSlice<'_>>, Refused> {
     let buffer = match bytes.len() {
         0 => return Ok(None),
         1..=COPIED_BYTES_MAX => BufferSlice::copy_from(env, bytes),

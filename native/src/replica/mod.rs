@@ -7,8 +7,10 @@ mod background;
 mod control;
 mod entry_payload;
 mod growth;
+mod guests;
 mod marking;
 mod outcomes;
+mod reads;
 mod request;
 mod session;
 #[cfg(test)]
@@ -20,6 +22,7 @@ pub use control::{Control, EVICT, EVICT_EXPIRING};
 pub use entry_payload::{Clocks, EntryPayload, MalformedPayload, SessionRun};
 pub use marking::mark_entry;
 pub use outcomes::Outcomes;
+pub use reads::{Pace, execute_reads};
 pub use session::{IDLE_MS, SessionId, Sessions};
 
 use std::sync::Arc;
@@ -29,12 +32,13 @@ use crate::command;
 use crate::keyspace::changes::broker::Inbox;
 use crate::keyspace::changes::history::History;
 use crate::keyspace::registry::Registered;
-use crate::keyspace::{SEGMENTS, WallOffset};
+use crate::keyspace::{Keyspace, SEGMENTS, WallOffset};
 use crate::reply::Reply;
 use crate::resp::{self, Protocol};
 use crate::status::Status;
 use crate::version::{LOCAL, OLDEST};
 use growth::RecentGrowth;
+use guests::Guests;
 use request::Request;
 
 /// The reply to a part that executes nothing. The caller sees it only if earlier parts are missing.
@@ -109,6 +113,8 @@ pub struct Replica {
     growth: RecentGrowth,
     /// The room of the present entry before its requests, if it has a limit.
     granted_bytes: Option<usize>,
+    /// Set in a cluster with spread data.
+    guests: Option<Guests>,
 }
 
 impl Replica {
@@ -123,6 +129,7 @@ impl Replica {
             sessions: Sessions::default(),
             growth: RecentGrowth::default(),
             granted_bytes: None,
+            guests: None,
         }
     }
 
@@ -225,8 +232,17 @@ impl Replica {
         thread: Thread,
     ) -> Option<Position> {
         for run in &payload.runs[at.run..] {
-            let outcomes = (run.session == own).then_some(&mut *outcomes);
-            if !self.apply_session_run(run, payload, &mut at, outcomes, thread) {
+            let is_own = run.session == own;
+            let mut for_guest = (!is_own && self.is_guest(run.session)).then(Outcomes::default);
+            if let Some(outcomes) = for_guest.as_mut().filter(|_| at.expected.is_none()) {
+                self.repeat_outcomes(run, outcomes);
+            }
+            let wanted = for_guest.as_mut().or(is_own.then_some(&mut *outcomes));
+            let is_complete = self.apply_session_run(run, payload, &mut at, (wanted, is_own), thread);
+            if let Some(outcomes) = for_guest {
+                self.keep_for_guest(run.session, outcomes);
+            }
+            if !is_complete {
                 return Some(at);
             }
             at = Position {
@@ -240,20 +256,12 @@ impl Replica {
         None
     }
 
-    /// Whether `thread` may start a request now. Parts of a long request are only copied, except for the last one.
+    /// Whether `thread` may start a request now.
     fn may_start(&self, request: &Request<'_>, thread: Thread) -> bool {
         let Thread::Worker { until_ns } = thread else {
             return true;
         };
-        let keyspace = &self.registered.keyspace;
-        let is_short = match request {
-            Request::Part(part) => !part.is_last(),
-            Request::Command(argv) => command::is_inline(keyspace, std::iter::once(&argv[..])),
-            Request::Transaction(commands) => {
-                command::is_inline(keyspace, commands.iter().map(|argv| &argv[..]))
-            }
-        };
-        is_short && boottime_ns() < until_ns
+        request.is_inline(&self.registered.keyspace) && boottime_ns() < until_ns
     }
 
     /// Adds the remembered outcomes of a session from `seq` on. Callers need them after a snapshot has
@@ -308,6 +316,21 @@ impl Replica {
         Ok(())
     }
 
+    /// Frees the keys and the sessions, because this process no longer holds the shard (rule H7). No entry may be
+    /// applied until a snapshot is restored.
+    pub fn drop_data(&mut self) {
+        let Registered {
+            keyspace, replica, ..
+        } = &*self.registered;
+        replica.begin_drop();
+        let empty = Keyspace::with_log_clock(0);
+        empty.set_hasher(keyspace.hasher());
+        keyspace.replace_with(empty);
+        keyspace.restore_watches(&[]);
+        self.sessions = Sessions::default();
+        self.history().restart(self.applied, self.clocks.group_ms);
+    }
+
     /// Publishes that the present entry is complete, for reads under a read lease and for the change feed.
     fn end_entry(&self) {
         self.registered.replica.set_applied(self.applied);
@@ -357,8 +380,8 @@ impl Replica {
         self.clocks.group_ms - self.clocks.added_ms
     }
 
-    /// Executes the requests of one session run from `at` on, each at most once (rule X2). `own` is set on the peer
-    /// that sent them. Returns false if `thread` has to stop before the end.
+    /// Executes the requests of one session run from `at` on, each at most once (rule X2). `outcomes` is set if
+    /// they are needed here, and `is_own` on the peer that sent the run. Returns false if `thread` has to stop before the end.
     ///
     /// After a change of the leader, a process repeats all requests without a reply. Some of them are already
     /// in the log, so numbers below the expected one are skipped.
@@ -367,7 +390,7 @@ impl Replica {
         run: &SessionRun<'_>,
         payload: &EntryPayload<'_>,
         at: &mut Position,
-        mut own: Option<&mut Outcomes>,
+        (mut outcomes, is_own): (Option<&mut Outcomes>, bool),
         thread: Thread,
     ) -> bool {
         if run.session == 0 {
@@ -378,10 +401,13 @@ impl Replica {
             run.control.iter().for_each(|request| self.control(request));
             return true;
         }
-        at.expected = at.expected.or_else(|| self.begin_run(run, own.as_deref_mut()));
+        at.expected = at
+            .expected
+            .or_else(|| self.begin_run(run, outcomes.as_deref_mut()));
         let Some(expected) = at.expected else {
             return true;
         };
+        self.registered.keyspace.scripts().set_own(is_own);
         for (seq, request) in (run.first_seq..).zip(&run.requests).skip(at.request) {
             if seq >= expected && !self.may_start(request, thread) {
                 return false;
@@ -397,13 +423,14 @@ impl Replica {
                 .wrapping_add(at.ordinal.wrapping_mul(0x9e37_79b9_7f4a_7c15));
             let received = self.sessions.receive(run.session, request.part());
             let (writes, reply) = match received.as_deref().and_then(Request::parse) {
-                Some(long) => self.run_request(&long, payload, seed, own.is_some()),
-                None => self.run_request(request, payload, seed, own.is_some()),
+                Some(long) => self.run_request(&long, payload, seed, is_own),
+                None => self.run_request(request, payload, seed, is_own),
             };
-            if let (Some(outcomes), Some(reply)) = (own.as_deref_mut(), &reply) {
+            if let (Some(outcomes), Some(reply)) = (outcomes.as_deref_mut(), &reply) {
                 outcomes.reply(seq, reply);
             }
-            self.sessions.remember(run.session, reply.filter(|_| writes));
+            self.sessions
+                .remember(run.session, reply.filter(|_| writes || self.guests.is_some()));
         }
         true
     }
@@ -425,12 +452,12 @@ impl Replica {
             own?.gap(expected);
             return None;
         }
-        self.registered.keyspace.scripts().set_own(own.is_some());
         Some(expected)
     }
 
     /// Returns whether a request writes, and its reply. Only the peer that sent a request without writes executes it,
-    /// because no other one needs its reply.
+    /// because no other one needs its reply. With spread data all copies do, because the sender may lack the shard,
+    /// and any copy can become the leader that has to return the reply (rule H3).
     fn run_request(
         &self,
         request: &Request<'_>,
@@ -441,7 +468,8 @@ impl Replica {
         let writes = request.writes(payload.version);
         let version = if writes { payload.version } else { LOCAL };
         Inbox::mute(request.origin().filter(|_| is_own));
-        let reply = (writes || is_own).then(|| self.execute(request, version, seed, payload.full));
+        let reply = (writes || is_own || self.guests.is_some())
+            .then(|| self.execute(request, version, seed, payload.full));
         Inbox::mute(None);
         (writes, reply)
     }
@@ -475,7 +503,10 @@ impl Replica {
     /// Executes a request of the group itself.
     fn control(&mut self, request: &Control<'_>) {
         match request {
-            Control::Open { id, unused_index } => self.sessions.open(*id, *unused_index, self.session_ms()),
+            Control::Open { id, unused_index } => {
+                self.sessions.open(*id, *unused_index, self.session_ms());
+                self.report_refusal(*id);
+            }
             Control::Touch(id) => self.sessions.touch(*id, self.session_ms()),
             Control::Room { bytes, measured_at } => {
                 self.granted_bytes = Some(self.growth.room(*bytes, *measured_at));

@@ -1,6 +1,7 @@
 //! A request of the log: a command, or a transaction between `MULTI` and `EXEC`, as in the AOF of Redis.
 
 use crate::command;
+use crate::keyspace::Keyspace;
 use crate::resp::{self, Argv, Progress};
 
 /// The name of a part of a long request: its offset, the length of the request, and bytes of it. The last part
@@ -72,6 +73,18 @@ impl<'a> Request<'a> {
                 commands.is_ok_and(|commands| commands.iter().any(|spec| spec.write))
             }
             Request::Part(_) => false,
+        }
+    }
+
+    /// Whether the request takes microseconds if it runs now. Parts of a long request are only copied, except for
+    /// the last one.
+    pub fn is_inline(&self, keyspace: &Keyspace) -> bool {
+        match self {
+            Request::Part(part) => !part.is_last(),
+            Request::Command(argv) => command::is_inline(keyspace, std::iter::once(&argv[..])),
+            Request::Transaction(commands) => {
+                command::is_inline(keyspace, commands.iter().map(|argv| &argv[..]))
+            }
         }
     }
 

@@ -5,6 +5,7 @@
 //! and changes only with log entries.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use super::entry_payload::{Cursor, MalformedPayload};
 use super::outcomes::Outcomes;
@@ -179,17 +180,28 @@ impl Sessions {
     /// Adds the outcomes of the executed requests from `seq` on. The process has seen the outcomes of all entries
     /// up to `seen_index`, and a snapshot has replaced the later ones.
     pub fn remembered(&self, id: SessionId, seq: u64, seen_index: u64, outcomes: &mut Outcomes) {
+        if self.contains(id) {
+            self.repeat(id, seq..u64::MAX, outcomes);
+        } else if self.may_have_expired(id, seen_index) {
+            outcomes.forgotten(seq);
+        } else {
+            outcomes.expired(seq);
+        }
+    }
+
+    /// Whether the session is open.
+    pub fn contains(&self, id: SessionId) -> bool {
+        self.table.contains_key(&id)
+    }
+
+    /// Adds the outcomes of the requests with these numbers, as far as they were executed and are not acknowledged.
+    pub fn repeat(&self, id: SessionId, numbers: Range<u64>, outcomes: &mut Outcomes) {
         let Some(session) = self.table.get(&id) else {
-            if self.may_have_expired(id, seen_index) {
-                outcomes.forgotten(seq);
-            } else {
-                outcomes.expired(seq);
-            }
             return;
         };
-        for (n, reply) in (session.oldest_remembered()..).zip(&session.replies) {
-            match reply {
-                _ if n < seq => {}
+        let oldest = session.oldest_remembered();
+        for n in numbers.start.max(oldest)..numbers.end.min(session.last_seq + 1) {
+            match &session.replies[(n - oldest) as usize] {
                 Some(bytes) => outcomes.reply(n, bytes),
                 None => outcomes.gone(n),
             }

@@ -72,6 +72,7 @@ class AttachedPeer implements AttachedEngine {
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
       blockedClients: new BlockedClients(),
+      isSpread: status.moves !== undefined,
     });
     for (const port of ports) {
       port.on('message', (message: FromWorker) => this.#receive(message));
@@ -96,7 +97,11 @@ class AttachedPeer implements AttachedEngine {
 
   #receive(message: FromWorker): void {
     if (isShardReply(message)) this.#clients[message.shard]?.receive(message);
-    else if (message.type === 'event') this.onChange();
+    else if (message.type === 'holds') {
+      const client = this.#clients[message.shard];
+      if (client !== undefined) client.isHeld = message.isHeld;
+      this.onChange();
+    } else if (message.type === 'event') this.onChange();
     else if (message.type === 'peers') {
       this.#peers = message.peers;
       this.onChange();

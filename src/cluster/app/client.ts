@@ -12,7 +12,7 @@ import { decodeReply } from '../../resp-codec/reply.js';
 import { queueMicrotask } from '../../timers.js';
 import type { ShardReply } from '../callers.js';
 import { asBuffer, decodeOutcomes, RequestWriter } from '../entry-payload.js';
-import type { ToShard } from '../protocol.js';
+import type { Lane, ToShard } from '../protocol.js';
 import type { Abandoned } from '../shard/session.js';
 import { PendingBatch } from './pending-batch.js';
 import { PendingQueue } from './pending-queue.js';
@@ -84,6 +84,10 @@ export type Post = (message: ToShard, transfer: ArrayBuffer[]) => void;
 /** The requests of the application to one shard. */
 export class ShardClient {
   readonly shard: ShardId;
+  /** With spread data: whether this process has the keys of the shard, as far as this thread knows. */
+  isHeld = false;
+  readonly #lane: Lane;
+  #reads: ShardClient | undefined;
   readonly #post: Post;
   readonly #defer: (flush: () => void) => void;
   readonly #writer = new RequestWriter();
@@ -103,10 +107,28 @@ export class ShardClient {
   #refusal: HoldfastError | undefined;
 
   /** `defer`: schedules the sending of a request chunk. */
-  constructor(shard: ShardId, post: Post, defer = (flush: () => void): unknown => queueMicrotask(flush)) {
+  constructor(
+    shard: ShardId,
+    post: Post,
+    defer = (flush: () => void): unknown => queueMicrotask(flush),
+    lane?: Lane,
+  ) {
+    this.#lane = lane;
     this.#defer = defer;
     this.shard = shard;
     this.#post = post;
+  }
+
+  /**
+   * With spread data: a client for requests that only read. The leader executes them in order, outside of the log (rule
+   * H2). They are linearizable, but can overtake the pending requests of this client.
+   */
+  get reads(): ShardClient {
+    if (this.#reads === undefined) {
+      this.#reads = new ShardClient(this.shard, this.#post, this.#defer, 'reads');
+      this.#reads.#refusal = this.#refusal;
+    }
+    return this.#reads;
   }
 
   /** Number of requests without an outcome. */
@@ -158,7 +180,8 @@ export class ShardClient {
 
   /** Handles a message of the shard's worker. */
   receive(message: ShardReply): void {
-    if (message.type === 'outcomes') this.outcomes(message.outcomes, message.base);
+    if (message.type !== 'barriers' && message.lane !== this.#lane) this.#reads?.receive(message);
+    else if (message.type === 'outcomes') this.outcomes(message.outcomes, message.base);
     else if (message.type === 'abandoned') this.abandoned(message.abandoned);
     else {
       const { count, failure } = message;
@@ -188,9 +211,9 @@ export class ShardClient {
 
   /** Rejects requests that get no reply. */
   abandoned(list: readonly Abandoned[]): void {
-    for (const { firstId, count, code, mayTakeEffect } of list) {
+    for (const { firstId, count, code, mayTakeEffect, where } of list) {
       for (let id = firstId; id < firstId + count; id++) {
-        const error = new HoldfastError(code, abandonText(code, mayTakeEffect), { mayTakeEffect });
+        const error = new HoldfastError(code, abandonText(code, mayTakeEffect, where), { mayTakeEffect });
         this.#remove(id)?.reject(error);
       }
     }
@@ -199,6 +222,7 @@ export class ShardClient {
   /** Rejects all further requests with this error. Pending ones continue. */
   close(error: HoldfastError): void {
     this.#refusal ??= error;
+    this.#reads?.close(error);
     // The worker is asked next to finish its pending requests, so it must have received them.
     this.#flush();
   }
@@ -206,10 +230,11 @@ export class ShardClient {
   /** Rejects all pending and further requests. */
   refuse(error: HoldfastError): void {
     this.#refusal = error;
+    this.#reads?.refuse(error);
     const pendingRequests = this.#pending.takeAll();
     this.#pendingBytes = 0;
     for (const pending of pendingRequests) {
-      pending.reject(copyError(error, { mayTakeEffect: true }));
+      pending.reject(copyError(error, { mayTakeEffect: this.#lane === undefined }));
     }
     this.barriersDone(this.#barriers.length, error);
     this.#nextBarrier?.reject(error);
@@ -233,9 +258,9 @@ export class ShardClient {
       this.#writer.removeLast(bytes, count);
       return Promise.reject(error ?? tooLarge(sizeBytes));
     }
-    if (sizeBytes > PART_BYTES_MAX) this.#sendParts(bytes, count);
+    if (sizeBytes > PART_BYTES_MAX && this.#lane === undefined) this.#sendParts(bytes, count);
     const id = ++this.#lastId;
-    if (attempt !== undefined) attempt.withdraw = () => this.#cancel(id);
+    if (attempt !== undefined && this.#lane === undefined) attempt.withdraw = () => this.#cancel(id);
     this.#pendingBytes += sizeBytes;
     const promise = new Promise<T>((resolve, reject) => {
       this.#pending.add(id, new PendingRequest(sizeBytes, decode, resolve, reject));
@@ -329,7 +354,14 @@ export class ShardClient {
     const requests = writer.take();
     const transfer = requests.length > COPIED_BYTES_MAX ? [requests.buffer] : [];
     this.#post(
-      { type: 'requests', shard: this.shard, count, requests, ...(continues && { continues }) },
+      {
+        type: 'requests',
+        shard: this.shard,
+        count,
+        requests,
+        ...(continues && { continues }),
+        ...(this.#lane && { lane: this.#lane }),
+      },
       transfer,
     );
   }
@@ -368,12 +400,12 @@ function replyGone(): HoldfastError {
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 
-function abandonText(code: Abandoned['code'], mayTakeEffect: boolean): string {
+function abandonText(code: Abandoned['code'], mayTakeEffect: boolean, where?: string): string {
   const reason = {
     NO_QUORUM: 'no majority of the peers can be reached',
     TIMEOUT: 'the call took longer than timeoutMs',
     SESSION_EXPIRED: 'the session may have expired while this process was disconnected',
     WITHDRAWN: 'the caller cancelled the request',
   }[code];
-  return `${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
+  return `${where === undefined ? '' : `${where}: `}${reason}; the request ${mayTakeEffect ? 'may still take effect' : 'takes no effect'}`;
 }

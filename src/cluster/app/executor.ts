@@ -46,6 +46,8 @@ export interface ExecutorDeps {
   /** Reads without a lease. */
   readonly afterBarrier: NativeHandle<Bulk>;
   readonly blockedClients: BlockedClients;
+  /** Whether this process may lack shards. The leader then executes the reads that no lease allows here (rule H2). */
+  readonly isSpread?: boolean;
 }
 
 /** A request or a transaction. `R` is the type of its reply. */
@@ -71,7 +73,9 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
     return replies.length === 1 ? first : afterAllShards(replies).then(() => first);
   }
   const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
-  return reply ?? readAfterBarrier(deps, operation);
+  if (reply !== undefined) return reply;
+  const [client] = deps.isSpread && route !== 'all' ? clientsOf(deps, route) : [];
+  return client === undefined ? readAfterBarrier(deps, operation) : operation.send(client.reads);
 }
 
 /**

@@ -37,7 +37,9 @@ export interface LeaveLimits {
 export async function joined(deps: LifeCycleDeps): Promise<void> {
   for (;;) {
     const shards = await deps.status();
-    const standings = new Set(shards.map(({ standing }) => standing));
+    const standings = new Set(
+      shards.map(({ standing }) => standing).filter((standing) => standing !== 'guest'),
+    );
     // The list of the members is updated a moment after the commit. The application may read it right after
     // `open()`, and must find its own vote there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
@@ -60,11 +62,15 @@ export async function leave(
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
   for (; ; await pause(deps)) {
-    const shards = await deps.status();
+    const shards = (await deps.status()).filter((shard) => concerns(shard, self));
     const peers = deps.peers();
     if (shards.length === 0 || peers.length === 1 || keepsVote(self, shards, peers)) return undefined;
     const revision = reply.done ? (reply.revision ?? 0) : Number.POSITIVE_INFINITY;
-    const late = shards.find((shard) => shard.revision < revision);
+    const waiting = shards.filter((shard) => {
+      return shard.revision < revision || (shard.awaitsVoter && shard.voters.includes(self.id));
+    });
+    // With spread data, one shard can lack its majority. The process must still pass on its votes in the others.
+    const late = waiting.find(({ hasMajority, isHeld }) => hasMajority && isHeld !== undefined) ?? waiting[0];
     if (late === undefined) return undefined;
     const hasVote = shards.some(({ voters }) => voters.includes(self.id));
     // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
@@ -79,6 +85,11 @@ export async function leave(
     }
     if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
   }
+}
+
+/** Whether the process has a vote in a shard, or can receive one. */
+function concerns({ standing, voters }: HostStatus, self: Departure): boolean {
+  return standing !== 'guest' || voters.includes(self.id);
 }
 
 function askUntil(
@@ -101,7 +112,7 @@ function askUntil(
  */
 function keepsVote(self: Departure, shards: readonly HostStatus[], peers: readonly PeerInfo[]): boolean {
   const isSettled = shards.every(({ standing, revision }) => {
-    return standing === 'voter' && revision === shards[0]?.revision;
+    return (standing === 'voter' || standing === 'guest') && revision === shards[0]?.revision;
   });
   const names = peers.map(({ name }) => name);
   return self.isDurable && isSettled && new Set(names).size === names.length;

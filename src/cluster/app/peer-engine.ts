@@ -10,6 +10,7 @@ import {
   type Cluster,
   type Engine,
   type LocalData,
+  type Spread,
   StoreReads,
   type StoreStatus,
   type Why,
@@ -25,6 +26,7 @@ import type { CheckedOptions } from '../../options/open.js';
 import { clearInterval, clearTimeout, queueMicrotask, setInterval, setTimeout } from '../../timers.js';
 import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
 import type { HostEvent, PeerInfo } from '../protocol.js';
+import { spreadOf } from './borrow.js';
 import { decodeText } from './client.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { PeerMetrics } from './metrics.js';
@@ -44,6 +46,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly dir: string | undefined;
   readonly cluster: Cluster = this;
   readonly data: LocalData | undefined;
+  readonly spread: Spread | undefined;
   readonly load: Engine['load'];
   readonly #options: CheckedOptions;
   readonly #events: EventEmitter<StoreEvents>;
@@ -85,6 +88,7 @@ export class PeerEngine implements Engine, Cluster {
         if (this.#isOpen || nextAttempt(options, attempt, error) === undefined) this.#deliver('fault', error);
       },
     });
+    this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
     for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
     if (options.role === 'witness') {
@@ -137,6 +141,7 @@ export class PeerEngine implements Engine, Cluster {
       afterBarrier: this.#held('lasting', attach('afterBarrier')),
       linearizable: this.#held(lifetime, attach('linearizable')),
       blockedClients: this.#blockedClients,
+      isSpread: this.spread !== undefined,
     };
   }
 

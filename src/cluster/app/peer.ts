@@ -262,6 +262,11 @@ export class Peer {
     this.#workers[0]?.postMessage({ type: 'resp', resp } satisfies ToWorker);
   }
 
+  /** Begins or ends to follow a shard for a caller. See `Spread.borrow`. */
+  borrow(shard: ShardId, change: 1 | -1): void {
+    if (this.#ended === undefined) this.#post({ type: 'borrow', shard, change });
+  }
+
   /** Starts a snapshot of each shard. */
   compactLogs(): void {
     for (const shard of this.clients.keys()) this.#post({ type: 'compact', shard });
@@ -392,6 +397,9 @@ export class Peer {
       case 'ready':
         this.#notReady.delete(message.shard);
         if (this.isReady) this.#ready.resolve();
+        break;
+      case 'holds':
+        this.client(message.shard).isHeld = message.isHeld;
         break;
       case 'event':
         this.#event(message.event);

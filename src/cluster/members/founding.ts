@@ -1,11 +1,13 @@
 /** Creates founding records, and checks those that other peers send. */
 import { randomBytes } from 'node:crypto';
+import type { ShardId } from '../../engine/router.js';
 import { HoldfastError, protocolError } from '../../errors.js';
 import type { FoundingLimits, FoundingRecord } from '../../log/identity.js';
 import { parseAddress } from '../../net/address.js';
 import { type Configuration, type Member, withoutVote } from '../../raft/configuration.js';
 import type { Timers } from '../../raft/types.js';
 import { processClock } from '../clock.js';
+import { firstPlacement, membersOfRow } from '../spread/placement-table.js';
 
 /** Returns 128 random bits in hexadecimal digits. */
 export function newId(): string {
@@ -16,10 +18,15 @@ export function newId(): string {
 export function foundingOf(
   members: readonly Member[],
   settings: Pick<FoundingRecord, 'shards' | 'timers' | 'limits' | 'version'>,
+  copies?: number,
 ): FoundingRecord {
   const clusterId = newId();
   const foundedAtMs = Math.floor(processClock.wall());
-  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings };
+  const spread = copies !== undefined && {
+    copies,
+    placement: firstPlacement(members, settings.shards, copies),
+  };
+  return { clusterId, logId: clusterId, hashSecret: newId(), foundedAtMs, members, ...settings, ...spread };
 }
 
 /** Returns the record of the cluster that continues with the logs of a survivor (section 2.17). */
@@ -36,9 +43,13 @@ export function withOnlyVoter(previous: readonly Member[], survivor: Member): Me
   return members.includes(survivor) ? members : [...members, survivor];
 }
 
-/** Returns the configuration with which all logs begin. */
-export function firstConfiguration({ members, version }: FoundingRecord): Configuration {
-  return { members, outgoing: [], version: { current: version } };
+/** Returns the configuration with which the log of a shard begins. */
+export function firstConfiguration(founding: FoundingRecord, shard: ShardId = 0): Configuration {
+  const { members, version, copies, placement } = founding;
+  const first = { members, outgoing: [], version: { current: version } };
+  if (copies === undefined || placement === undefined) return first;
+  if (shard === 0) return { ...first, copies, placement };
+  return { ...first, members: membersOfRow({ members, placement }, shard) };
 }
 
 /** Throws `FOREIGN` if the application has set a timer that differs from the one of the cluster. */

@@ -26,6 +26,9 @@ import type { Clock } from '../clock.js';
 import { isCurrent } from '../followers.js';
 import type { HostStatus, Standing } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
+import type { Moves } from '../spread/moves.js';
+import { rowOf } from '../spread/placement-table.js';
+import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
 import { mayVoteFor, type RunningProcess, Succession } from './succession.js';
 import { memberOf, witnessConflict } from './witness-members.js';
@@ -43,6 +46,8 @@ export interface MemberChangesDeps {
   readonly clock: Clock;
   /** Rule C8: how long a member may be away before a spare replaces it. Undefined: for ever. */
   readonly replaceAfterMs?: number | undefined;
+  /** Set in shard 0 of a cluster with spread data. */
+  readonly moves?: Moves | undefined;
 }
 
 /** The members of one shard: changes them while this process leads, and reports whether this process has a vote. */
@@ -73,8 +78,22 @@ export class MemberChanges {
     if (!host.leads) return;
     // A committed joint configuration is always completed first, whichever leader has begun it (rule C1).
     if (configuration.outgoing.length > 0) this.#change(configuration, { ...configuration, outgoing: [] });
-    else if (shard === 0) this.#start(configuration, this.#nextMembers(configuration));
+    else if (shard === 0) this.#decide(configuration);
     else this.#follow(configuration, network.members);
+  }
+
+  /** Makes the next change of shard 0. Votes come before moves, because a deployment waits for them. */
+  #decide(current: Configuration): void {
+    const members = this.#nextMembers(current);
+    if (this.#start(current, members)?.done === false) return;
+    const next = this.#deps.moves?.next(current, this.#isAvailable(current));
+    if (next !== undefined) this.#begin(current, { ...next, revision: revisionOf(current) + 1 });
+  }
+
+  /** Returns a test of whether a member has a running process that votes and does not close. */
+  #isAvailable(configuration: Configuration): (member: Member) => boolean {
+    const succession = this.#succession(configuration);
+    return (member) => !succession.isVacant(member);
   }
 
   /** Section 2.17: replaces the members without a majority. */
@@ -84,20 +103,29 @@ export class MemberChanges {
   }
 
   /** Returns what `open()` and `close()` wait for. */
-  status(): Pick<HostStatus, 'standing' | 'revision' | 'hasMajority'> {
-    const { host, self, network } = this.#deps;
+  status(): Pick<HostStatus, 'standing' | 'revision' | 'hasMajority' | 'awaitsVoter'> {
+    const { host, self, network, shard } = this.#deps;
     const { commit, leader } = host.raft.status();
     const committed = host.raft.configurationAt(commit);
     const isConnected = (id: MemberId) => Number(id === self.id || network.isUp(id));
+    const isRunning = (id: MemberId) => isConnected(id) === 1;
     return {
-      standing: host.ready ? this.#standingIn(committed) : 'joining',
+      ...(host.raft.holding.isSpread && {
+        awaitsVoter: awaitsVoter(committed, network.members, shard, isRunning),
+      }),
+      standing: this.#standingIn(committed),
       revision: committed.outgoing.length === 0 ? revisionOf(committed) : 0,
       hasMajority: network.isUp(leader) || quorumOf(host.raft.members.configuration, isConnected) === 1,
     };
   }
 
   #standingIn(committed: Configuration): Standing {
-    const { self } = this.#deps;
+    const { self, host, network, shard } = this.#deps;
+    if (host.raft.holding.isSpread) {
+      if (network.members === undefined) return 'joining';
+      if (!rowOf(network.members, shard).includes(self.name)) return 'guest';
+    }
+    if (!host.ready) return 'joining';
     const { outgoing, members } = committed;
     const member = members.find(({ name }) => name === self.name);
     // A new voter counts only after the second entry of its change, so `open()` does not resolve on a joint
@@ -124,8 +152,35 @@ export class MemberChanges {
     const reply =
       request.action === 'leave'
         ? this.#leave(configuration, request)
-        : this.#request(configuration, request);
+        : this.#afterMoves(configuration, request, this.#request(configuration, request));
     return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
+  }
+
+  /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
+  #afterMoves(configuration: Configuration, request: MemberChange, reply: MemberReply): MemberReply {
+    const name = request.action === 'replace' ? request.by : request.name;
+    const isAvailable = this.#isAvailable(configuration);
+    const reason = reply.done ? this.#deps.moves?.reasonToWait(configuration, name, isAvailable) : undefined;
+    return reason === undefined ? reply : waiting(reason);
+  }
+
+  /** H5: marks a member, after which its shards move away and {@link Moves} removes it. */
+  #retire(configuration: Configuration, member: Member, added: readonly Member[] = []): MemberReply {
+    const members = configuration.members.map((other): Member => {
+      return other === member ? { ...member, isLeaving: true } : other;
+    });
+    const target = [...members, ...added];
+    if (target.every((other) => other.isLeaving || other.id === 0))
+      throw refused(`no other member with a vote could take the shards of ${member.name}`);
+    const reply =
+      this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
+    if (!reply.done) return reply;
+    const reason = this.#deps.moves?.reasonToWait(
+      configuration,
+      member.name,
+      this.#isAvailable(configuration),
+    );
+    return waiting(reason ?? `${member.name} has no shard left, and is being removed`);
   }
 
   /**
@@ -179,6 +234,7 @@ export class MemberChanges {
       throw new HoldfastError('VERSION', `the leader's release has no action ${request.action}`);
     if (member === undefined) return DONE;
     if (members.length === 1) throw refused(`${member.name} is the only member`);
+    if (this.#deps.moves !== undefined) return this.#retire(configuration, member);
     const others = members.filter((other) => other !== member);
     return this.#start(configuration, others) ?? waiting(`${this.#absent(others)} must be connected first`);
   }
@@ -205,6 +261,9 @@ export class MemberChanges {
     if (member === undefined) {
       const added = { name, address: address ?? process?.address ?? '', id: 0 };
       this.#start(configuration, [...configuration.members, added]);
+    } else if (member.isLeaving) {
+      const { isLeaving: _, ...staying } = member;
+      this.#start(configuration, configuration.members.with(configuration.members.indexOf(member), staying));
     } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
     else if (process !== undefined && !mayVoteFor(process, member))
       throw refused(`${name} runs as a witness, but the member is a copy. Remove it, then add it`);
@@ -239,10 +298,12 @@ export class MemberChanges {
     // made the change.
     if (member === undefined && heir !== undefined && heir.id !== 0) return DONE;
     if (member === undefined) throw refused(`${name} is not a member`);
+    if (heir !== undefined && member.isLeaving) return this.#retire(configuration, member);
     if (heir !== undefined) throw refused(`${by} is a member already`);
     const process = this.#processOf(by);
     if (process === undefined) return waiting(notStarted(by));
     if (!isCurrent(this.#deps.host.raft, process.id)) return waiting(`${by} copies the data`);
+    if (this.#deps.moves !== undefined) return this.#retire(configuration, member, [process]);
     const target = members.map((other) => (other === member ? process : other));
     return this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
   }
@@ -274,10 +335,11 @@ export class MemberChanges {
    */
   #follow(current: Configuration, decided: Configuration | undefined): void {
     if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
-    const { version: _, ...next } = decided;
+    const { version: _, copies: __, placement, ...all } = decided;
+    const next = placement === undefined ? all : { ...all, members: this.#nextOfRow(current, decided) };
     const isDone =
       revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);
-    if (isDone || this.#begin(current, next)) return;
+    if (isDone || this.#begin(current, next) || placement !== undefined) return;
     // A new voter has the data of shard 0, but still copies this shard, which can take minutes. A process without a
     // directory cannot wait that long to end. So it leaves first, and the new voter follows in a second step.
     const voters = votersOf(current);
@@ -286,6 +348,15 @@ export class MemberChanges {
     const members = next.members.map((member) => (voters.includes(member.id) ? member : withoutVote(member)));
     if (next.departures?.some(leaves) && copiesOf({ members }).length > 0)
       this.#begin(current, { ...next, members });
+  }
+
+  #nextOfRow(current: Configuration, decided: Configuration): readonly Member[] {
+    const { shard, self, host, network } = this.#deps;
+    return nextOfRow(current, decided, shard, {
+      leader: self.id,
+      hasData: (id) => isCurrent(host.raft, id),
+      isRunning: (id) => id === self.id || network.isUp(id),
+    });
   }
 
   #noteAbsent(members: readonly Member[], now: number): void {
@@ -300,7 +371,11 @@ export class MemberChanges {
   /** Starts a change of shard 0 if it is safe. Returns undefined if it is not, or not yet. */
   #start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
-    const hasBegun = this.#begin(current, { ...current, members, revision: revisionOf(current) + 1 });
+    const next = { ...current, members, revision: revisionOf(current) + 1 };
+    const hasBegun = this.#begin(
+      current,
+      this.#deps.moves?.withHandOvers(current, next, this.#isAvailable(next)) ?? next,
+    );
     return hasBegun ? waiting('the members are being changed') : undefined;
   }
 

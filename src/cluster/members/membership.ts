@@ -11,7 +11,7 @@
 
 import { HoldfastError } from '../../errors.js';
 import { type VersionRange, versionError } from '../../log/entry-version.js';
-import { differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
+import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
 import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
 import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
@@ -31,6 +31,8 @@ export interface MembershipDeps {
   readonly incarnation: string;
   readonly runId: string;
   readonly shards: number;
+  readonly copies?: number | undefined;
+  readonly zone?: string | undefined;
   /** A digest of the list of peers. */
   readonly peersDigest: string;
   /** Limits for the encodings of collections, by name. */
@@ -92,6 +94,7 @@ export class Membership {
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
     const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
+    const { copies, zone } = this.#deps;
     const { clusterId } = this;
     const process = { ...self, role, lostData, incarnation, runId };
     const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
@@ -101,6 +104,8 @@ export class Membership {
       versions: this.#deps.versions,
       clusterVersion,
       shards,
+      ...(copies !== undefined && { copies }),
+      ...(zone !== undefined && { zone }),
       peersDigest,
       limits,
       cluster: this.#founding && this.#facts(this.#founding),
@@ -135,9 +140,11 @@ export class Membership {
 
   /** Returns why a process is refused, or undefined if it is accepted. */
   checkPeer(hello: Hello): Refusal | undefined {
-    const { shards, limits, peersDigest } = this.#deps;
+    const { shards, copies, limits, peersDigest } = this.#deps;
     if (this.#isForeign(hello)) return this.#meetRival(hello);
     if (hello.shards !== shards) return foreign(hello, `has ${hello.shards} shards, not ${shards}`);
+    if (hello.copies !== copies)
+      return foreign(hello, `has ${copiesText(hello.copies)}, not ${copiesText(copies)}`);
     const differing = differingLimit(hello.limits, limits);
     if (differing !== undefined) {
       const { name, left, right } = differing;
@@ -327,7 +334,9 @@ export class Membership {
     const members = peers.flatMap(({ name, address }) => {
       const hello = empty.find((other) => other.name === name && canFound(other));
       const its = name === self.name ? this.#deps : hello;
-      return its === undefined ? [] : memberOf({ name, address, id: memberIdOf(its.incarnation) }, its.role);
+      return its === undefined
+        ? []
+        : memberOf({ name, address, id: memberIdOf(its.incarnation), zone: its.zone }, its.role);
     });
     const version = Math.min(...[this.#deps, ...empty].map(({ versions }) => versions.newest));
     if (members.length === peers.length && witnessConflict(members) === undefined)

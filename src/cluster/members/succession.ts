@@ -19,7 +19,7 @@ import { memberOf, witnessConflict } from './witness-members.js';
 const DEPARTURES_KEPT = 16;
 
 /** A running process, without the details of its connection. */
-export type RunningProcess = Pick<ConnectedPeer, 'id' | 'name' | 'address' | 'role' | 'runId'>;
+export type RunningProcess = Pick<ConnectedPeer, 'id' | 'name' | 'address' | 'role' | 'runId' | 'zone'>;
 
 /** The members of a configuration and the running processes, as one process sees them at one moment. */
 export class Succession {
@@ -101,7 +101,10 @@ export class Succession {
    */
   next(isOverdue: (member: Member) => boolean): readonly Member[] {
     const filled = this.#configuration.members.reduce((members, member, at) => {
-      const changed = members.with(at, this.#voterOf(member));
+      const changed = members.with(at, {
+        ...this.#voterOf(member),
+        ...(member.isLeaving && { isLeaving: true }),
+      });
       return witnessConflict(changed) === undefined ? changed : members;
     }, this.#configuration.members);
     return this.#withoutDeparted(this.#withSpare(filled, isOverdue));
@@ -126,7 +129,7 @@ export class Succession {
       return members.every((member) => member.name !== name) && this.#hasData(id);
     });
     for (const [at, member] of members.entries()) {
-      if (isNew(member) || !isOverdue(member)) continue;
+      if (isNew(member) || member.isLeaving || !isOverdue(member)) continue;
       const spare = spares.find(({ isWitness }) => isWitness === member.isWitness);
       if (spare !== undefined) return members.with(at, spare);
     }

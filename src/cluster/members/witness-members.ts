@@ -2,9 +2,17 @@
 import type { PeerRole } from '../../net/handshake.js';
 import { copiesOf, type Member } from '../../raft/configuration.js';
 
+type Process = Pick<Member, 'name' | 'address' | 'id'> & { readonly zone?: string | undefined };
+
 /** Returns a process as it appears in a configuration. */
-export function memberOf({ name, address, id }: Member, role: PeerRole): Member {
-  return { name, address, id, ...(role === 'witness' && { isWitness: true }) };
+export function memberOf({ name, address, id, zone }: Process, role: PeerRole): Member {
+  return {
+    name,
+    address,
+    id,
+    ...(zone !== undefined && { zone }),
+    ...(role === 'witness' && { isWitness: true }),
+  };
 }
 
 /** Returns why a cluster cannot have these members, or undefined if it can. Each majority must contain a copy. */

@@ -1,5 +1,5 @@
-import type { Milliseconds, ReadState } from '../../raft/types.js';
-import { decodeOutcomes } from '../entry-payload.js';
+import type { LogIndex, Milliseconds, ReadState } from '../../raft/types.js';
+import { decodeOutcomes, type SessionId } from '../entry-payload.js';
 import { Barriers } from './barriers.js';
 import type { Proposals } from './proposals.js';
 import { type Abandoned, Inquiries } from './session.js';
@@ -26,12 +26,64 @@ export class OwnRequests {
   /** The length of the latest pause after a refusal, or 0, and its end. */
   #pauseMs = 0;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** H3: whether the outcomes come from the leader instead of the entries that this process applies. */
+  #isGuest: boolean;
+  /** H3: the outcomes of entries up to this index are handled or missed. Later ones must have higher indexes. */
+  #outcomesIndex: LogIndex = 0;
+  /** The highest commit index in a heartbeat. */
+  #heardCommit: LogIndex = 0;
+  /** Whether this peer reaches neither a leader nor a quorum. A guest replaces it, because its log has outdated voters. */
+  isIsolated = (): boolean => this.#deps.raft.isolated;
 
   /** @param proposals - Receives the session runs while this peer is the leader. */
   constructor(deps: ShardHostDeps, proposals: Proposals) {
     this.#deps = deps;
     this.#proposals = proposals;
     this.#barriers = new Barriers(deps.clock.random32() * 2 ** 16);
+    this.#isGuest = deps.raft.holding.isSpread;
+  }
+
+  get isGuest(): boolean {
+    return this.#isGuest;
+  }
+
+  /**
+   * H3: changes the source of the outcomes when this process gains or loses the shard. The state machine must not be
+   * executing an entry. A guest keeps its source until it has applied all entries of which it has received outcomes.
+   */
+  setGuest(isGuest: boolean): void {
+    const { machine } = this.#deps;
+    if (isGuest === this.#isGuest || (!isGuest && machine.applied < this.#outcomesIndex)) return;
+    this.#isGuest = isGuest;
+    if (isGuest) {
+      this.#outcomesIndex = machine.applied;
+      this.resend();
+    } else this.snapshotLoaded();
+  }
+
+  heardCommit(commit: LogIndex): void {
+    this.#heardCommit = Math.max(this.#heardCommit, commit);
+  }
+
+  /**
+   * H3: handles the outcomes of the entry at `index`, which a leader has sent.
+   *
+   * Frames of a previous leader can arrive late, and those of earlier entries can be missing. An old `gap` or `expired` would be
+   * taken for news, so outcomes count only in the order of the log. A reply counts only after all earlier ones, because
+   * it would otherwise settle them without their replies. They are repeated with the requests.
+   */
+  received(id: SessionId, index: LogIndex, outcomes: Buffer): void {
+    const { session } = this.#deps;
+    if (!this.#isGuest || id !== session.id || index <= this.#outcomesIndex) return;
+    this.#outcomesIndex = index;
+    let [next, end] = [session.firstPendingSeq, 0];
+    for (const { kind, seq, replyEnd } of decodeOutcomes(outcomes)) {
+      if (kind !== 'expired' && kind !== 'forgotten' && seq > next) break;
+      if ((kind === 'reply' || kind === 'gone') && seq === next) next++;
+      end = replyEnd;
+    }
+    if (end < outcomes.length) session.entriesSkipped();
+    this.#settle(outcomes.subarray(0, end));
   }
 
   /** When the next call is overdue. */
@@ -72,6 +124,7 @@ export class OwnRequests {
   /** The leader or the connection to it changed. */
   resend(): void {
     const now = this.#deps.clock.now();
+    if (this.#isGuest) this.#deps.session.entriesSkipped();
     this.#deps.session.resend();
     this.#pauseMs = 0;
     this.#pausedUntilMs = Number.NEGATIVE_INFINITY;
@@ -93,12 +146,13 @@ export class OwnRequests {
     const { first, max } = REFUSAL_PAUSE_MS;
     if (now >= this.#pausedUntilMs) this.#pauseMs = Math.min(Math.max(first, 2 * this.#pauseMs), max);
     this.#pausedUntilMs = now + this.#pauseMs;
+    if (this.#isGuest) this.#deps.session.entriesSkipped();
     this.#deps.session.resend();
   }
 
   /** With `failFast`, rejects all calls of an isolated peer. Returns whether it did. */
   failIfIsolated(): boolean {
-    if (!this.#deps.failFast || !this.#deps.raft.isolated) return false;
+    if (!this.#deps.failFast || !this.isIsolated()) return false;
     this.#expire(Number.POSITIVE_INFINITY, 'NO_QUORUM', 'no majority of the peers can be reached');
     return true;
   }
@@ -130,6 +184,7 @@ export class OwnRequests {
 
   /** Handles the outcomes of all entries that were applied since the last call. */
   applied(outcomes: readonly Buffer[]): void {
+    if (this.#isGuest) return;
     const { session, machine } = this.#deps;
     session.seenIndex = machine.applied;
     if (outcomes[0] !== undefined)
@@ -138,6 +193,7 @@ export class OwnRequests {
 
   /** A snapshot has replaced entries, so the outcomes of their requests come from its sessions. */
   snapshotLoaded(): void {
+    if (this.#isGuest) return;
     const { session, machine } = this.#deps;
     const { id, pending, firstPendingSeq, seenIndex } = session;
     session.entriesSkipped();
@@ -177,12 +233,15 @@ export class OwnRequests {
     const { session, transport } = this.#deps;
     const { role, leader, id } = this.#deps.raft.status();
     session.renew(now);
+    // A guest sees no entries. But before its first request has left, no committed entry can contain one (rule X4).
+    if (this.#isGuest && session.isUnused) session.seenIndex = this.#heardCommit;
     if (role !== 'leader' && (leader === 0 || !transport.isUp(leader) || now < this.#pausedUntilMs)) return;
     while (session.unsent) {
       const hasCapacity = role === 'leader' ? !this.#proposals.full : transport.hasCapacity(leader);
       if (!hasCapacity) break;
       const runs = session.takeRuns(now);
-      const taken = role === 'leader' ? this.#proposals.add(id, runs) : transport.propose(leader, runs);
+      const taken =
+        role === 'leader' ? this.#proposals.add(id, runs) : transport.propose(leader, runs, this.#isGuest);
       if (!taken) {
         session.unsend();
         break;
@@ -196,7 +255,7 @@ export class OwnRequests {
     if (role === 'leader') {
       this.#proposals.add(id, [run]);
     } else if (leader !== 0 && this.#deps.transport.isUp(leader)) {
-      this.#deps.transport.propose(leader, [run]);
+      this.#deps.transport.propose(leader, [run], this.#isGuest);
     }
   }
 

@@ -28,6 +28,8 @@ export interface Abandoned {
   readonly count: number;
   readonly code: AbandonCode;
   readonly mayTakeEffect: boolean;
+  /** With spread data: names the shard and its members, because calls to other shards can still succeed. */
+  readonly where?: string;
 }
 
 /** A request chunk: requests that the application sent in one turn of the event loop. */
@@ -150,6 +152,11 @@ export class Session {
     return this.#sentToLeader > 0;
   }
 
+  /** Whether no request of this session has left the process. */
+  get isUnused(): boolean {
+    return !this.#open && (this.#chunks[0]?.copies ?? 0) === 0;
+  }
+
   /** Returns the request id of a sequence number. */
   requestIdOf(seq: number): number {
     return seq + this.#base;
@@ -235,7 +242,10 @@ export class Session {
     return this.#open && silentMs >= idleMs && silentMs < RENEW_AFTER_MS;
   }
 
-  /** Called after a snapshot was loaded. It may replace log entries that contain requests of this session. */
+  /**
+   * Called when this process may have missed outcomes of its requests: a snapshot has replaced their entries, or the leader
+   * that should have sent them is gone (rule H3).
+   */
   entriesSkipped(): void {
     for (const chunk of this.#chunks) if (chunk.copies > 0) chunk.copies++;
   }

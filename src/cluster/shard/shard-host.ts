@@ -1,5 +1,5 @@
 import type { ShardId } from '../../engine/router.js';
-import { type Configuration, votersOf } from '../../raft/configuration.js';
+import type { Configuration } from '../../raft/configuration.js';
 import type { Raft } from '../../raft/raft.js';
 import type {
   Entry,
@@ -9,18 +9,13 @@ import type {
   Milliseconds,
   Persist,
   RaftStatus,
+  ReadState,
   Ready,
   SnapshotMark,
 } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import {
-  COMPARE_EVERY_ENTRIES,
-  Comparisons,
-  type DigestReport,
-  DivergenceError,
-  lostEntryError,
-} from '../comparison.js';
-import { encodeComparison, isComparison, newestTime, timeOf } from '../entry-payload.js';
+import type { DigestReport } from '../comparison.js';
+import { isComparison, newestTime, timeOf } from '../entry-payload.js';
 import { heirOf, votersStatus, withoutReplicas } from '../followers.js';
 import type { HostStatus, PostFromShard } from '../protocol.js';
 import type { SnapshotState } from '../snapshot/snapshot-store.js';
@@ -28,12 +23,14 @@ import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
 import { Applier } from './applier.js';
 import { compactIndex, lowestWriteRate, type SentSnapshots } from './compaction.js';
+import { Digests } from './digests.js';
 import { Evictions } from './evictions.js';
 import type { GroupClock } from './group-clock.js';
 import { Observer } from './observer.js';
 import { OwnRequests } from './own-requests.js';
 import { Proposals } from './proposals.js';
 import { ReadLeaseHost } from './read-lease-host.js';
+import { Readiness } from './readiness.js';
 import type { Session } from './session.js';
 import type { ShardLog } from './shard-log.js';
 import type { StateMachine } from './state-machine.js';
@@ -70,6 +67,18 @@ export interface ShardHostDeps {
   readonly guard: (work: () => void) => void;
 }
 
+/** The part of a shard that exists only with spread data. The host calls it while it handles the output of Raft. */
+export interface ShardListener {
+  /** When {@link ShardListener.tick} has to be called. */
+  readonly wakeAt: Milliseconds;
+  tick(now: Milliseconds): void;
+  /** Called after each entry, before the next one. */
+  entryApplied(index: LogIndex): void;
+  /** Called with the replies to read barriers, and without any when entries were applied. */
+  advanced(reads: readonly ReadState[]): void;
+  leaderChanged(): void;
+}
+
 /**
  * One shard on one peer. Runs on the worker thread of the shard and never blocks.
  *
@@ -78,29 +87,23 @@ export interface ShardHostDeps {
 export class ShardHost {
   readonly shard: ShardId;
   readonly raft: Raft;
+  readonly own: OwnRequests;
+  listener: ShardListener | undefined;
   readonly #deps: ShardHostDeps;
   readonly #clock: Clock;
   readonly #groupClock: GroupClock;
   readonly #proposals = new Proposals();
-  readonly #own: OwnRequests;
   readonly #readLease: ReadLeaseHost;
   readonly #evictions: Evictions;
   readonly #observer: Observer;
   readonly #applier: Applier;
+  readonly #readiness: Readiness;
+  readonly #digests: Digests;
   #flushing = false;
   #processing = false;
-  #caughtUp = false;
   #stopped = false;
-  /**
-   * The commit index of the first heartbeat with `leased: true`. It covers every earlier acknowledged write.
-   */
-  #catchUpIndex: number | undefined;
-  readonly #startedAtMs: Milliseconds;
   /** The newest entry proposed by this peer in this term. */
   #proposedIndex = 0;
-  /** The newest entry at which peers compare digests. */
-  #comparedIndex = 0;
-  readonly #comparisons = new Comparisons();
   #retryAtMs = Number.POSITIVE_INFINITY;
   /** When this leader checks the group clock. */
   #clockAtMs = 0;
@@ -115,16 +118,17 @@ export class ShardHost {
     this.raft = deps.raft;
     this.#deps = deps;
     this.#clock = deps.clock;
-    this.#startedAtMs = deps.clock.now();
+    this.#readiness = new Readiness(deps);
+    this.#digests = new Digests(deps);
     this.#groupClock = deps.groupClock;
-    this.#own = new OwnRequests(deps, this.#proposals);
+    this.own = new OwnRequests(deps, this.#proposals);
     this.#readLease = new ReadLeaseHost(deps);
     this.#evictions = new Evictions(deps.machine);
     this.#observer = new Observer(deps.shard, (event) => deps.post({ type: 'event', event }));
     this.#applier = new Applier({
       clock: deps.clock,
       machine: deps.machine,
-      session: () => deps.session.id,
+      session: () => (this.own.isGuest ? 0 : deps.session.id),
       onEntry: (entry) => this.#entryApplied(entry),
       onApplied: (outcomes) => this.#applied(outcomes),
       guard: deps.guard,
@@ -134,7 +138,7 @@ export class ShardHost {
 
   /** Whether this peer has caught up since it started. */
   get ready(): boolean {
-    return this.#caughtUp;
+    return this.#readiness.isReady;
   }
 
   /** The index of the last applied entry. */
@@ -145,7 +149,13 @@ export class ShardHost {
   /** When {@link tick} has to be called. */
   get wakeAt(): Milliseconds {
     const clockAtMs = this.leads ? this.#clockAtMs : Number.POSITIVE_INFINITY;
-    return Math.min(this.raft.wakeAt, this.#own.deadlineMs, this.#retryAtMs, clockAtMs);
+    return Math.min(
+      this.raft.wakeAt,
+      this.own.deadlineMs,
+      this.#retryAtMs,
+      clockAtMs,
+      this.listener?.wakeAt ?? clockAtMs,
+    );
   }
 
   /** Called at {@link wakeAt}, and with each maintenance. */
@@ -155,10 +165,11 @@ export class ShardHost {
     this.#observer.tick(now);
     this.raft.tick(now);
     this.#retryAtMs = Number.POSITIVE_INFINITY;
-    this.#own.failIfIsolated();
-    this.#own.tick(now, this.#observer.silentMs(now));
+    this.own.failIfIsolated();
+    this.own.tick(now, this.#observer.silentMs(now));
+    this.listener?.tick(now);
     this.#tickClock(now);
-    this.#reportLosses();
+    this.#digests.reportLosses();
     const index = this.#applier.takeSlow(now);
     if (index !== undefined)
       this.#deps.post({ type: 'event', event: { event: 'slowEntry', shard: this.shard, index } });
@@ -194,20 +205,20 @@ export class ShardHost {
   peerDown(peer: MemberId): void {
     if (this.#stopped) return;
     this.raft.peerDown(this.#clock.now(), peer);
-    this.#own.failIfIsolated();
+    this.own.failIfIsolated();
     this.#processReady();
   }
 
   /** Accepts requests of this process. */
   requests(count: number, requests: Uint8Array): void {
     if (this.#stopped) return;
-    this.#own.add(count, requests);
+    this.own.add(count, requests);
     this.#flushNew();
   }
 
   /** Callers in this process cancelled these requests. */
   withdraw(ids: readonly number[]): void {
-    if (!this.#stopped) this.#own.withdraw(ids);
+    if (!this.#stopped) this.own.withdraw(ids);
   }
 
   /** Accepts session runs of another process. */
@@ -222,14 +233,14 @@ export class ShardHost {
 
   /** A leader refused the runs of this process. They are sent again after a pause. */
   refused(from: MemberId): void {
-    if (from === this.raft.status().leader) this.#own.refused();
+    if (from === this.raft.status().leader) this.own.refused();
     this.#setAlarm();
   }
 
   /** Starts a read barrier for the application. */
   barrier(): void {
     if (this.#stopped) return;
-    this.#own.addBarrier();
+    this.own.addBarrier();
     this.#processReady();
   }
 
@@ -274,6 +285,13 @@ export class ShardHost {
     this.#processReady();
   }
 
+  /** Handles the output of Raft after the listener has used the core or {@link own}. */
+  flush(): void {
+    if (this.#stopped) return;
+    if (this.#proposals.waiting) this.#scheduleFlush();
+    this.#processReady();
+  }
+
   /** Campaigns at once. Used in a new cluster, to distribute the leaders. */
   campaign(): void {
     this.raft.campaign(this.#clock.now());
@@ -282,15 +300,7 @@ export class ShardHost {
 
   /** Handles a digest report. `differs` and `lost` fault the store, other reports are for the leader. */
   compared(from: MemberId, report: DigestReport): void {
-    const { id, role } = this.raft.status();
-    const voters = votersOf(this.raft.members.configuration);
-    if (report.lost) throw lostEntryError(this.shard, report.index);
-    if (report.differs) throw new DivergenceError(this.shard, report.index);
-    if (role !== 'leader') return;
-    for (const member of this.#comparisons.add(from, report, voters)) {
-      if (member === id) throw new DivergenceError(this.shard, report.index);
-      this.#deps.transport.report(member, { ...report, differs: true });
-    }
+    this.#digests.received(from, report);
   }
 
   /** Applies no further entry until {@link releaseApply}. Resolves when none is being executed. */
@@ -322,15 +332,16 @@ export class ShardHost {
     this.raft.snapshotInstalled(this.#clock.now(), mark, configuration);
     // The snapshot may contain requests of this process. Their entries are never applied here, so the replies
     // come from the sessions in the snapshot (rule X2).
-    this.#own.snapshotLoaded();
-    this.#observeReady();
-    this.#own.endBarriers();
+    this.own.snapshotLoaded();
+    this.#readiness.observe();
+    this.own.endBarriers();
     this.#setAlarm();
   }
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
   compact(mark: SnapshotMark, logBytesMax: number, sent: SentSnapshots): void {
-    const index = compactIndex(withoutReplicas(this.raft, this.#deps.transport), mark, logBytesMax, sent);
+    const followed = withoutReplicas(this.raft, this.#deps.transport);
+    const index = this.raft.holding.isDropped ? mark.index : compactIndex(followed, mark, logBytesMax, sent);
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
@@ -348,7 +359,7 @@ export class ShardHost {
       shard: this.shard,
       leased: this.#leaseUntilMs > now,
       hasReadLease: this.#readLease.isValid(now),
-      ready: this.#caughtUp,
+      ready: this.#readiness.isReady,
       silentMs: status.role === 'leader' ? 0 : this.#observer.silentMs(now),
       logBytes: this.#deps.log.bytes,
       snapshotIndex: this.#deps.log.mark.index,
@@ -386,7 +397,7 @@ export class ShardHost {
         this.#handleReady(ready);
       }
       this.#publishFreshness();
-      this.#observeReady();
+      this.#readiness.observe();
       this.#setAlarm();
     } finally {
       this.#processing = false;
@@ -394,7 +405,7 @@ export class ShardHost {
   }
 
   #setAlarm(): void {
-    const retries = this.#proposals.waiting || this.#own.needsRetry;
+    const retries = this.#proposals.waiting || this.own.needsRetry;
     this.#retryAtMs = retries
       ? Math.min(this.#retryAtMs, this.#clock.now() + RETRY_MS)
       : Number.POSITIVE_INFINITY;
@@ -407,7 +418,7 @@ export class ShardHost {
     if (ready.leaseUntil !== undefined) {
       this.#leaseUntilMs = ready.leaseUntil;
       this.#deps.machine.publishLease(ready.leaseUntil);
-      this.#observeReady();
+      this.#readiness.observe();
     }
     this.#readLease.publish(ready);
     if (ready.status !== undefined) this.#statusChanged(ready.status);
@@ -418,16 +429,11 @@ export class ShardHost {
       this.#deps.log.append(ready.persist);
     }
     if (ready.committed.length > 0) this.#applier.add(ready.committed);
-    if (ready.reads.length > 0) this.#own.onReads(ready.reads);
+    if (ready.reads.length > 0) {
+      this.own.onReads(ready.reads);
+      this.listener?.advanced(ready.reads);
+    }
     for (const follower of ready.snapshots) this.#deps.sendSnapshot(follower);
-  }
-
-  #compare(index: LogIndex): void {
-    const { id, role, leader } = this.raft.status();
-    this.#comparedIndex = index;
-    const report = { index, digest: this.#deps.machine.digestAt(index) };
-    if (role === 'leader') this.compared(id, report);
-    else if (leader !== 0 && !this.raft.isWitness) this.#deps.transport.report(leader, report);
   }
 
   #durable(persist: Persist): void {
@@ -440,8 +446,9 @@ export class ShardHost {
 
   #entryApplied(entry: Entry): void {
     if (this.#stopped) return;
-    if (entry.kind === 'normal' && isComparison(entry.data)) this.#compare(entry.index);
-    this.#observer.applied(entry.term, this.#clock.now(), this.#caughtUp);
+    if (entry.kind === 'normal' && isComparison(entry.data)) this.#digests.applied(entry.index);
+    this.listener?.entryApplied(entry.index);
+    this.#observer.applied(entry.term, this.#clock.now(), this.#readiness.isReady);
   }
 
   /**
@@ -455,9 +462,10 @@ export class ShardHost {
     this.raft.applied(now, this.applied);
     this.#clockAtMs = Math.min(this.#clockAtMs, now + CLOCK_CHECK_MS.min);
     this.#deps.alarm.changed();
-    this.#own.applied(outcomes);
-    this.#observeReady();
-    this.#own.endBarriers();
+    this.own.applied(outcomes);
+    this.#readiness.observe();
+    this.own.endBarriers();
+    this.listener?.advanced([]);
     if (this.#proposals.waiting) this.#scheduleFlush();
     this.#processReady();
   }
@@ -495,7 +503,7 @@ export class ShardHost {
       this.#proposals.taken(taken);
       this.#processReady();
     }
-    if (this.#proposedIndex - this.#comparedIndex >= COMPARE_EVERY_ENTRIES) this.#proposeComparison();
+    this.#digests.propose(this.#proposedIndex);
     this.#processReady();
   }
 
@@ -513,18 +521,12 @@ export class ShardHost {
     return taken;
   }
 
-  #proposeComparison(): void {
-    const now = this.#clock.now();
-    const index = this.raft.propose(now, encodeComparison(this.raft.version, this.#groupClock.read()));
-    if (typeof index === 'number') this.#comparedIndex = index;
-  }
-
   #statusChanged(status: RaftStatus): void {
     if (!this.#observer.status(status)) return;
     this.#proposedIndex = 0;
     this.#evictions.clear();
-    this.#comparedIndex = this.applied;
-    this.#comparisons.clear();
+    this.#digests.clear();
+    this.listener?.leaderChanged();
     this.#leaderChanged();
   }
 
@@ -537,15 +539,8 @@ export class ShardHost {
     const { transport } = this.#deps;
     const { id } = this.raft.status();
     for (const sender of this.#proposals.drop()) if (sender !== id) transport.refuse(sender);
-    this.#own.resend();
+    this.own.resend();
     if (this.#proposals.waiting) this.#scheduleFlush();
-  }
-
-  /** Informs peers that have lost acknowledged entries. The leader no longer counts them (rule I4). */
-  #reportLosses(): void {
-    for (const { id, match: index, lostState } of this.raft.followers()) {
-      if (lostState) this.#deps.transport.report(id, { index, digest: '', lost: true });
-    }
   }
 
   /**
@@ -567,24 +562,13 @@ export class ShardHost {
   #observeLeader(message: Message, now: Milliseconds): void {
     if (message.type !== 'heartbeat' && message.type !== 'append') return;
     if (message.term < this.raft.status().term) return;
-    if (message.type === 'heartbeat' && message.leased) this.#catchUpIndex ??= message.commit;
+    if (message.type === 'heartbeat') {
+      this.#readiness.heard(message);
+      this.own.heardCommit(message.commit);
+    }
     this.#observer.heard(message.term, now);
     const time = message.type === 'heartbeat' ? timeOf(message.time) : undefined;
     if (time !== undefined) this.#groupClock.observe(time);
-  }
-
-  /**
-   * Section 2.10: this peer is ready when it has every write that was acknowledged before its start. A heartbeat
-   * of a leader with a lease proves that soonest. On a slow network there is no lease, and `freshAt` proves it.
-   */
-  #observeReady(): void {
-    if (this.#caughtUp) return;
-    const caughtUp = this.#catchUpIndex !== undefined && this.applied >= this.#catchUpIndex;
-    if (!caughtUp && this.raft.freshAt < this.#startedAtMs) return;
-    this.#caughtUp = true;
-    this.#deps.alarm.changed();
-    this.#deps.machine.publishReady(true);
-    this.#deps.post({ type: 'ready', shard: this.shard });
   }
 
   /** Publishes for the application's thread how old the memory of this shard is at most (section 2.6.4). */

@@ -85,6 +85,8 @@ export class Replica implements StateMachine {
   readonly #waitMs: number;
   #applied: SnapshotMark = { index: 0, term: 0 };
   #executing: Entry | undefined;
+  /** The sessions of {@link setGuests}, until the next entry. */
+  #nextGuests: SessionId[] | undefined;
 
   /** @param waitMs - How long {@link apply} waits for an entry before it returns `pending`. */
   constructor(id: number, waitMs = WAIT_MS) {
@@ -109,10 +111,12 @@ export class Replica implements StateMachine {
   }
 
   apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
+    if (this.#nextGuests !== undefined) this.#native.replicaSetGuests(this.id, this.#nextGuests);
+    this.#nextGuests = undefined;
     const outcomes = this.#native.replicaApply(this.id, entry.index, payloadOf(entry), own, this.#waitMs);
     if (outcomes === false) {
       this.#executing = entry;
-      this.#awaitEnd();
+      this.#awaitEnd(false, () => this.onFinished());
       return 'pending';
     }
     this.#applied = { index: entry.index, term: entry.term };
@@ -128,31 +132,66 @@ export class Replica implements StateMachine {
     return outcomes ?? undefined;
   }
 
+  /** H3: collects the outcomes of these sessions from the next entry on. Each peer with spread data calls it at its start. */
+  setGuests(sessions: SessionId[]): void {
+    this.#nextGuests = sessions;
+  }
+
+  /** Returns the outcomes that were collected for guests since the last call. No entry may be executing. */
+  takeGuestOutcomes(): Outcomes {
+    return this.#native.replicaTakeGuestOutcomes(this.id) ?? undefined;
+  }
+
   /**
-   * Calls {@link onFinished} when the other thread has finished the entry. That thread reports it through the wake-up
+   * H2: executes the first reads of a request chunk, and returns their outcomes with numbers from `firstSeq` on. If they take
+   * long, it returns `pending`, and calls `onRead` later. {@link collectRead} must then be called before the next read.
+   */
+  read(requests: Uint8Array, firstSeq: number, onRead: () => void): Outcomes | 'pending' {
+    // An entry on the other thread could lock a key for seconds, just after this thread has found it free.
+    const mayInline = this.#executing === undefined;
+    const outcomes = this.#native.replicaRead(this.id, requests, firstSeq, mayInline, this.#waitMs);
+    if (outcomes !== false) return outcomes ?? undefined;
+    this.#awaitEnd(true, onRead);
+    return 'pending';
+  }
+
+  collectRead(): Outcomes {
+    return this.#native.replicaCollect(this.id, true) ?? undefined;
+  }
+
+  /** H7: frees the keys and the sessions. Only {@link restore} can follow. */
+  drop(): void {
+    this.#native.replicaDrop(this.id);
+  }
+
+  /**
+   * Calls `onEnd` when another thread has finished the entry or the reads. That thread reports it through the wake-up
    * socket. A process that lacks a descriptor for the socket must still apply its log, so it polls.
    */
-  #awaitEnd(): void {
+  #awaitEnd(isRead: boolean, onEnd: () => void): void {
     const after = (next: () => void) => (): void => {
       wakeUpSocket.remove(waiter.id);
       next();
     };
     let waiter: { readonly id: number };
     try {
-      waiter = wakeUpSocket.register((socket) => ({ id: this.#native.replicaWakeAtEnd(this.id, socket) }), {
-        ready: after(() => this.onFinished()),
-        failed: after(() => this.#askLater()),
-      });
+      waiter = wakeUpSocket.register(
+        (socket) => ({ id: this.#native.replicaWakeAtEnd(this.id, socket, isRead) }),
+        {
+          ready: after(onEnd),
+          failed: after(() => this.#askLater(isRead, onEnd)),
+        },
+      );
     } catch {
-      this.#askLater();
+      this.#askLater(isRead, onEnd);
     }
   }
 
-  /** Polls until the other thread has finished the entry, and then calls {@link onFinished}. */
-  #askLater(): void {
+  /** Polls until the other thread has finished, and then calls `onEnd`. */
+  #askLater(isRead: boolean, onEnd: () => void): void {
     processClock.after(ASK_EVERY_MS, () => {
-      if (this.#native.replicaIsExecuting(this.id)) this.#askLater();
-      else this.onFinished();
+      if (this.#native.replicaIsExecuting(this.id, isRead)) this.#askLater(isRead, onEnd);
+      else onEnd();
     });
   }
 

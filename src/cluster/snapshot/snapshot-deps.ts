@@ -19,6 +19,8 @@ export interface SnapshotsHost
   readonly raft: Pick<
     Raft,
     | 'status'
+    | 'holding'
+    | 'followers'
     | 'bytesAfter'
     | 'configurationAt'
     | 'snapshotChunk'
@@ -34,7 +36,10 @@ export interface SnapshotsDeps {
   readonly shard: ShardId;
   readonly self: MemberId;
   readonly host: SnapshotsHost;
-  readonly machine: Pick<Replica, 'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore'>;
+  readonly machine: Pick<
+    Replica,
+    'id' | 'applied' | 'appliedTerm' | 'receivedBytes' | 'save' | 'restore' | 'drop'
+  >;
   readonly log: Pick<ShardLog, 'bytes' | 'mark' | 'drained' | 'setMark' | 'compact'>;
   readonly store: Pick<
     SnapshotStore,

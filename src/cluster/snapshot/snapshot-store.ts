@@ -24,8 +24,11 @@ export interface SnapshotOwner {
 export interface SnapshotState extends MachineState {
   /** The members at the snapshot's index. */
   readonly configuration: Configuration;
+  /** H7: set if this process has dropped the shard, so that the snapshot only marks the start of its log. */
+  readonly isDropped?: boolean;
 }
 
+const DROPPED = 'holdfast-dropped';
 const SESSIONS = 'holdfast-sessions';
 /** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
 const FIELDS: ReadonlySet<string> = new Set([
@@ -38,6 +41,7 @@ const FIELDS: ReadonlySet<string> = new Set([
   'holdfast-term',
   'holdfast-clock',
   'holdfast-members',
+  DROPPED,
   SESSIONS,
 ]);
 /**
@@ -127,6 +131,7 @@ export class SnapshotStore {
       ['holdfast-term', String(mark.term)],
       ['holdfast-clock', JSON.stringify(state.time)],
       ['holdfast-members', JSON.stringify(state.configuration)],
+      ...(state.isDropped ? [[DROPPED, '1'] as [string, string]] : []),
       ...sessionFields(state.sessions),
     ];
   }
@@ -181,7 +186,13 @@ export class SnapshotStore {
     const time = JSON.parse(fields.get('holdfast-clock') ?? '{}');
     const configuration = JSON.parse(fields.get('holdfast-members') ?? '{}');
     const sessions = aux.filter(([name]) => name === SESSIONS).map(([, text]) => Buffer.from(text, 'base64'));
-    return { version, time, configuration, sessions: Buffer.concat(sessions) };
+    return {
+      version,
+      time,
+      configuration,
+      sessions: Buffer.concat(sessions),
+      ...(fields.has(DROPPED) && { isDropped: true }),
+    };
   }
 
   /**

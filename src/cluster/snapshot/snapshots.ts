@@ -65,6 +65,8 @@ export class Snapshots {
   /** For each follower, the index of the last snapshot that was sent over its current connection. */
   readonly #sent = new Map<MemberId, LogIndex>();
   #retryAtMs = 0;
+  /** Whether the log and the files still have the data that {@link drop} has freed. */
+  #isDropUnsaved = false;
   #limitedAtMs = 0;
   /** Size of the log above which the next snapshot is taken. */
   #logBytesMax: number;
@@ -99,15 +101,36 @@ export class Snapshots {
     const now = clock.now();
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
+      this.#forgetGuests();
       host.limitWrites(this.#sent, this.#deps.logBytesMax);
     }
     if (this.#taking !== undefined || this.#incoming !== undefined || now < this.#retryAtMs) return;
-    if (machine.applied <= log.mark.index) return;
-    if (!this.#isLogLong && !this.#deps.isOutdated(log.mark)) return;
+    const isDue = machine.applied > log.mark.index && (this.#isLogLong || this.#deps.isOutdated(log.mark));
+    if (!isDue && !(this.#isDropUnsaved && host.raft.holding.isDropped)) return;
     this.#logBytesMax = this.#randomLogBytesMax();
     // A peer without a directory reads nothing after a restart, so its log is compacted without a snapshot.
     if (store.isDurable) this.#runReporting(this.#take().then(() => {}));
     else this.#runReporting(this.#compact({ index: machine.applied, term: machine.appliedTerm }));
+  }
+
+  /**
+   * H7: frees the keys, unless a snapshot uses them. The next tick replaces the files by a snapshot without keys. After a
+   * crash before that, the previous files are still complete, and the process drops the shard again.
+   */
+  drop(): void {
+    const { host, machine } = this.#deps;
+    if (this.#closed || this.#pendingWork.size > 0 || this.#incoming !== undefined) return;
+    host.raft.holding.isDropped = true;
+    machine.drop();
+    this.#isDropUnsaved = true;
+  }
+
+  /** A process that no longer follows must not slow down the writes by its old position when it asks again. */
+  #forgetGuests(): void {
+    const { raft } = this.#deps.host;
+    if (!raft.holding.isSpread || this.#sent.size === 0) return;
+    const following = raft.followers().map(({ id }) => id);
+    for (const id of this.#sent.keys()) if (!following.includes(id)) this.#sent.delete(id);
   }
 
   /**
@@ -218,7 +241,7 @@ export class Snapshots {
       if (!pause.reached()) return undefined;
       const mark = { index: machine.applied, term: machine.appliedTerm };
       const configuration = host.raft.configurationAt(mark.index);
-      return { mark, state: { ...machine.save(), configuration } };
+      return { mark, state: { ...machine.save(), configuration, isDropped: host.raft.holding.isDropped } };
     };
     const saving = store.save(machine.id, describe, this.#closing.signal);
     const { mark, path } = await saving.finally(() => pause.end());
@@ -233,6 +256,7 @@ export class Snapshots {
     await log.setMark(mark);
     host.compact(mark, logBytesMax, this.#sent);
     log.compact(mark.index);
+    this.#isDropUnsaved = false;
   }
 
   async #send(to: MemberId, outgoing: OutgoingTransfer): Promise<void> {
@@ -241,7 +265,10 @@ export class Snapshots {
     let sent = false;
     try {
       // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
-      const path = store.pathOf(mark) ?? (await this.#take());
+      // A follower that has dropped its data accepts none from before its commit index (rule H7).
+      const needsNewest = host.raft.followers().some(({ id, lacksData }) => id === to && lacksData);
+      const isUsable = !needsNewest || mark.index === this.#deps.machine.applied;
+      const path = (isUsable ? store.pathOf(mark) : undefined) ?? (await this.#take());
       mark = log.mark;
       sent = await this.#stream(to, outgoing, path, mark);
     } finally {
@@ -359,11 +386,16 @@ export class Snapshots {
    * peer, so the leader continues with entries.
    */
   #isNewer({ term, mark }: SnapshotOffer): boolean {
-    const { host, machine, clock } = this.#deps;
+    const { host, clock } = this.#deps;
     if (term < host.raft.status().term) return false;
-    if (mark.index > machine.applied) return true;
+    if (this.#isNeeded(mark)) return true;
     host.raft.installSnapshot(clock.now(), mark);
     return false;
+  }
+
+  #isNeeded({ index }: SnapshotMark): boolean {
+    const { host, machine } = this.#deps;
+    return index > machine.applied || (index === machine.applied && host.raft.holding.isDropped);
   }
 
   /**
@@ -374,9 +406,8 @@ export class Snapshots {
   #endStaleTransfer(): void {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.received === incoming.offer.sizeBytes) return;
-    const { machine, clock } = this.#deps;
-    const silent = clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
-    if (!silent && incoming.offer.mark.index > machine.applied) return;
+    const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
+    if (!silent && this.#isNeeded(incoming.offer.mark)) return;
     this.#reject(incoming, 'the transfer is stale');
   }
 

@@ -15,6 +15,7 @@ import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
 import type { DiskReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
+import { membersOfRow, rowOf } from '../spread/placement-table.js';
 import type { Network } from '../transport.js';
 import { readRespPort } from './resp-ports.js';
 import { failureOf } from './shard-worker.js';
@@ -27,6 +28,8 @@ const REPLY_MS = { min: 1_000, max: 8_000 } as const;
 /** Dependencies of {@link MemberService}. */
 export interface MemberServiceDeps {
   readonly shardCount: number;
+  /** Whether each shard has its own voters. */
+  readonly isSpread?: boolean;
   readonly network: Pick<Network, 'send' | 'members'>;
   /** Returns the leader of shard 0. `'self'` is this process, 0 is none. */
   readonly leader: () => MemberId | 'self';
@@ -134,21 +137,25 @@ export class MemberService {
     }
   }
 
-  /** Returns the voters of each shard, or the reason why they are unknown. */
-  #voters(): readonly ShardReport[] | string {
+  /** Returns the voters of each shard for which `matters` holds, or the reason why they are unknown. */
+  #voters(matters: (shard: ShardId) => boolean = () => true): readonly ShardReport[] | string {
     const { shardCount, now } = this.#deps;
-    const shards = Array.from({ length: shardCount }, (_, shard) => this.#reports.get(shard));
-    const missing = shards.findIndex((report) => report === undefined || now() - report.atMs > REPORT_MS_MAX);
-    if (missing >= 0) return `shard ${missing} has no leader`;
-    const changing = shards.findIndex((report) => report?.current.length === 0);
-    return changing < 0
-      ? shards.filter((report) => report !== undefined)
-      : `shard ${changing} still changes its members`;
+    const shards = [...Array(shardCount).keys()].filter(matters);
+    const missing = shards.find(
+      (shard) => now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) > REPORT_MS_MAX,
+    );
+    if (missing !== undefined) return `shard ${missing} has no leader`;
+    const reports = shards.flatMap((shard) => this.#reports.get(shard) ?? []);
+    const changing = reports.find(({ current }) => current.length === 0);
+    return changing === undefined ? reports : `shard ${changing.shard} still changes its members`;
   }
 
-  /** Whether all shards have a leader, and a majority of their voters is connected to this process. */
+  /**
+   * Whether all shards have a leader, and a majority of their voters is connected to this process. With spread data,
+   * only shard 0 counts. Otherwise one shard without a majority would keep all new processes out of the cluster.
+   */
   isServing(): boolean {
-    const shards = this.#voters();
+    const shards = this.#voters((shard) => shard === 0 || !this.#deps.isSpread);
     if (typeof shards === 'string') return false;
     const up = this.#deps.peers().filter((peer) => peer.up);
     const isUp = (id: MemberId) => up.some((peer) => peer.id === id);
@@ -163,7 +170,8 @@ export class MemberService {
     if (members === undefined || revisionOf(members) < revision)
       return waiting('this peer has not caught up');
     const late = shards.find((report) => {
-      return report.revision < revision || votersOf(members).some((id) => !report.voters.includes(id));
+      const voters = votersOf({ ...members, members: membersOfRow(members, report.shard) });
+      return report.revision < revision || voters.some((id) => !report.voters.includes(id));
     });
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
   }
@@ -191,7 +199,12 @@ export class MemberService {
     if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
     // A store without peers has no other process to wait for.
     if (peers.length === 1) return { done: true };
-    const shards = this.#voters();
+    // A shard without a leader needs the peer only if it has a copy there.
+    const { members } = this.#deps.network;
+    const shards = this.#voters((shard) => {
+      if (members?.placement === undefined || rowOf(members, shard).includes(name)) return true;
+      return this.#reports.get(shard)?.copies?.includes(name) ?? false;
+    });
     if (typeof shards === 'string') return waiting(shards);
     // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
     // connected voters count.
@@ -236,8 +249,8 @@ export interface Report {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, current, matches, revision, version } = status;
-  return { shard, term, voters, current, matches, revision, version: { current: version.current } };
+  const { shard, term, voters, current, matches, revision, copies, version } = status;
+  return { shard, term, voters, current, matches, revision, copies, version: { current: version.current } };
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */

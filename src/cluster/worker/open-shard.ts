@@ -2,7 +2,6 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
-import type { Configuration } from '../../raft/configuration.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
@@ -13,8 +12,11 @@ import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
-import { SnapshotStore } from '../snapshot/snapshot-store.js';
+import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
+import type { LeaderReports } from '../spread/leader-reports.js';
+import { Moves } from '../spread/moves.js';
+import { SpreadShard } from '../spread/spread-shard.js';
 import { TimedRaft, timedIo } from '../timings.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
@@ -40,6 +42,7 @@ export interface ShardDeps {
   readonly network: Network;
   readonly platform: Platform;
   readonly alarm: Alarm;
+  readonly reports: LeaderReports;
   readonly post: PostFromShard;
   readonly fault: (failure: Failure) => void;
   readonly guard: (work: () => void) => void;
@@ -51,6 +54,10 @@ export interface OpenedShard {
   readonly snapshots: Snapshots | WitnessSnapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
+  /** Set with spread data. */
+  readonly spread: SpreadShard | undefined;
+  /** Set with spread data in shard 0. */
+  readonly moves: Moves | undefined;
   /** Ends transfers and closes the log. The host must be stopped. */
   close(): Promise<void>;
 }
@@ -84,12 +91,12 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const groupClock = new GroupClock(clock);
   const time = newestTime(entries) ?? state?.time;
   if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
-  const raft = newRaft(deps, recovered, state?.configuration ?? firstConfiguration(founding), groupClock);
+  const raft = newRaft(deps, recovered, state, groupClock);
   const transport = new ShardTransport(shard, deps.network);
   const sendSnapshot = (to: MemberId): void =>
     transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to);
   const host = newHost(deps, { raft, machine, log, transport, groupClock, sendSnapshot });
-  const { members, versions } = newChanges(deps, host, groupClock);
+  const changes = newChanges(deps, host, groupClock);
   const parts: WitnessDeps = {
     shard,
     self: deps.self,
@@ -102,28 +109,32 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     fault,
     guard,
     logBytesMax: settings.snapshotLogBytes,
-    isOutdated: (mark) => versions.hasRisenSince(mark.index),
+    isOutdated: (mark) => changes.versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
+  const spread =
+    snapshots instanceof Snapshots && founding.copies !== undefined
+      ? new SpreadShard({ ...deps, settings, clock, host, machine, snapshots })
+      : undefined;
   return {
     host,
     snapshots,
-    members,
-    versions,
+    spread,
+    ...changes,
     close: async () => {
-      await host.holdApply();
+      await Promise.all([host.holdApply(), spread?.close()]);
       await snapshots.close();
       await log.close();
     },
   };
 }
 
-/** Creates the Raft core from the content of the storage. `configuration` is the one at the snapshot. */
+/** Creates the Raft core from the content of the storage. `state` is that of its snapshot, if it has one. */
 function newRaft(
   deps: ShardDeps,
   recovered: Recovered,
-  configuration: Configuration,
+  state: SnapshotState | undefined,
   groupClock: GroupClock,
 ): TimedRaft {
   const { setup, shard, founding, platform } = deps;
@@ -131,7 +142,9 @@ function newRaft(
   const { hardState, mark, entries } = recovered;
   const options = {
     id: deps.self,
-    configuration,
+    configuration: state?.configuration ?? firstConfiguration(founding, shard),
+    isSpread: founding.copies !== undefined && shard !== 0,
+    isDropped: state?.isDropped ?? false,
     timers: founding.timers,
     limits: platform.raft.limits,
     random: () => clock.random32() / 2 ** 32,
@@ -176,15 +189,23 @@ function newChanges(
   deps: ShardDeps,
   host: ShardHost,
   groupClock: GroupClock,
-): Pick<OpenedShard, 'members' | 'versions'> {
+): Pick<OpenedShard, 'members' | 'versions' | 'moves'> {
   const { shard, network, setup } = deps;
   const { clock, versions } = deps.platform;
   const { settings } = setup;
   const { replaceAfterMs, rollbackWindowMs } = settings;
-  const self = { ...settings.self, id: deps.self, role: settings.role, runId: setup.runId };
+  const self = {
+    ...settings.self,
+    id: deps.self,
+    role: settings.role,
+    runId: setup.runId,
+    ...(settings.zone !== undefined && { zone: settings.zone }),
+  };
   const shared = { self, shard, host, clock, network };
+  const moves = shard === 0 && deps.founding.copies !== undefined ? new Moves(deps.reports) : undefined;
   return {
-    members: new MemberChanges({ ...shared, replaceAfterMs, peers: settings.peers }),
+    moves,
+    members: new MemberChanges({ ...shared, moves, replaceAfterMs, peers: settings.peers }),
     versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
 }

@@ -65,17 +65,18 @@ export class Placement {
    */
   moves(self: MemberId, shards: readonly HostStatus[], nowMs: Milliseconds): readonly Move[] {
     const led = shards.filter(({ role, barrierUntil }) => role === 'leader' && nowMs >= barrierUntil);
-    const isVoter = (peer: MemberId) => led.every(({ voters }) => voters.includes(peer));
-    const [best] = [...this.#reach]
-      .filter(([peer]) => isVoter(peer))
-      .sort(([, left], [, right]) => right - left);
-    if (best === undefined || best[1] <= this.reach) {
+    const detours = led.flatMap(({ shard, voters }) => {
+      const [best] = [...this.#reach]
+        .filter(([peer]) => voters.includes(peer))
+        .sort(([, left], [, right]) => right - left);
+      return best === undefined || best[1] <= this.reach ? [] : { shard, to: best[0] };
+    });
+    if (detours.length === 0) {
       this.#detourSinceMs = undefined;
       return this.#balance(self, led, shards, nowMs);
     }
     this.#detourSinceMs ??= nowMs;
-    if (nowMs - this.#detourSinceMs < DETOUR_AFTER_MS) return [];
-    return led.map(({ shard }) => ({ shard, to: best[0] }));
+    return nowMs - this.#detourSinceMs < DETOUR_AFTER_MS ? [] : detours;
   }
 
   #balance(
@@ -84,22 +85,24 @@ export class Placement {
     shards: readonly HostStatus[],
     nowMs: Milliseconds,
   ): readonly Move[] {
-    // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
-    // leader changes.
-    const last = led.toSorted((a, b) => a.shard - b.shard).at(-1);
-    if (last === undefined || nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
+    if (nowMs - this.#balancedAtMs < BALANCE_EVERY_MS) return [];
     const leads = (peer: MemberId): number => shards.filter(({ leader }) => leader === peer).length;
-    const target = [...this.#up]
-      .filter(([peer, sinceMs]) => {
-        const isSettled = nowMs - sinceMs >= SETTLED_MS && this.#reach.get(peer) === this.reach;
-        return isSettled && last.voters.includes(peer);
-      })
-      .map(([peer]) => ({ peer, leads: leads(peer) }))
-      .sort((a, b) => a.leads - b.leads)[0];
     // With a difference of one, the transfer would only swap the two counts, and the shard would move back
     // and forth.
-    if (target === undefined || target.leads > leads(self) - 2) return [];
-    this.#balancedAtMs = nowMs;
-    return [{ shard: last.shard, to: target.peer }];
+    const targets = [...this.#up]
+      .filter(([peer, sinceMs]) => nowMs - sinceMs >= SETTLED_MS && this.#reach.get(peer) === this.reach)
+      .map(([peer]) => peer)
+      .filter((peer) => leads(peer) <= leads(self) - 2)
+      .sort((a, b) => leads(a) - leads(b));
+    // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
+    // leader changes. With spread data, a target can take only the shards in which it votes.
+    const descending = led.filter(({ shard }) => shard > 0).sort((a, b) => b.shard - a.shard);
+    for (const to of targets) {
+      const found = descending.find(({ voters }) => voters.includes(to));
+      if (found === undefined) continue;
+      this.#balancedAtMs = nowMs;
+      return [{ shard: found.shard, to }];
+    }
+    return [];
   }
 }

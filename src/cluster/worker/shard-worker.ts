@@ -7,18 +7,21 @@ import type { MemberReply, MemberRequest } from '../../engine/member-requests.js
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
+import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
-import { type Configuration, copiesOf, electorateOf, type Member } from '../../raft/configuration.js';
+import { type Configuration, copiesOf, electorateOf } from '../../raft/configuration.js';
 import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
 import { decodeProposal } from '../entry-payload.js';
 import { heirOf } from '../followers.js';
+import { firstConfiguration } from '../members/founding.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
   DiskReport,
   Failure,
   Founded,
+  FromWorker,
   HostStatus,
   PostFromShard,
   ShardReport,
@@ -27,6 +30,7 @@ import type {
 } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import { Snapshots } from '../snapshot/snapshots.js';
+import { LeaderReports } from '../spread/leader-reports.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';
@@ -48,7 +52,7 @@ export class ShardWorker {
   readonly #setup: WorkerSetup;
   readonly #network: Network;
   readonly #post: PostFromShard;
-  readonly #reports = new Map<ShardId, ShardReport>();
+  readonly #reports: LeaderReports;
   readonly #disks = new Map<MemberId, DiskReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
@@ -76,6 +80,7 @@ export class ShardWorker {
     this.#post = post;
     this.#onFault = onFault;
     this.#platform = platform;
+    this.#reports = new LeaderReports(platform.clock);
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.#clockGapMs = this.#clockGap().most;
   }
@@ -102,8 +107,9 @@ export class ShardWorker {
         setup: this.#setup,
         network: this.#network,
         platform: this.#platform,
-        post: this.#post,
+        post: (message, decoded) => this.#post(this.#located(message), decoded),
         alarm: this.alarm,
+        reports: this.#reports,
         fault: (failure) => this.fault(failure),
         guard: (work) => this.#guard(work),
       });
@@ -116,7 +122,7 @@ export class ShardWorker {
       for (const id of voters) if (id !== self && !this.#network.isUp(id)) host.peerDown(id);
       for (const id of this.#network.connected.keys()) host.peerUp(id);
     }
-    if (!restarted) this.#distributeLeaders(founding.members, self);
+    if (!restarted) this.#distributeLeaders(founding, self);
     const early = this.#earlyMessages ?? [];
     this.#earlyMessages = undefined;
     for (const deliver of early) deliver();
@@ -132,10 +138,13 @@ export class ShardWorker {
       this.#earlyMessages.push(() => this.application(message));
       return;
     }
-    const host = this.host(message.shard);
+    const { host, spread } = this.#shards.get(message.shard) ?? {};
     if (host === undefined) return;
     this.#guard(() => {
-      if (message.type === 'requests') host.requests(message.count, message.requests);
+      if (message.type === 'borrow') spread?.borrow(message.change);
+      else if (message.type === 'requests' && message.lane === 'reads')
+        spread?.read(message.count, message.requests);
+      else if (message.type === 'requests') host.requests(message.count, message.requests);
       else if (message.type === 'withdraw') host.withdraw(message.ids);
       else if (message.type === 'barrier') host.barrier();
       else if (message.type === 'compact') this.#snapshotsOf(message.shard)?.request();
@@ -162,7 +171,7 @@ export class ShardWorker {
     }
     this.#guard(() => {
       const opened = this.#shards.get(shard);
-      if (opened === undefined) return;
+      if (opened === undefined || opened.spread?.frame(from, kind, body)) return;
       if (kind === FrameKind.proposeReply) opened.host.refused(from);
       else if (kind === FrameKind.propose) opened.host.proposal(from, decodeProposal(body) ?? []);
       else if (kind === FrameKind.digest) this.#compared(opened.host, from, body);
@@ -173,7 +182,10 @@ export class ShardWorker {
   /** The connections to a peer are established. */
   up(peer: MemberId): void {
     this.#guard(() => {
-      for (const { host } of this.#shards.values()) host.peerUp(peer);
+      for (const { host, spread } of this.#shards.values()) {
+        host.peerUp(peer);
+        spread?.peerUp(peer);
+      }
     });
   }
 
@@ -181,9 +193,10 @@ export class ShardWorker {
   down(peer: MemberId): void {
     this.#disks.delete(peer);
     this.#guard(() => {
-      for (const { host, snapshots } of this.#shards.values()) {
+      for (const { host, snapshots, spread } of this.#shards.values()) {
         snapshots.peerDown(peer);
         host.peerDown(peer);
+        spread?.peerDown(peer);
       }
     });
   }
@@ -229,7 +242,7 @@ export class ShardWorker {
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, members, versions }) => {
+    return [...this.#shards.values()].map(({ host, members, versions, spread, moves }) => {
       const status = { ...host.status(), ...members.status() };
       const report = this.#reports.get(status.shard);
       // A process that closes waits until all shards have recorded its departure. If it still loads a
@@ -246,6 +259,8 @@ export class ShardWorker {
         synced,
         isCompacting,
         snapshots: statistics?.counts,
+        ...spread?.status(),
+        ...(moves && { moves: moves.status(host.raft.configurationAt(status.commit)) }),
       };
     });
   }
@@ -256,10 +271,12 @@ export class ShardWorker {
     return snapshots instanceof Snapshots ? snapshots : undefined;
   }
 
-  /** Another peer has reported the shards that it leads, and its disk. */
+  /** A process has reported the shards that it leads, and its disk. */
   reported(from: MemberId, reports: readonly ShardReport[], disk: DiskReport | undefined): void {
     if (disk !== undefined) this.#disks.set(from, disk);
-    for (const report of reports) if (this.#shards.has(report.shard)) this.#reports.set(report.shard, report);
+    this.#reports.add(reports);
+    // The leader of shard 0 may have waited for the end of a move.
+    if (this.#shards.get(0)?.moves !== undefined && this.host(0)?.leads) this.alarm.changed();
   }
 
   /**
@@ -269,8 +286,9 @@ export class ShardWorker {
   async drain(): Promise<void> {
     const hosts = [...this.#shards.values()].map(({ host }) => host);
     const over = () => this.#faulted || this.#stopping;
-    const busy = () =>
-      !over() && hosts.some((host) => host.hasPending || (host.leads && heirOf(host.raft) !== undefined));
+    const isBusy = ({ host, spread }: OpenedShard) =>
+      host.hasPending || spread?.hasPending || (host.leads && heirOf(host.raft) !== undefined);
+    const busy = () => !over() && [...this.#shards.values()].some(isBusy);
     for (const host of hosts) this.#try(() => host.endReadLeases());
     while (busy()) {
       for (const host of hosts) if (host.leads) this.#try(() => host.transfer(undefined));
@@ -301,11 +319,21 @@ export class ShardWorker {
     this.#onFault(failure);
   }
 
+  /** With spread data, the error of a call names its shard and the members, because the other shards may still work. */
+  #located(message: FromWorker): FromWorker {
+    if (message.type !== 'abandoned') return message;
+    const where = this.#shards.get(message.shard)?.spread?.describe();
+    return where === undefined
+      ? message
+      : { ...message, abandoned: message.abandoned.map((one) => ({ ...one, where })) };
+  }
+
   #tick(maintains: boolean): void {
     const wasSuspended = this.#wasSuspended();
     const now = this.#platform.clock.now();
-    for (const { host, snapshots, members, versions } of this.#shards.values()) {
+    for (const { host, snapshots, members, versions, spread } of this.#shards.values()) {
       if (wasSuspended) host.stepDown('the host was suspended');
+      if (maintains) spread?.maintain();
       if (maintains) for (const part of [snapshots, members, versions]) part.tick();
       const { wakeAt } = host;
       if (maintains || now >= wakeAt) host.tick();
@@ -338,10 +366,15 @@ export class ShardWorker {
    * Lets the members of a new cluster campaign for the shards in turn. Otherwise the first leaders would wait
    * for an election timeout, and be spread by chance.
    */
-  #distributeLeaders(members: readonly Member[], self: MemberId): void {
-    const copies = copiesOf({ members });
-    for (const [shard, { host }] of this.#shards) {
-      if (copies[shard % copies.length] === self) host.campaign();
+  #distributeLeaders(founding: FoundingRecord, self: MemberId): void {
+    const led = new Map<MemberId, number>();
+    const countOf = (id: MemberId) => led.get(id) ?? 0;
+    for (let shard = 0; shard < founding.shards; shard++) {
+      const [leader = 0] = copiesOf(firstConfiguration(founding, shard)).sort(
+        (a, b) => countOf(a) - countOf(b),
+      );
+      led.set(leader, countOf(leader) + 1);
+      if (leader === self) this.host(shard)?.campaign();
     }
   }
 

@@ -108,6 +108,7 @@ export class Sockets implements Network {
     this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
+      isSpread: setup.settings.copies !== undefined,
       network: this,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
@@ -287,6 +288,8 @@ export class Sockets implements Network {
     for (const peer of this.connected.keys())
       if (!this.send(peer, 'control', frame)) this.#reportedState = undefined;
     this.service.reported(led);
+    // The leader of shard 0 also needs the voters of the shards that its own process leads (rule H5).
+    if (this.known.committed?.placement !== undefined) this.#owner.reported(this.#self.id, led, undefined);
   }
 
   #transferShards(): void {
@@ -336,7 +339,17 @@ export class Sockets implements Network {
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, { name, address, role, ...hello }, slot) => {
-        this.#connect({ id, runId: hello.runId, name, address, role, slot, newest: hello.versions.newest });
+        const { runId, zone, versions } = hello;
+        this.#connect({
+          id,
+          runId,
+          name,
+          address,
+          ...(zone !== undefined && { zone }),
+          role,
+          slot,
+          newest: versions.newest,
+        });
         this.#guardFounding(() => this.#membership.up({ name, address, role, ...hello }));
         this.announce();
       },

@@ -14,12 +14,12 @@ import { decodeMessage } from '../../net/codec/message-codec.js';
 import type { TlsMaterial } from '../../net/tls.js';
 import { type Configuration, memberIdOf, versionOf } from '../../raft/configuration.js';
 import { clearInterval, queueMicrotask, setInterval } from '../../timers.js';
-import { type Caller, Callers, isShardReply } from '../callers.js';
+import { type Caller, Callers, isShardReply, type ShardReply } from '../callers.js';
 import { processClock } from '../clock.js';
 import type { RequestOutcome } from '../entry-payload.js';
 import { checkTimers, foundingOf, newId } from '../members/founding.js';
 import { Membership } from '../members/membership.js';
-import type { FromWorker, SocketsSetup, ToWorker, WorkerSetup } from '../protocol.js';
+import type { FromWorker, SocketsSetup, ToShard, ToWorker, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer } from '../transport.js';
 import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
@@ -57,6 +57,7 @@ if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
 const toRespWorker: Caller = (message) => setup.respPort?.postMessage(message);
 const callers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard)]));
+const readers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shard, 'reads')]));
 
 /** Undefined without a directory, after a fault, and before lost data is replaced. */
 let identity: Identity | undefined;
@@ -67,10 +68,15 @@ port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
 
 function post(message: FromWorker, decoded?: readonly RequestOutcome[]): void {
-  if (isShardReply(message)) callers.get(message.shard)?.deliver(message, decoded);
+  if (isShardReply(message)) callersOf(message)?.deliver(message, decoded);
   else toApplication(message);
   const isLeaderEvent = message.type === 'event' && message.event.event === 'leader';
-  if (isLeaderEvent || message.type === 'peers' || message.type === 'fault') toRespWorker(message);
+  if (isLeaderEvent || message.type === 'peers' || message.type === 'holds' || message.type === 'fault')
+    toRespWorker(message);
+}
+
+function callersOf(message: ToShard | ShardReply): Callers | undefined {
+  return ('lane' in message && message.lane === 'reads' ? readers : callers).get(message.shard);
 }
 
 function receive(message: ToWorker, caller: Caller): void {
@@ -104,7 +110,7 @@ function receive(message: ToWorker, caller: Caller): void {
       void stop(message.clean);
       break;
     default:
-      for (const accepted of callers.get(message.shard)?.accept(caller, message) ?? []) {
+      for (const accepted of callersOf(message)?.accept(caller, message) ?? []) {
         thread.worker.application(accepted);
       }
   }
@@ -129,7 +135,7 @@ async function stop(othersClean: boolean): Promise<void> {
  * exists.
  */
 function withSockets(sockets: SocketsSetup): WorkerThread {
-  const { self, role, peers, dir, shards, timers } = settings;
+  const { self, role, peers, dir, shards, timers, copies, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
   identity = sockets.lostData ? undefined : openIdentity(limits);
   const restarted = identity?.founding !== undefined;
@@ -137,12 +143,8 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const membership = new Membership({
-    self,
-    role,
-    peers,
+    ...{ self, role, peers, shards, copies, zone, limits },
     incarnation,
-    shards,
-    limits,
     founding: identity?.founding,
     lostData: sockets.lostData,
     runId: setup.runId,
@@ -152,7 +154,7 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
-    found: (members, version) => foundingOf(members, { shards, timers, limits, version }),
+    found: (members, version) => foundingOf(members, { shards, timers, limits, version }, copies),
     store: (founding) => {
       storeFounding(founding, incarnation);
       network.known.founded(founding.members);
@@ -163,7 +165,11 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     founded: (founding) => started(founding),
   });
   membership.setVersion(identity?.version ?? 0);
-  const known = { self: { ...self, id }, membership, members: identity?.members ?? [] };
+  const known = {
+    self: { ...self, id, ...(zone !== undefined && { zone }) },
+    membership,
+    members: identity?.members ?? [],
+  };
   const recover = () => recoverSurvivor({ setup, self: known.self, identity, membership, network, worker });
   const network: Sockets = new Sockets(setup, sockets, known, socketsOwner(recover));
   // A faulted store closes its connections, so that the other peers notice it at once.
@@ -248,10 +254,15 @@ function connected(worker: ShardWorker, { id, name }: ConnectedPeer, up: boolean
 
 /** Returns undefined without a directory, and after a fault. */
 function openIdentity(limits: FoundingLimits): Identity | undefined {
-  const { self, isUnnamed, dir, shards } = settings;
+  const { self, isUnnamed, dir, shards, copies } = settings;
   if (dir === undefined) return undefined;
   try {
-    return Identity.open(dir, { name: self.name, isUnnamed, isWitness, expected: { shards, limits } });
+    return Identity.open(dir, {
+      name: self.name,
+      isUnnamed,
+      isWitness,
+      expected: { shards, copies, limits },
+    });
   } catch (error) {
     post({ type: 'fault', failure: failureOf(error) });
     return undefined;

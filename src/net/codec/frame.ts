@@ -53,6 +53,12 @@ export const FrameKind = {
   memberReply: 25,
   /** The numbers of the sender's subscribers. */
   subscribers: 26,
+  /** Like `propose`, from a process that lacks the shard and needs the outcomes in frames. */
+  guestPropose: 27,
+  /** Reads for the leader of a shard. */
+  reads: 28,
+  /** A piece of the outcomes of one of these two kinds. */
+  outcomes: 29,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

@@ -42,7 +42,14 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
     echoAt: 'time',
     time: 'bytes',
   },
-  heartbeatReply: { sentAt: 'time', readRound: 'count', repliedAt: 'time', wantsLease: 'flag' },
+  heartbeatReply: {
+    sentAt: 'time',
+    readRound: 'count',
+    repliedAt: 'time',
+    wantsLease: 'flag',
+    wantsLog: 'flag',
+    lacksData: 'flag',
+  },
   append: {
     prevIndex: 'count',
     prevTerm: 'count',

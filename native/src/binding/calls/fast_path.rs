@@ -38,10 +38,15 @@ pub(in crate::binding) fn read<const N: usize, R>(
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,
 ) -> Result<Option<R>, Failure> {
     let shard = call.handle.shard(key)?;
+    let drops = shard.replica.drops();
     if !call.handle.mode.may_read(&shard, || Some([key])) {
         return Ok(None);
     }
     let mut db = shard.keyspace.db_for(key);
+    // The lock keeps a drop from removing the key after this check.
+    if shard.replica.drops() != drops {
+        return Ok(None);
+    }
     check_not_faulted(&shard.keyspace)?;
     db.announce_misses(&[key]);
     db.expect_reads(1);

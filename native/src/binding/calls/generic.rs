@@ -34,6 +34,17 @@ fn check_shards<'a>(
     Ok(readable)
 }
 
+/// Runs `read`, which checks `shards` and reads them. Returns `None` if one of them was dropped meanwhile.
+fn unless_dropped(
+    shards: &[Arc<Registered>],
+    read: impl FnOnce() -> Result<Option<Reply>, Failure>,
+) -> Result<Option<Reply>, Failure> {
+    let drops = || shards.iter().map(|shard| shard.replica.drops()).sum::<u64>();
+    let before = drops();
+    let reply = read();
+    if drops() == before { reply } else { Ok(None) }
+}
+
 /// Runs a command; see [`Requests::read_arguments`]. Returns `None` if the handle must not read now.
 pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Result<Option<Reply>, Failure> {
     Requests::with(|requests| {
@@ -49,29 +60,28 @@ fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure
         handle.check_write()?;
     }
     let shards = handle.shards()?;
-    let readable = match route(spec, argv, shards.len())? {
-        Route::One(shard) => {
-            if !check_shards(handle, &shards[shard..=shard], || spec.all_keys(argv))? {
-                return Ok(None);
-            }
-            let reply = execute_resolved(spec, &shards[shard].keyspace, database, argv)?;
-            if !spec.write {
-                check_system(reply.engine_bytes())?;
-            }
-            return Ok(Some(reply));
-        }
+    let route = route(spec, argv, shards.len())?;
+    let used = match route {
+        Route::One(shard) => &shards[shard..=shard],
         // A script without declared keys runs on shard 0, and can read the keys of that shard.
-        Route::Any => spec.all_keys(argv).is_some() || check_shards(handle, &shards[..1], || None)?,
-        Route::Every => check_shards(handle, &shards, || None)?,
+        Route::Any if spec.all_keys(argv).is_none() => &shards[..1],
+        Route::Any => &[],
+        Route::Every => &shards,
     };
-    if !readable {
-        return Ok(None);
-    }
-    let reply = execute_over(&keyspaces(&shards), request)?;
-    if !spec.write {
-        check_system(reply.engine_bytes())?;
-    }
-    Ok(Some(reply))
+    unless_dropped(used, || {
+        let keys = || spec.all_keys(argv).filter(|_| matches!(route, Route::One(_)));
+        if !check_shards(handle, used, keys)? {
+            return Ok(None);
+        }
+        let reply = match route {
+            Route::One(shard) => execute_resolved(spec, &shards[shard].keyspace, database, argv),
+            _ => execute_over(&keyspaces(&shards), request),
+        }?;
+        if !spec.write {
+            check_system(reply.engine_bytes())?;
+        }
+        Ok(Some(reply))
+    })
 }
 
 /// Runs a transaction. Returns `None` if the handle must not read now.
@@ -95,14 +105,16 @@ pub fn transaction_reply_of(
     }
     let shards = handle.shards()?;
     let shard = route_transaction(&requests, shards.len())?;
-    if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
-        return Ok(None);
-    }
-    let reply = execute_transaction_over(&keyspaces(&shards), &requests)?;
-    if !writes {
-        check_system(reply.engine_bytes())?;
-    }
-    Ok(Some(reply))
+    unless_dropped(&shards[shard..=shard], || {
+        if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
+            return Ok(None);
+        }
+        let reply = execute_transaction_over(&keyspaces(&shards), &requests)?;
+        if !writes {
+            check_system(reply.engine_bytes())?;
+        }
+        Ok(Some(reply))
+    })
 }
 
 /// Returns the keys of a transaction, or `None` if they are not all known.

@@ -227,6 +227,7 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
         && let Some(request) = reader.peek()
     {
         let shard = &shards[request.shard];
+        let drops = shard.replica.drops();
         if (request.spec.write && !handle.may_write())
             || shard.keyspace.is_faulted()
             || !(request.is_for_connection() || mode.may_read(shard, || request.spec.all_keys(&request.argv)))
@@ -234,8 +235,12 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
             break;
         }
         let start = out.len();
-        reader.consume(&request);
         execute(shard, reader.database, &request, protocol, &mut out);
+        if shard.replica.drops() != drops {
+            out.truncate(start);
+            break;
+        }
+        reader.consume(&request);
         let ended_ns = boottime_ns();
         record(
             call,

@@ -1,0 +1,90 @@
+//! What a replica needs in a cluster with spread data: it serves processes that lack the shard, and can drop it.
+
+use super::replica::{
+    Executor, INLINE_NS_MAX, IO, encoded, registered, replica_collect, shard, with_replica,
+};
+use super::runtime::guard::{Refused, Unwound, caught, panicked};
+use crate::clock::boottime_ns;
+use crate::keyspace::Keyspace;
+use crate::replica::{Outcomes, Pace, execute_reads};
+use napi::Env;
+use napi::bindgen_prelude::{BufferSlice, Either, Uint8ArraySlice};
+use napi_derive::napi;
+use std::time::Duration;
+
+/// After this time, the thread for reads returns its outcomes, so that the reads of other processes get their turn.
+const READS_NS_MAX: u64 = 10_000_000;
+
+/// Sets the sessions for which the replica collects outcomes. Must be called between two entries.
+#[napi(catch_unwind)]
+pub fn replica_set_guests(id: u32, sessions: Vec<f64>) -> Result<(), Refused> {
+    let sessions = sessions.into_iter().map(|session| session as u64).collect();
+    with_replica(id, |replica| replica.set_guests(sessions))
+}
+
+/// Returns the outcomes that were collected for guests, null for none. Must be called between two entries.
+#[napi(catch_unwind)]
+pub fn replica_take_guest_outcomes(env: &Env, id: u32) -> Result<Option<BufferSlice<'_>>, Refused> {
+    encoded(env, with_replica(id, |replica| replica.take_guest_outcomes())?)
+}
+
+/// Frees the keys and the sessions. Must be called between two entries.
+#[napi(catch_unwind)]
+pub fn replica_drop(id: u32) -> Result<(), Refused> {
+    with_replica(id, |replica| replica.drop_data())
+}
+
+/// Executes the first reads of a request chunk, and returns their outcomes. Unless `may_inline` is set and the first
+/// read is short, another thread does that. Returns false if it needs longer than `wait_ms`: see [`replica_collect`].
+#[napi(catch_unwind)]
+pub fn replica_read<'env>(
+    env: &'env Env,
+    id: u32,
+    chunk: Uint8ArraySlice<'env>,
+    first_seq: f64,
+    may_inline: bool,
+    wait_ms: u32,
+) -> Result<Either<Option<BufferSlice<'env>>, bool>, Refused> {
+    let (registered, first_seq) = (registered(id)?, first_seq as u64);
+    if may_inline {
+        let outcomes = read(&registered.keyspace, &chunk, first_seq, true)?;
+        if !outcomes.is_empty() {
+            return encoded(env, outcomes.into_bytes()).map(Either::A);
+        }
+    }
+    let shard = shard(id)?;
+    let reader = match shard.reader.get() {
+        Some(reader) => reader,
+        None => {
+            let started = Executor::new().map_err(|error| Refused::new(IO, error.to_string()))?;
+            shard.reader.get_or_init(|| started)
+        }
+    };
+    let chunk = chunk.to_vec();
+    reader.start(move || read(&registered.keyspace, &chunk, first_seq, false));
+    if reader.wait(Duration::from_millis(wait_ms.into())) {
+        replica_collect(env, id, Some(true)).map(Either::A)
+    } else {
+        Ok(Either::B(false))
+    }
+}
+
+fn read(keyspace: &Keyspace, chunk: &[u8], first_seq: u64, is_worker: bool) -> Result<Outcomes, Refused> {
+    let until_ns = boottime_ns() + if is_worker { INLINE_NS_MAX } else { READS_NS_MAX };
+    match caught(|| execute_reads(keyspace, chunk, first_seq, Pace { is_worker, until_ns })) {
+        Ok(outcomes) => Ok(outcomes),
+        // A read changes nothing, so only its caller has to learn that the reply did not fit into memory.
+        Err(Unwound::OutOfMemory) if !keyspace.is_faulted() => {
+            let mut outcomes = Outcomes::default();
+            outcomes.reply(
+                first_seq,
+                b"-OOM the leader of the shard has no memory for the reply\r\n",
+            );
+            Ok(outcomes)
+        }
+        Err(_) => {
+            keyspace.set_faulted();
+            Err(panicked())
+        }
+    }
+}

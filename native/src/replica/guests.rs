@@ -1,0 +1,67 @@
+//! Outcomes for guests: processes that send requests to a shard which they lack (rule H3).
+//!
+//! A guest applies no entries, so the leader collects the outcomes of its session and sends them. They can be lost
+//! with a connection or a leader. The guest then repeats its requests, and receives the remembered replies.
+//!
+//! ```text
+//! collected outcomes: (session u64, length u32, outcomes)*     (little endian)
+//! ```
+
+use super::{Outcomes, Replica, SessionId, SessionRun};
+
+/// The sessions for which this process collects outcomes. They are no part of the replicated state.
+#[derive(Debug, Default)]
+pub(super) struct Guests {
+    sessions: Vec<SessionId>,
+    collected: Vec<u8>,
+}
+
+impl Replica {
+    /// Collects the outcomes of these sessions from the next entry on. In a cluster with spread data, each peer
+    /// calls this before its first entry, because it also makes the sessions remember the replies of reads.
+    pub fn set_guests(&mut self, sessions: Vec<SessionId>) {
+        self.guests.get_or_insert_default().sessions = sessions;
+    }
+
+    /// Returns the outcomes that were collected since the last call.
+    pub fn take_guest_outcomes(&mut self) -> Vec<u8> {
+        let collected = self.guests.as_mut().map(|guests| &mut guests.collected);
+        collected.map(std::mem::take).unwrap_or_default()
+    }
+
+    pub(super) fn is_guest(&self, session: SessionId) -> bool {
+        self.guests
+            .as_ref()
+            .is_some_and(|guests| guests.sessions.contains(&session))
+    }
+
+    pub(super) fn keep_for_guest(&mut self, session: SessionId, outcomes: Outcomes) {
+        let Some(Guests { collected, .. }) = self.guests.as_mut().filter(|_| !outcomes.is_empty()) else {
+            return;
+        };
+        let bytes = outcomes.into_bytes();
+        collected.extend(session.to_le_bytes());
+        collected.extend((bytes.len() as u32).to_le_bytes());
+        collected.extend(bytes);
+    }
+
+    /// Adds the remembered outcomes of the requests in `run` that were executed before. A run without requests
+    /// asks for all outcomes that its sender still lacks.
+    pub(super) fn repeat_outcomes(&self, run: &SessionRun<'_>, outcomes: &mut Outcomes) {
+        let numbers = match run.requests.len() as u64 {
+            0 => run.lowest_unacked..run.first_seq,
+            count => run.first_seq..run.first_seq + count,
+        };
+        self.sessions.repeat(run.session, numbers, outcomes);
+    }
+
+    /// Informs a guest if its session was not opened, because it may have existed before (rule X4). A process that
+    /// applies the log finds out whether it has. A guest cannot, and would repeat the same request for ever.
+    pub(super) fn report_refusal(&mut self, session: SessionId) {
+        if self.is_guest(session) && !self.sessions.contains(session) {
+            let mut outcomes = Outcomes::default();
+            outcomes.forgotten(0);
+            self.keep_for_guest(session, outcomes);
+        }
+    }
+}

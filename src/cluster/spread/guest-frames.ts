@@ -1,0 +1,106 @@
+/**
+ * The frames between a leader and a process that lacks the shard (rules H2 and H3). Numbers are little-endian.
+ *
+ *     reads:     count round | count firstId | request chunk
+ *     outcomes:  u8 isRead | count key | count index | u32 offset | u32 total | bytes
+ */
+import type { ShardId } from '../../engine/router.js';
+import { protocolError } from '../../errors.js';
+import { ByteReader } from '../../log/byte-cursor.js';
+import { beginFrame, endFrame, FrameKind } from '../../net/codec/frame.js';
+
+/** Outcomes are sent in pieces of this size, so that entries and other shards can use the connection in between (rule G3). */
+const PIECE_BYTES = 256 * 1024;
+const READS_HEADER_BYTES = 16;
+const OUTCOMES_HEADER_BYTES = 25;
+
+/** Consecutive reads of one process. */
+export interface Reads {
+  /** Changes whenever the process sends its reads again, so that it recognizes outdated outcomes. */
+  readonly round: number;
+  /** The request id of the first read. */
+  readonly firstId: number;
+  readonly requests: Uint8Array;
+}
+
+/** The outcomes of a session in one entry, or those of some reads. */
+export interface SentOutcomes {
+  readonly isRead: boolean;
+  /** The session, or the round of the reads. */
+  readonly key: number;
+  /** The index of the entry, or the request id of the first read. */
+  readonly index: number;
+  /** Empty if the receiver of the reads cannot execute them. */
+  readonly outcomes: Buffer;
+}
+
+/** A part of {@link SentOutcomes}. */
+export interface Piece extends SentOutcomes {
+  readonly offset: number;
+  readonly total: number;
+}
+
+/** Encodes a frame with reads. */
+export function encodeReads(shard: ShardId, { round, firstId, requests }: Reads): Buffer {
+  const writer = beginFrame(FrameKind.reads, shard, READS_HEADER_BYTES + requests.length);
+  return endFrame(writer.count(round).count(firstId).bytes(requests));
+}
+
+/** Decodes and copies the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+export function decodeReads(body: Buffer): Reads {
+  return decoded(body, 'reads', (reader) => {
+    return { round: reader.count(), firstId: reader.count(), requests: Buffer.from(reader.rest()) };
+  });
+}
+
+/** Encodes the piece that starts at `offset`. Returns its frame, and the offset of the next one. */
+export function encodePiece(
+  shard: ShardId,
+  sent: SentOutcomes,
+  offset: number,
+): { frame: Buffer; end: number } {
+  const bytes = sent.outcomes.subarray(offset, offset + PIECE_BYTES);
+  const writer = beginFrame(FrameKind.outcomes, shard, OUTCOMES_HEADER_BYTES + bytes.length);
+  writer.u8(Number(sent.isRead)).count(sent.key).count(sent.index).u32(offset).u32(sent.outcomes.length);
+  return { frame: endFrame(writer.bytes(bytes)), end: offset + bytes.length };
+}
+
+/** Decodes the body of such a frame. Throws `PROTOCOL` if it is malformed. */
+export function decodePiece(body: Buffer): Piece {
+  return decoded(body, 'outcomes', (reader) => {
+    const head = { isRead: reader.flag(), key: reader.count(), index: reader.count() };
+    return { ...head, offset: reader.u32(), total: reader.u32(), outcomes: reader.rest() };
+  });
+}
+
+function decoded<T>(body: Buffer, what: string, read: (reader: ByteReader) => T): T {
+  try {
+    return read(new ByteReader(body));
+  } catch {
+    throw protocolError(`a malformed frame with ${what}`);
+  }
+}
+
+/** Joins the pieces from one process. After a missing piece, the rest of its outcomes is ignored. */
+export class Pieces {
+  #first: Piece | undefined;
+  #parts: Buffer[] = [];
+  #bytes = 0;
+
+  /** Returns the outcomes if `piece` completes them. They have memory of their own, because they go to another thread. */
+  add(piece: Piece): SentOutcomes | undefined {
+    if (piece.offset === 0) [this.#first, this.#parts, this.#bytes] = [piece, [], 0];
+    const first = this.#first;
+    const isSame = first?.isRead === piece.isRead && first.key === piece.key && first.index === piece.index;
+    if (!isSame || piece.total !== first.total || piece.offset !== this.#bytes) return undefined;
+    this.#bytes += piece.outcomes.length;
+    const isLast = this.#bytes >= piece.total;
+    // The socket reuses its buffer for the next frame.
+    this.#parts.push(isLast ? piece.outcomes : Buffer.from(piece.outcomes));
+    if (!isLast) return undefined;
+    const outcomes = Buffer.allocUnsafeSlow(this.#bytes);
+    this.#parts.reduce((at, part) => at + part.copy(outcomes, at), 0);
+    [this.#first, this.#parts] = [undefined, []];
+    return { isRead: piece.isRead, key: piece.key, index: piece.index, outcomes };
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Decides when the placement table changes, on the leader of shard 0 (rules H5 and H8). It keeps no state of its own. The
+ * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
+ */
+import type { MoveStatus } from '../../engine/cluster-status.js';
+import type { ShardId } from '../../engine/router.js';
+import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
+import type { LeaderReports } from './leader-reports.js';
+import {
+  membersOfRow,
+  movesBetween,
+  type PlannedMove,
+  plannedMoves,
+  rowOf,
+  withMove,
+} from './placement-table.js';
+
+/** Whether a member has a running process that votes in shard 0 and does not close. */
+type IsAvailable = (member: Member) => boolean;
+
+/** The moves of a cluster with spread data. */
+export class Moves {
+  readonly #reports: LeaderReports;
+
+  constructor(reports: LeaderReports) {
+    this.#reports = reports;
+  }
+
+  /**
+   * Returns the configuration after the next move or removal, or undefined if none is due. Only one shard is copied at a
+   * time. A move that cannot continue does not count, because its shard has no leader or its target has failed. Otherwise
+   * it would also prevent the removal of that target.
+   */
+  next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
+    const { members, placement = [] } = current;
+    if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
+    const move = plannedMoves(current).find((one) => this.#obstacle(current, one, isAvailable) === undefined);
+    if (move !== undefined) return { ...current, placement: withMove(placement, move) };
+    const done = members.find((member) => member.isLeaving && this.#holdsNothing(current, member));
+    return done && { ...current, members: members.filter((member) => member !== done) };
+  }
+
+  /**
+   * H8: returns `next` with another member in each row that would lose its last running copy, because a process without a
+   * directory closes. That process ends only when the other member has the shard.
+   */
+  withHandOvers(current: Configuration, next: Configuration, isAvailable: IsAvailable): Configuration {
+    let { placement = [] } = next;
+    const loadOf = ({ name }: Member) => placement.filter((row) => row.includes(name)).length;
+    const hadVote = ({ name }: Member) =>
+      current.members.some((member) => member.name === name && member.id !== 0);
+    const heirs = next.members.filter((member) => isAvailable(member) && !member.isLeaving);
+    for (const shard of shardsOf(next)) {
+      const row = membersOfRow(next, shard);
+      const last = row.find((member) => member.id === 0 && hadVote(member));
+      const [heir] = heirs.toSorted((a, b) => loadOf(a) - loadOf(b));
+      if (last !== undefined && heir !== undefined && !row.some(isAvailable))
+        placement = withMove(placement, { shard, from: last.name, to: heir.name });
+    }
+    return { ...next, placement };
+  }
+
+  /** Returns the moves that run, followed by the planned ones. */
+  status(configuration: Configuration): MoveStatus[] {
+    const running = shardsOf(configuration).flatMap((shard) => {
+      const row = rowOf(configuration, shard);
+      const copies = this.#reports.get(shard)?.copies ?? row;
+      // A member without a process has no vote, but that is a restart and no move.
+      const vacant = membersOfRow(configuration, shard).filter(
+        ({ id, name }) => id === 0 && !copies.includes(name),
+      );
+      const moves = movesBetween(shard, copies, row);
+      return moves.filter(({ from, to }) => from !== undefined || vacant.every(({ name }) => name !== to));
+    });
+    return [
+      ...running.map((move) => ({ ...move, isRunning: true })),
+      ...plannedMoves(configuration).map((move) => ({ ...move, isRunning: false })),
+    ];
+  }
+
+  /**
+   * Returns why a change of the member `name` is not complete, or undefined. It waits for all moves that can be made, and for
+   * those of this member in any case.
+   */
+  reasonToWait(configuration: Configuration, name: string, isAvailable: IsAvailable): string | undefined {
+    const moves = this.status(configuration);
+    const obstacleOf = (move: PlannedMove) => this.#obstacle(configuration, move, isAvailable);
+    const move =
+      moves.find((one) => obstacleOf(one) === undefined) ??
+      moves.find(({ from, to }) => from === name || to === name);
+    if (move === undefined) return undefined;
+    const { shard, from, to } = move;
+    const what = `shard ${shard}${from === undefined ? '' : ` from ${from}`}${to === undefined ? '' : ` to ${to}`}`;
+    const obstacle = obstacleOf(move);
+    if (obstacle !== undefined) return `cannot move ${what}: ${obstacle}`;
+    return `moving ${what} (${moves.length} ${moves.length === 1 ? 'move' : 'moves'} left)`;
+  }
+
+  /** Returns why a move cannot be made now, or undefined. */
+  #obstacle(
+    { members }: Configuration,
+    { shard, to }: PlannedMove,
+    isAvailable: IsAvailable,
+  ): string | undefined {
+    if (this.#reports.isSilent(shard)) return 'the shard has no leader';
+    const isAbsent = members.some((member) => member.name === to && !isAvailable(member));
+    return isAbsent ? `${to} is not connected. Start it, or remove it` : undefined;
+  }
+
+  /** Whether the voters of a shard differ from its row, and the shard can be expected to change that. */
+  #isCopying(configuration: Configuration, shard: ShardId, isAvailable: IsAvailable): boolean {
+    if (this.#reports.isSilent(shard)) return false;
+    const report = this.#reports.get(shard);
+    if (report === undefined) return true;
+    const row = membersOfRow(configuration, shard);
+    const missing = row.filter(({ id }) => !report.voters.includes(id));
+    if (missing.length > 0) return missing.some(isAvailable);
+    const isChanging = report.current.length === 0;
+    return isChanging && report.voters.length > row.length && row.every(isAvailable);
+  }
+
+  /**
+   * Whether a member is in no row and has no vote in any other shard. The revisions show that no leader still follows an
+   * older table, by which it could give the member a vote again.
+   */
+  #holdsNothing(configuration: Configuration, { name }: Member): boolean {
+    return shardsOf(configuration).every((shard) => {
+      const { revision = -1, copies = [] } = this.#reports.get(shard) ?? {};
+      return (
+        revision >= revisionOf(configuration) && ![...rowOf(configuration, shard), ...copies].includes(name)
+      );
+    });
+  }
+}
+
+/** Returns the shards that have a row. */
+function shardsOf({ placement = [] }: Configuration): ShardId[] {
+  return [...placement.keys()].slice(1);
+}

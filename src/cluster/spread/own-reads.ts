@@ -1,0 +1,147 @@
+import type { ShardId } from '../../engine/router.js';
+import type { Milliseconds } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import { decodeOutcomes, skipRequests } from '../entry-payload.js';
+import type { PostFromShard } from '../protocol.js';
+import { Inquiries } from '../shard/session.js';
+import type { Reads, SentOutcomes } from './guest-frames.js';
+
+/** Size of the reads that a leader receives before their outcomes are known. A single chunk may be larger. */
+const WINDOW_BYTES_MAX = 4 * 1024 * 1024;
+/** The pause after a refusal, and the time between attempts while the leader cannot be reached. */
+const RETRY_MS = 10;
+
+/** Dependencies of {@link OwnReads}. */
+export interface OwnReadsDeps {
+  readonly shard: ShardId;
+  readonly clock: Clock;
+  readonly timeoutMs: Milliseconds;
+  /** Sends reads to the leader. Returns false if that is not possible now. */
+  readonly send: (reads: Reads) => boolean;
+  readonly post: PostFromShard;
+}
+
+/** A request chunk, without the reads that have their outcomes. */
+interface Chunk {
+  firstId: number;
+  readonly endId: number;
+  requests: Uint8Array;
+  readonly deadlineMs: Milliseconds;
+}
+
+/**
+ * The reads that this process sends to the leader of a shard, until their outcomes arrive (rule H2).
+ *
+ * A read has no effect, so it is simply sent again when the leader or the connection changes. But the pipeline of a Redis
+ * client must never see an older state in a later reply. So outcomes count only in the order of their reads, and only if
+ * they belong to the newest round.
+ */
+export class OwnReads {
+  readonly #deps: OwnReadsDeps;
+  readonly #inquiries = new Inquiries();
+  readonly #chunks: Chunk[] = [];
+  #nextId = 1;
+  /** Starts at random, because a leader can still send outcomes for the previous run of this process. */
+  #round: number;
+  /** How many of `#chunks` were sent in this round, and their size. */
+  #sent = 0;
+  #sentBytes = 0;
+  #retryAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(deps: OwnReadsDeps) {
+    this.#deps = deps;
+    this.#round = deps.clock.random32() * 2 ** 16;
+  }
+
+  get hasPending(): boolean {
+    return this.#chunks.length > 0;
+  }
+
+  /** When the next read is overdue. */
+  get deadlineMs(): Milliseconds {
+    return this.#chunks[0]?.deadlineMs ?? Number.POSITIVE_INFINITY;
+  }
+
+  get wakeAt(): Milliseconds {
+    return Math.min(this.deadlineMs, this.#retryAtMs);
+  }
+
+  add(count: number, requests: Uint8Array): void {
+    const now = this.#deps.clock.now();
+    if (!this.hasPending) this.#inquiries.restart(now);
+    const firstId = this.#nextId;
+    this.#nextId += count;
+    this.#chunks.push({ firstId, endId: this.#nextId, requests, deadlineMs: now + this.#deps.timeoutMs });
+    if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
+  }
+
+  /** Begins a new round after `delayMs`, because the leader or the connection to it has changed. */
+  resend(delayMs = 0): void {
+    const now = this.#deps.clock.now();
+    this.#round++;
+    [this.#sent, this.#sentBytes] = [0, 0];
+    this.#inquiries.restart(now);
+    if (this.hasPending) this.#retryAtMs = now + delayMs;
+  }
+
+  tick(now: Milliseconds): void {
+    // The round stays, so that the outcomes of the first copy still count if they are only late.
+    if (this.#sent > 0 && this.#inquiries.due(now))
+      [this.#sent, this.#sentBytes, this.#retryAtMs] = [0, 0, now];
+    if (now >= this.#retryAtMs) this.#send();
+  }
+
+  /** Rejects the reads with a deadline up to `untilMs`. */
+  expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT'): void {
+    const { shard, post } = this.#deps;
+    while (this.hasPending && this.deadlineMs <= untilMs) {
+      const { firstId, endId } = this.#chunks[0] as Chunk;
+      this.#remove(endId - firstId);
+      const abandoned = [{ firstId, count: endId - firstId, code, mayTakeEffect: false }];
+      post({ type: 'abandoned', shard, lane: 'reads', abandoned });
+    }
+    if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
+  }
+
+  received({ key: round, index: firstId, outcomes }: SentOutcomes): void {
+    const first = this.#chunks[0];
+    if (round !== this.#round || first === undefined) return;
+    if (outcomes.length === 0 || firstId > first.firstId) {
+      this.resend(RETRY_MS);
+      return;
+    }
+    const decoded = decodeOutcomes(outcomes);
+    const count = Math.min(firstId + decoded.length, first.endId) - first.firstId;
+    if (count <= 0) return;
+    this.#remove(count);
+    this.#inquiries.restart(this.#deps.clock.now());
+    this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, lane: 'reads', base: 0, outcomes }, decoded);
+    if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
+  }
+
+  /** Removes reads from the start of the first chunk. */
+  #remove(count: number): void {
+    const first = this.#chunks[0] as Chunk;
+    const rest = skipRequests(first.requests, count);
+    if (this.#sent > 0) this.#sentBytes -= first.requests.length - rest.length;
+    first.firstId += count;
+    first.requests = rest;
+    if (first.firstId < first.endId) return;
+    this.#chunks.shift();
+    this.#sent = Math.max(0, this.#sent - 1);
+  }
+
+  #send(): void {
+    this.#retryAtMs = Number.POSITIVE_INFINITY;
+    for (let chunk = this.#chunks[this.#sent]; chunk !== undefined; chunk = this.#chunks[this.#sent]) {
+      const { firstId, requests } = chunk;
+      if (this.#sentBytes > 0 && this.#sentBytes + requests.length > WINDOW_BYTES_MAX) return;
+      if (!this.#deps.send({ round: this.#round, firstId, requests })) {
+        this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
+        return;
+      }
+      this.#sent++;
+      this.#sentBytes += requests.length;
+    }
+  }
+}

@@ -1,0 +1,82 @@
+/** How the leader of a shard follows its row of the placement table (rule H6). */
+import type { ShardId } from '../../engine/router.js';
+import {
+  type Configuration,
+  type Member,
+  revisionOf,
+  votersOf,
+  withoutVote,
+} from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
+import { membersOfRow, rowOf } from './placement-table.js';
+
+/** What the leader of a shard knows about the processes. */
+export interface LeaderView {
+  readonly leader: MemberId;
+  /** Whether a follower has almost the whole log. */
+  hasData(id: MemberId): boolean;
+  isRunning(id: MemberId): boolean;
+}
+
+/**
+ * Returns the members that a shard should have now, on its way from `current` to its row in `decided`.
+ *
+ * A process gets its vote as soon as it has the data. Until then, the voter that it replaces stays, so a move never lowers the
+ * number of copies. Each member is decided by itself, so that one failed process does not keep another one from its vote.
+ */
+export function nextOfRow(
+  current: Configuration,
+  decided: Configuration,
+  shard: ShardId,
+  view: LeaderView,
+): readonly Member[] {
+  const voters = votersOf(current);
+  const ends = (id: MemberId) =>
+    !votersOf(decided).includes(id) &&
+    (decided.departures ?? []).some((one) => one.id === id && !one.isDurable);
+  const staying = current.members.filter(({ id }) => id !== 0 && !ends(id));
+  const row = membersOfRow(decided, shard).map((member) => {
+    if (member.id === 0 || voters.includes(member.id) || view.hasData(member.id)) return member;
+    return staying.find(({ name }) => name === member.name) ?? withoutVote(member);
+  });
+  const missing =
+    Math.min(rowOf(decided, shard).length, staying.length) - row.filter(({ id }) => id !== 0).length;
+  const sources = staying
+    .filter(({ id, name }) => row.every((member) => member.id !== id && member.name !== name))
+    .sort((a, b) => Number(view.isRunning(b.id)) - Number(view.isRunning(a.id)));
+  const members = [...row, ...sources.slice(0, Math.max(0, missing))];
+  const isCopyLeft = members.some(({ id }) => id !== 0 && view.isRunning(id));
+  if (!voters.some(ends)) return isCopyLeft ? members : current.members;
+  return isCopyLeft ? withMajority(members, view) : onlyLeader(members, current, view.leader);
+}
+
+/**
+ * C12: of three voters, one has crashed and another one closes. The two that stay would have no majority, so the absent one
+ * loses its vote in the same change.
+ */
+function withMajority(members: readonly Member[], { isRunning }: LeaderView): readonly Member[] {
+  const voters = members.filter(({ id }) => id !== 0);
+  if (voters.filter(({ id }) => isRunning(id)).length >= majority(voters.length)) return members;
+  return members.map((member) => (isRunning(member.id) ? member : withoutVote(member)));
+}
+
+/** H8: all running copies close, so the leader stays the only voter until another process has the data. */
+function onlyLeader(members: readonly Member[], current: Configuration, leader: MemberId): readonly Member[] {
+  const last = current.members.find(({ id }) => id === leader);
+  if (last === undefined) return current.members;
+  return [...members.filter(({ name }) => name !== last.name).map(withoutVote), last];
+}
+
+/** Whether a running process is due a vote in a shard and does not have it yet, or this process cannot know that yet. */
+export function awaitsVoter(
+  committed: Configuration,
+  decided: Configuration | undefined,
+  shard: ShardId,
+  isRunning: (id: MemberId) => boolean,
+): boolean {
+  if (decided === undefined || revisionOf(decided) < revisionOf(committed)) return true;
+  return membersOfRow(decided, shard).some(
+    ({ id }) => id !== 0 && isRunning(id) && !votersOf(committed).includes(id),
+  );
+}

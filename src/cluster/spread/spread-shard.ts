@@ -1,0 +1,298 @@
+import { type ShardId, shardOfSlot } from '../../engine/router.js';
+import { native } from '../../native/addon.js';
+import { FrameKind } from '../../net/codec/frame.js';
+import type { WorkerSettings } from '../../options/open.js';
+import { electorateOf } from '../../raft/configuration.js';
+import { majority } from '../../raft/quorum.js';
+import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
+import type { Clock } from '../clock.js';
+import { decodeProposal, type SessionId, sessionOfRun, splitGuestOutcomes } from '../entry-payload.js';
+import type { HostStatus, PostFromShard } from '../protocol.js';
+import type { ShardHost, ShardListener } from '../shard/shard-host.js';
+import type { Replica } from '../shard/state-machine.js';
+import type { Snapshots } from '../snapshot/snapshots.js';
+import { type Network, ShardTransport } from '../transport.js';
+import {
+  decodePiece,
+  decodeReads,
+  encodeReads,
+  Pieces,
+  type Reads,
+  type SentOutcomes,
+} from './guest-frames.js';
+import { LeaderReads } from './leader-reads.js';
+import type { LeaderReports } from './leader-reports.js';
+import { Outbox } from './outbox.js';
+import { OwnReads } from './own-reads.js';
+import { membersOfRow, rowOf } from './placement-table.js';
+
+/** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
+const RETRY_MS = 2;
+
+/** Dependencies of a {@link SpreadShard}. */
+export interface SpreadShardDeps {
+  readonly shard: ShardId;
+  readonly self: MemberId;
+  readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
+  readonly host: ShardHost;
+  readonly machine: Replica;
+  readonly snapshots: Pick<Snapshots, 'drop'>;
+  readonly network: Network;
+  readonly reports: LeaderReports;
+  readonly clock: Clock;
+  readonly post: PostFromShard;
+  readonly guard: (work: () => void) => void;
+}
+
+/**
+ * What a shard needs beyond its host in a cluster with spread data (section 2.23). It decides whether this process holds the
+ * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
+ */
+export class SpreadShard implements ShardListener {
+  readonly #deps: SpreadShardDeps;
+  readonly #outbox: Outbox;
+  readonly #leaderReads: LeaderReads;
+  readonly #ownReads: OwnReads;
+  /** On the leader: the session of each process that needs its outcomes in frames. */
+  readonly #guests = new Map<MemberId, SessionId>();
+  readonly #pieces = new Map<MemberId, Pieces>();
+  /** Whether the option `hold` names a key of this shard. */
+  readonly #isPinned: boolean;
+  #borrowers = 0;
+  #isReadyReported = false;
+  #retryAtMs = Number.POSITIVE_INFINITY;
+
+  constructor(deps: SpreadShardDeps) {
+    const { shard, settings, host, machine, network, clock, post } = deps;
+    this.#deps = deps;
+    this.#isPinned = (settings.hold ?? []).some(
+      (tag) => shardOfSlot(native.slotOf(tag), settings.shards) === shard,
+    );
+    this.#outbox = new Outbox(shard, network);
+    this.#ownReads = new OwnReads({
+      shard,
+      clock,
+      post,
+      timeoutMs: settings.timeoutMs,
+      send: (reads) => this.#sendReads(reads),
+    });
+    this.#leaderReads = new LeaderReads({
+      raft: host.raft,
+      machine,
+      clock,
+      hasRoom: (to) => this.#outbox.hasRoom(to),
+      send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
+      guard: (work) => this.#guard(work),
+    });
+    host.listener = this;
+    host.own.isIsolated = () => this.#isIsolated;
+    if (shard === 0) post({ type: 'holds', shard, isHeld: true });
+    else machine.setGuests([]);
+  }
+
+  /** Whether reads of this process have no outcome yet, or outcomes for other processes have not left. */
+  get hasPending(): boolean {
+    return this.#ownReads.hasPending || this.#leaderReads.isBusy || !this.#outbox.isEmpty;
+  }
+
+  get wakeAt(): Milliseconds {
+    return Math.min(this.#ownReads.wakeAt, this.#retryAtMs);
+  }
+
+  /** H1, H7: follows the log if this process needs the shard, and otherwise drops its data. */
+  maintain(): void {
+    const { shard, settings, host, network, snapshots, post } = this.#deps;
+    if (shard === 0 || network.members === undefined) return;
+    const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
+    host.raft.holding.isWanted = isRequired || this.#borrowers > 0;
+    host.flush();
+    this.#chooseOutcomes();
+    // `open()` waits only for the shards that this process has to hold.
+    if (!isRequired && !this.#isReadyReported) post({ type: 'ready', shard });
+    this.#isReadyReported ||= !isRequired;
+    if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy) snapshots.drop();
+  }
+
+  /** A caller begins or ceases to need the shard in the memory of this process. */
+  borrow(change: 1 | -1): void {
+    this.#borrowers += change;
+    this.maintain();
+  }
+
+  /** Accepts reads of this process. */
+  read(count: number, requests: Uint8Array): void {
+    this.#ownReads.add(count, requests);
+    this.#failIfIsolated();
+    this.#deps.host.flush();
+  }
+
+  /** Handles a frame. Returns false if the host or the snapshots have to do that. */
+  frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
+    if (kind === FrameKind.propose) this.#setGuest(from, undefined);
+    if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body) ?? []);
+    else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
+    else if (kind === FrameKind.outcomes) this.#piece(from, body);
+    else return false;
+    this.#deps.host.flush();
+    return true;
+  }
+
+  peerUp(peer: MemberId): void {
+    if (peer === this.#deps.host.raft.status().leader) this.#ownReads.resend();
+    this.#deps.host.flush();
+  }
+
+  peerDown(peer: MemberId): void {
+    this.#setGuest(peer, undefined);
+    this.#leaderReads.forget(peer);
+    this.#outbox.clear(peer);
+    this.#pieces.delete(peer);
+    this.#failIfIsolated();
+  }
+
+  tick(now: Milliseconds): void {
+    const { host, settings } = this.#deps;
+    this.#retryAtMs = Number.POSITIVE_INFINITY;
+    this.#outbox.flush();
+    this.#leaderReads.advance([]);
+    this.#failIfIsolated();
+    if (now >= this.#ownReads.deadlineMs) {
+      const { leader, silentMs } = host.status();
+      this.#ownReads.expire(now, leader === 0 || silentMs > settings.timeoutMs / 2 ? 'NO_QUORUM' : 'TIMEOUT');
+    }
+    this.#ownReads.tick(now);
+    this.#retryLater();
+  }
+
+  /** H3: sends the outcomes of an entry to the processes that do not apply it. */
+  entryApplied(index: LogIndex): void {
+    const { shard, machine, network } = this.#deps;
+    const collected = machine.takeGuestOutcomes();
+    if (collected === undefined) return;
+    const bySession = splitGuestOutcomes(collected);
+    for (const [to, key] of this.#guests) {
+      const outcomes = bySession.get(key);
+      if (outcomes !== undefined && !this.#outbox.add(to, { isRead: false, key, index, outcomes }))
+        new ShardTransport(shard, network).refuse(to);
+    }
+    this.#retryLater();
+  }
+
+  advanced(reads: readonly ReadState[]): void {
+    this.#chooseOutcomes();
+    this.#leaderReads.advance(reads);
+    this.#retryLater();
+  }
+
+  leaderChanged(): void {
+    for (const guest of [...this.#guests.keys()]) this.#setGuest(guest, undefined);
+    this.#leaderReads.leaderChanged();
+    this.#ownReads.resend();
+  }
+
+  /** Returns the fields of the status that differ from those of the host. The log of a guest has outdated members. */
+  status(): Partial<HostStatus> {
+    const { shard, host, reports, network } = this.#deps;
+    const { holding, members } = host.raft;
+    const isLacked = holding.isWanted === false && !holding.mayVote;
+    if (holding.mayVote || host.ready) {
+      const voters = electorateOf(members.configuration);
+      const named = [...members.configuration.members, ...(network.members?.members ?? [])];
+      const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
+      return { isHeld: host.ready, copies: [...new Set(copies)] };
+    }
+    const {
+      voters = [],
+      revision = 0,
+      copies = network.members && rowOf(network.members, shard),
+    } = reports.get(shard) ?? {};
+    return {
+      isHeld: false,
+      voters,
+      revision,
+      copies,
+      ready: isLacked || this.#isReadyReported,
+      hasMajority: !this.#isIsolated,
+    };
+  }
+
+  /** Returns the shard and its members, for the error of a call. */
+  describe(): string {
+    const { shard } = this.#deps;
+    return `shard ${shard} (on ${this.status().copies?.join(', ') ?? 'unknown members'})`;
+  }
+
+  /** Resolves when no other thread reads the keys. */
+  close(): Promise<void> {
+    return this.#leaderReads.close();
+  }
+
+  /** H3: a process takes the outcomes of its requests from the entries only while it follows the log closely. */
+  #chooseOutcomes(): void {
+    const { shard, host } = this.#deps;
+    if (shard !== 0 && !host.applying) host.own.setGuest(!host.ready && !host.leads);
+  }
+
+  get #isIsolated(): boolean {
+    const { shard, self, host, network } = this.#deps;
+    if (host.ready || host.raft.holding.mayVote || network.members === undefined) return host.raft.isolated;
+    if (network.isUp(host.raft.status().leader)) return false;
+    const voters = membersOfRow(network.members, shard).filter(({ id }) => id !== 0);
+    return voters.filter(({ id }) => id === self || network.isUp(id)).length < majority(voters.length);
+  }
+
+  #failIfIsolated(): void {
+    if (this.#deps.settings.failFast && this.#isIsolated)
+      this.#ownReads.expire(Number.POSITIVE_INFINITY, 'NO_QUORUM');
+  }
+
+  #proposal(from: MemberId, runs: readonly Uint8Array[]): void {
+    const { host } = this.#deps;
+    const session = runs.map(sessionOfRun).find((id) => id !== 0);
+    if (session !== undefined && host.leads) this.#setGuest(from, session);
+    host.proposal(from, runs);
+  }
+
+  #setGuest(peer: MemberId, session: SessionId | undefined): void {
+    if (this.#guests.get(peer) === session) return;
+    if (session === undefined) this.#guests.delete(peer);
+    else this.#guests.set(peer, session);
+    this.#deps.machine.setGuests([...this.#guests.values()]);
+  }
+
+  #piece(from: MemberId, body: Buffer): void {
+    const pieces = this.#pieces.get(from) ?? new Pieces();
+    this.#pieces.set(from, pieces);
+    const sent = pieces.add(decodePiece(body));
+    if (sent?.isRead) this.#ownReads.received(sent);
+    else if (sent !== undefined) this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+  }
+
+  #sendReads(reads: Reads): boolean {
+    const { shard, self, host, network } = this.#deps;
+    const { leader } = host.raft.status();
+    if (leader !== self)
+      return network.hasCapacity(leader, 'bulk') && network.send(leader, 'bulk', encodeReads(shard, reads));
+    // The outcomes could otherwise arrive before the caller has recorded that the reads are sent.
+    this.#deps.clock.defer(() => this.#guard(() => this.#leaderReads.add(self, reads)));
+    return true;
+  }
+
+  #sendOutcomes(to: MemberId, outcomes: SentOutcomes): void {
+    if (to === this.#deps.self) this.#ownReads.received(outcomes);
+    else this.#outbox.add(to, outcomes);
+    this.#retryLater();
+  }
+
+  #retryLater(): void {
+    if (!this.#outbox.isEmpty || this.#leaderReads.needsRetry)
+      this.#retryAtMs = Math.min(this.#retryAtMs, this.#deps.clock.now() + RETRY_MS);
+  }
+
+  #guard(work: () => void): void {
+    this.#deps.guard(() => {
+      work();
+      this.#deps.host.flush();
+    });
+  }
+}

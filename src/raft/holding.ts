@@ -1,0 +1,63 @@
+import type { Core } from './core.js';
+import type { LogIndex, Milliseconds, RaftOptions } from './types.js';
+
+/**
+ * A process drops its data only after it has received no entries for this time. A leader that still sends them may have
+ * given it a vote, in an entry that has not arrived yet.
+ */
+const QUIET_MS = 1_000;
+
+/**
+ * Whether this process follows the log and has the data (rules H1 and H7). Without spread data, both always hold.
+ *
+ * A drop removes only the data. The term, the vote, the promise and the end of the log stay, so the process answers
+ * each candidate as it would have before. It may still be a voter in the configuration of a candidate that lags.
+ */
+export class Holding {
+  readonly #core: Core;
+  readonly isSpread: boolean;
+  /** Whether the host wants the log. Undefined while it does not know yet, so that nothing is copied or dropped. */
+  isWanted: boolean | undefined;
+  /** Whether the data was dropped. Entries cannot be applied then, and `commit` stays until a snapshot is loaded. */
+  isDropped: boolean;
+  /** The end of the log at the start. */
+  readonly #recoveredIndex: LogIndex;
+  #receivedAt: Milliseconds;
+
+  constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
+    this.#core = core;
+    this.isSpread = isSpread;
+    this.isWanted = isSpread ? undefined : true;
+    this.isDropped = isDropped;
+    this.#recoveredIndex = core.log.lastIndex;
+    this.#receivedAt = now;
+  }
+
+  /**
+   * Whether this process requests the log. A voter does so until it knows that its removal is committed. After a restart, a
+   * process also follows until its entries are applied, because a drop cannot remove entries that may be uncommitted.
+   */
+  get needsLog(): boolean {
+    const { commit, log } = this.#core;
+    if (this.isWanted === true || this.mayVote) return true;
+    return !this.isDropped && commit < Math.min(this.#recoveredIndex, log.lastIndex);
+  }
+
+  /** Whether this process is a voter, or may still be one. */
+  get mayVote(): boolean {
+    return this.#core.votes || this.#core.mayBeNeeded;
+  }
+
+  /** Whether this process has data that it does not need, and is at rest. */
+  get mayDrop(): boolean {
+    const { role, installing, applied, commit, now } = this.#core;
+    if (this.isWanted !== false || this.isDropped || this.needsLog) return false;
+    const isAtRest = role === 'follower' && installing === undefined && applied === commit;
+    return isAtRest && applied > 0 && now - this.#receivedAt >= QUIET_MS;
+  }
+
+  /** Entries or a part of a snapshot have arrived. */
+  received(): void {
+    this.#receivedAt = this.#core.now;
+  }
+}

@@ -1,0 +1,68 @@
+import type { Store } from 'holdfast';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { TestCluster } from '../support/cluster.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
+
+describe('calls to a shard that the process lacks', () => {
+  let cluster: TestCluster;
+  let guest: Store;
+  const tag = tagOf(2);
+
+  beforeAll(async () => {
+    cluster = await openSpread();
+    guest = await openGuest(cluster);
+  });
+  afterAll(async () => {
+    await guest.close();
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  it('keeps each shard on as many members as `copies` requires', async () => {
+    const held = (await Promise.all(cluster.stores.map(heldShards))).flat();
+    expect([0, 1, 2, 3].map((shard) => held.filter((other) => other === shard).length)).toEqual([4, 3, 3, 3]);
+    expect(await heldShards(guest)).toEqual([0]);
+  });
+
+  it('reads the writes of all processes', async () => {
+    for (const [n, writer] of [guest, ...cluster.stores].entries()) {
+      expect(await writer.incr(`${tag}n`)).toBe(n + 1);
+      for (const reader of [guest, ...cluster.stores])
+        expect(await reader.get(`${tag}n`)).toBe(String(n + 1));
+    }
+  });
+
+  it('runs transactions and scripts', async () => {
+    expect(await guest.multi().set(`${tag}a`, 1).incr(`${tag}a`).get(`${tag}a`).exec()).toEqual([
+      true,
+      2,
+      '2',
+    ]);
+    expect(await guest.call('EVAL', "return redis.call('INCR', KEYS[1])", 1, `${tag}a`)).toBe(3);
+    expect(await guest.call('EVAL_RO', "return redis.call('GET', KEYS[1])", 1, `${tag}a`)).toBe('3');
+    await expect(guest.lpop(`${tag}a`)).rejects.toMatchObject({ code: 'WRONGTYPE' });
+    await expect(guest.llen(`${tag}a`)).rejects.toMatchObject({ code: 'WRONGTYPE' });
+  });
+
+  it('returns replies that are longer than a frame, and than a session remembers', async () => {
+    const value = Buffer.alloc(12_000_000, 'holdfast');
+    await guest.set(`${tag}big`, value);
+    const copies = await Promise.all([1, 2, 3].map(() => guest.bytes.get(`${tag}big`)));
+    expect(copies.map((copy) => copy?.equals(value))).toEqual([true, true, true]);
+    expect((await guest.bytes.getdel(`${tag}big`))?.equals(value)).toBe(true);
+  });
+
+  it('counts each write once, and fails no call, while the leader changes', async () => {
+    let isDone = false;
+    const count = async () => {
+      let calls = 0;
+      for (; !isDone; calls++)
+        expect(await guest.incr(`${tag}c`)).toBeLessThanOrEqual(Number(await guest.get(`${tag}c`)));
+      return calls;
+    };
+    const counting = Promise.all([count(), count(), count()]);
+    for (let n = 0; n < 6; n++) await (await cluster.leader(2)).transfer(2);
+    isDone = true;
+    const calls = (await counting).reduce((sum, one) => sum + one);
+    expect(await guest.get(`${tag}c`)).toBe(String(calls));
+  });
+});

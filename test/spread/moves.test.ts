@@ -1,0 +1,119 @@
+import { readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Store } from 'holdfast';
+import { describe, expect, it, vi } from 'vitest';
+import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
+
+const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
+const LONG = { timeout: 30_000, interval: 50 };
+
+/** Increments a counter in each shard until the returned function is called, which checks all counters. */
+function keepCounting(store: Store): () => Promise<void> {
+  let isDone = false;
+  const counting = Promise.all(
+    TAGS.map(async (tag) => {
+      for (let count = 1; !isDone; count++) {
+        expect(await store.incr(`${tag}n`)).toBe(count);
+        expect(await store.get(`${tag}n`)).toBe(String(count));
+      }
+    }),
+  );
+  counting.catch(() => {});
+  return async () => {
+    isDone = true;
+    await counting;
+  };
+}
+
+const copiesOf = async (store: Store) =>
+  (await store.status()).shards.map(({ copies = [] }) => copies.toSorted().join(''));
+
+function bytesIn(dir: string): number {
+  const files = readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.rdb'),
+  );
+  return files.reduce(
+    (sum, name) => sum + (statSync(join(dir, name), { throwIfNoEntry: false })?.size ?? 0),
+    0,
+  );
+}
+
+describe('moves', { timeout: 120_000 }, () => {
+  it.each([false, true])('grows and shrinks under load (directories: %s)', async (durable) => {
+    await using cluster = await openSpread({ names: ['a', 'b'], copies: 2, durable, timeoutMs: 60_000 });
+    const [a, b] = [cluster.store('a'), cluster.store('b')];
+    const check = keepCounting(a);
+    const c = await startSpare(cluster, 'c');
+    expect(await heldShards(c)).toEqual([0]);
+    await a.members.add('c');
+    await vi.waitFor(async () => {
+      for (const store of [a, b, c]) expect(await heldShards(store)).toHaveLength(3);
+    }, LONG);
+    expect((await a.status()).moves).toEqual([]);
+    await b.members.remove('c');
+    expect(await heldShards(a)).toEqual([0, 1, 2, 3]);
+    await vi.waitFor(async () => expect(await heldShards(c)).toEqual([0]), LONG);
+    await cluster.stop('c');
+    await check();
+  });
+
+  it('frees the files of a shard that has left, and takes it back after a restart', async () => {
+    await using cluster = await openSpread({
+      names: ['a', 'b'],
+      copies: 2,
+      durable: true,
+      timeoutMs: 60_000,
+      snapshotLogBytes: 1024 * 1024,
+    });
+    const values = TAGS.map(() => Buffer.from(crypto.getRandomValues(new Uint8Array(60_000))));
+    for (const [shard, tag] of TAGS.entries())
+      for (let n = 0; n < 20 * Math.sign(shard); n++)
+        await cluster.store('a').set(`${tag}${n}`, values[shard] as Buffer);
+    await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeGreaterThan(2_000_000), LONG);
+    await cluster.store('a').members.remove('b');
+    await vi.waitFor(() => expect(bytesIn(cluster.dir('b'))).toBeLessThan(50_000), LONG);
+    await cluster.stop('b');
+    const b = await cluster.start('b');
+    await b.members.add('b');
+    await b.members.remove('a');
+    await cluster.stop('a');
+    expect((await b.bytes.get(`${TAGS[3]}19`))?.equals(values[3] as Buffer)).toBe(true);
+  });
+
+  it.each([false, true])('moves nothing when peers restart (directories: %s)', async (durable) => {
+    await using cluster = await openSpread({ durable });
+    await using guest = await openGuest(cluster);
+    const check = keepCounting(guest);
+    await vi.waitFor(async () => expect(await copiesOf(guest)).toHaveLength(4));
+    const before = await copiesOf(guest);
+    for (const name of cluster.names) {
+      await cluster.stop(name);
+      await cluster.start(name);
+    }
+    await check();
+    await vi.waitFor(async () => expect(await copiesOf(guest)).toEqual(before), LONG);
+  });
+
+  it('hands the last copy of a shard to another member when its process closes', async () => {
+    await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1 });
+    const a = cluster.store('a');
+    for (const tag of TAGS) await a.set(tag, 'kept');
+    await Promise.all([cluster.stop('b'), cluster.stop('c')]);
+    expect(await Promise.all(TAGS.map((tag) => a.get(tag)))).toEqual(TAGS.map(() => 'kept'));
+  });
+
+  it('fails only the keys of a shard without a majority, and names its members', async () => {
+    await using cluster = await openSpread({
+      names: ['a', 'b', 'c'],
+      copies: 1,
+      durable: true,
+      timeoutMs: 2_000,
+    });
+    const [a, shard] = [cluster.store('a'), (await heldShards(cluster.store('c')))[1] as number];
+    await cluster.stop('c');
+    const error = { code: 'NO_QUORUM', message: expect.stringContaining(`shard ${shard} (on c)`) };
+    const failing = [a.get(tagOf(shard)), a.set(tagOf(shard), 1)];
+    await Promise.all(failing.map((call) => expect(call).rejects.toMatchObject(error)));
+    for (const tag of TAGS) if (tag !== tagOf(shard)) expect(await a.incr(tag)).toBe(1);
+  });
+});
