@@ -63,7 +63,7 @@ export class Follower {
   onAppend(message: Append): void {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { log, output, installing, commit, unsynced, holding } = this.#core;
-    holding.received();
+    holding.noteUse();
     // The host is installing a snapshot, and has already been told whether to keep the log. New entries could
     // invalidate that verdict, or be dropped after they were acknowledged. So the message is ignored, and the
     // leader probes again.
@@ -123,6 +123,7 @@ export class Follower {
     this.#leaderSentAt = Math.max(this.#leaderSentAt, message.sentAt);
     const { output, id, term, now, holding, installing } = this.#core;
     this.#raiseCommit(message.commit);
+    if (holding.isSpread && holding.needsLog) holding.noteUse();
     if (message.echoAt > 0 && message.echoAt <= now) {
       this.#measureDelay(message);
       // An older pair is kept until its index is applied. If each heartbeat replaced it, a follower that
@@ -178,7 +179,7 @@ export class Follower {
   }
 
   onSnapshotChunk(sentAt: Milliseconds): void {
-    this.#core.holding.received();
+    this.#core.holding.noteUse();
     this.#leaderSentAt = Math.max(this.#leaderSentAt, sentAt);
   }
 
@@ -207,7 +208,7 @@ export class Follower {
     const core = this.#core;
     core.installing = undefined;
     core.holding.isDropped = false;
-    core.holding.received();
+    core.holding.noteUse();
     core.log.restore(mark, configuration);
     core.commit = Math.max(core.commit, mark.index);
     core.applying = Math.max(core.applying, mark.index);

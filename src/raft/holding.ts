@@ -2,8 +2,8 @@ import type { Core } from './core.js';
 import type { LogIndex, Milliseconds, RaftOptions } from './types.js';
 
 /**
- * A process drops its data only after it has received no entries for this time. A leader that still sends them may have
- * given it a vote, in an entry that has not arrived yet.
+ * A process drops its data only after it has neither requested nor received entries for this time. A leader that still
+ * takes it for a follower may have given it a vote, in an entry that has not arrived yet.
  */
 const QUIET_MS = 1_000;
 
@@ -22,7 +22,7 @@ export class Holding {
   isDropped: boolean;
   /** The end of the log at the start. */
   readonly #recoveredIndex: LogIndex;
-  #receivedAt: Milliseconds;
+  #usedAt: Milliseconds;
 
   constructor(core: Core, { isSpread = false, isDropped = false, now }: RaftOptions) {
     this.#core = core;
@@ -30,7 +30,7 @@ export class Holding {
     this.isWanted = isSpread ? undefined : true;
     this.isDropped = isDropped;
     this.#recoveredIndex = core.log.lastIndex;
-    this.#receivedAt = now;
+    this.#usedAt = now;
   }
 
   /**
@@ -53,11 +53,11 @@ export class Holding {
     const { role, installing, applied, commit, now } = this.#core;
     if (this.isWanted !== false || this.isDropped || this.needsLog) return false;
     const isAtRest = role === 'follower' && installing === undefined && applied === commit;
-    return isAtRest && applied > 0 && now - this.#receivedAt >= QUIET_MS;
+    return isAtRest && applied > 0 && now - this.#usedAt >= QUIET_MS;
   }
 
-  /** Entries or a part of a snapshot have arrived. */
-  received(): void {
-    this.#receivedAt = this.#core.now;
+  /** This process has asked for the log, or has received entries or a part of a snapshot. */
+  noteUse(): void {
+    this.#usedAt = this.#core.now;
   }
 }

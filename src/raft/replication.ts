@@ -23,6 +23,8 @@ export class Replication {
   /** R10: the newest commit index, when it was reached, and when it is sent without an entry. */
   #commit: { index: LogIndex; at: Milliseconds; sendAt: Milliseconds };
   #isCommitDelayed = false;
+  /** The other voters of the newest configuration. */
+  #voters: readonly MemberId[] = [];
 
   constructor(core: Core, lease: Lease) {
     this.#core = core;
@@ -57,6 +59,7 @@ export class Replication {
   /** The followers are all voters, connected or not, and the connected replicas (rule C9). */
   update(): void {
     const { peers, connected, log, now } = this.#core;
+    this.#voters = peers;
     const followers = new Set([...peers, ...connected]);
     for (const id of this.#progress.keys()) if (!followers.has(id)) this.#progress.delete(id);
     for (const id of followers) {
@@ -66,7 +69,7 @@ export class Replication {
 
   /** H1: whether a follower receives the log. With spread data, the other ones only get heartbeats. */
   #receivesLog({ id, wantsLog }: Progress): boolean {
-    return !this.#core.holding.isSpread || wantsLog || this.#core.peers.includes(id);
+    return !this.#core.holding.isSpread || wantsLog || this.#voters.includes(id);
   }
 
   progress(id: MemberId): Progress | undefined {
@@ -283,7 +286,7 @@ export class Replication {
     progress.wantsLog = message.wantsLog;
     progress.lacksData = message.lacksData;
     // A follower that asks again later must not count as current before it has replied to entries (rule C3).
-    if (!this.#receivesLog(progress)) progress.becomeProbe(progress.match + 1, this.#core.now);
+    if (!this.#receivesLog(progress)) progress.becomeProbe(this.#core.log.lastIndex + 1, this.#core.now);
   }
 
   /**

@@ -27,6 +27,7 @@ import type {
 } from '../../src/raft/types.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
+import { SPREAD_DEFECTS } from './spread-breaks.js';
 
 /** Changes what the Raft core asks of its host. */
 function afterReady(change: (ready: Ready, raft: Raft, now: Milliseconds) => Ready): () => () => void {
@@ -437,6 +438,7 @@ const defects = {
       }),
   },
   ...READ_LEASE_DEFECTS,
+  ...SPREAD_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

@@ -1,5 +1,6 @@
 import { decodeText } from '../../src/cluster/app/client.js';
 import { HoldfastError } from '../../src/errors.js';
+import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 import type { World } from './world.js';
@@ -87,6 +88,7 @@ export class Client {
     const { scheduler } = this.#world;
     const start = scheduler.now;
     try {
+      if (this.#world.spread !== undefined) return await this.#readAtLeader(shard, key);
       await this.#process.clients[shard]?.barrier();
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
@@ -94,6 +96,26 @@ export class Client {
       return;
     }
     this.#read('barrier', shard, key, start);
+  }
+
+  /** H2: two reads in different chunks, as the pipeline of a Redis client sends them. The second must not be older. */
+  async #readAtLeader(shard: number, key: string): Promise<void> {
+    const { scheduler, random } = this.#world;
+    const read = async () => {
+      const start = scheduler.now;
+      const length = Number(await this.#process.clients[shard]?.reads.request(['LLEN', key], decodeText));
+      this.#world.checked(() =>
+        this.#world.list(`${shard}/${key}`).read('leader', start, scheduler.now, length),
+      );
+      return length;
+    };
+    const later = new Promise<void>((resolve) => this.#process.after(random.around(1), 'io', resolve));
+    const [first, second] = await Promise.all([read(), later.then(read)]);
+    check(
+      second >= first,
+      'order of reads',
+      () => `${this.#name} reads ${first} and then ${second} in ${shard}/${key}`,
+    );
   }
 
   /** The lease is compared with the clock before the read, and the thread may stop in between (§2.6.4). */

@@ -10,6 +10,7 @@ import type { World } from './world.js';
 /** What goes wrong, and when. */
 export class Faults {
   readonly #world: World;
+  #isExiling = false;
   readonly counts = new Map<FaultKind, number>();
 
   readonly #acts: Readonly<Record<FaultKind, (peer: Peer) => void>> = {
@@ -80,6 +81,12 @@ export class Faults {
         host.raft.wantReadLease(peer.process?.now ?? 0, false);
         host.tick();
       }),
+    reshard: () => {
+      const request = this.#world.spread?.nextRequest();
+      if (request !== undefined) this.#change(request);
+    },
+    borrow: (peer) => this.#world.spread?.borrow(peer, this.#shard),
+    exile: () => this.#exile(),
     duel: () => this.#duel(this.#random.shuffle(this.#world.peers)),
     tug: () => this.#tug(this.#random.shuffle(this.#world.peers).slice(0, 2), this.#random.int(3, 8)),
   };
@@ -222,6 +229,34 @@ export class Faults {
       network.heal();
       for (const { id } of others) this.#cut(rival.id, id);
       scheduler.after(3 * swarm.network.reconnectMs, () => rival.run(shard, (host) => host.campaign()));
+    });
+  }
+
+  /**
+   * A voter is cut off while another one gives up the shard. Then it campaigns with its old configuration, and reaches
+   * only the process that has dropped the shard (rule H7).
+   */
+  #exile(): void {
+    const { scheduler, network, swarm, ids } = this.#world;
+    const shard = this.#random.int(1, swarm.shards - 1);
+    const [exile, source] = this.#random.shuffle(
+      this.#world.peers.filter((peer) => this.#world.holds(peer, shard)),
+    );
+    if (exile === undefined || source === undefined || this.#isExiling) return;
+    const later = (ms: number, work: () => void) => scheduler.after(ms, () => this.#world.isCalm || work());
+    this.#isExiling = true;
+    this.#isolate(exile.id);
+    for (const ms of [100, 1_000]) later(ms, () => this.#change({ action: 'remove', name: source.name }));
+    later(4_000, () => {
+      network.heal();
+      for (const id of ids) if (id !== source.id) this.#cut(exile.id, id);
+      if (this.#random.chance(0.5)) this.#bounce(source);
+      for (const ms of [20, 100, 200]) later(ms, () => exile.run(shard, (host) => host.campaign()));
+    });
+    later(5_000, () => {
+      network.heal();
+      this.#isExiling = false;
+      this.#change({ action: 'add', name: source.name });
     });
   }
 

@@ -62,7 +62,7 @@ export class LifeCycles {
     while (!this.#world.isCalm) {
       const old = random.pick([...this.#states.keys()]);
       // Two directories of three are a majority. Of fewer, none may be discarded before its successor runs.
-      const isNewFirst = swarm.peers < 3 || random.chance(0.5);
+      const isNewFirst = Math.min(swarm.peers, swarm.spread?.copies ?? 3) < 3 || random.chance(0.5);
       if (isNewFirst) await this.#open(this.#world.add(old.name));
       await this.#close(old);
       if (!isNewFirst) await this.#open(this.#world.add(old.name));
@@ -90,7 +90,7 @@ export class LifeCycles {
       const votes = this.#world
         .leader(0)
         ?.members(0)
-        ?.configuration.members.some(({ id }) => id === peer.id);
+        ?.configuration.members.some(({ id, isLeaving }) => id === peer.id && !isLeaving);
       return state === 'open' && votes && peer.role !== 'witness' && !this.#removing.includes(peer.name)
         ? [peer]
         : [];

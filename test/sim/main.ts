@@ -23,6 +23,7 @@ function flavourName(text: string): Flavour {
 interface Options {
   readonly seconds?: number;
   readonly schedules?: number;
+  readonly moves?: number;
   readonly seed?: number;
   readonly break?: Break;
   readonly flavour?: Flavour;
@@ -34,6 +35,7 @@ const options = new Command('sim')
   .description('Runs simulated clusters, one seed after another, until time is up or a rule is violated.')
   .option('--seconds <n>', 'stop after so many seconds (10, or none if --schedules is given)', whole)
   .option('--schedules <n>', 'stop after so many schedules', whole)
+  .option('--moves <n>', 'stop after this number of moves; use it with --flavour moves', whole)
   .option('--seed <n>', 'the first seed (default: random)', whole)
   .option('--break <name>', `break one rule on purpose: ${Object.keys(BREAKS).join(', ')}`, breakName)
   .option('--flavour <name>', `run only schedules of one kind: ${FLAVOUR_NAMES.join(', ')}`, flavourName)
@@ -45,9 +47,19 @@ const options = new Command('sim')
 const { flavour } = options;
 const first = options.seed ?? Math.floor(Math.random() * 2 ** 31);
 const schedulesMax = options.schedules ?? Number.POSITIVE_INFINITY;
-const secondsMax = options.seconds ?? (options.schedules === undefined ? 10 : Number.POSITIVE_INFINITY);
+const secondsMax =
+  options.seconds ?? ((options.schedules ?? options.moves) === undefined ? 10 : Number.POSITIVE_INFINITY);
 const began = performance.now();
-const total = { schedules: 0, ms: 0, events: 0, elections: 0, calls: 0, leaseReads: 0, replaced: 0 };
+const total = {
+  schedules: 0,
+  ms: 0,
+  events: 0,
+  elections: 0,
+  calls: 0,
+  leaseReads: 0,
+  replaced: 0,
+  moves: 0,
+};
 let saidAt = began;
 
 function add(report: Report): void {
@@ -57,6 +69,7 @@ function add(report: Report): void {
   total.elections += report.elections;
   total.calls += report.calls;
   total.leaseReads += report.leaseReads;
+  total.moves += report.moves;
   total.replaced += report.replaced;
 }
 
@@ -73,6 +86,7 @@ function status(): string {
     `${total.calls} calls`,
     `${total.leaseReads} reads under a read lease`,
     `${total.replaced} replaced peers`,
+    `${total.moves} moves`,
     `${seconds.toFixed(1)} s`,
     `${(hours / coreHours).toFixed(0)} simulated hours a core-hour`,
   ].join(', ');
@@ -81,7 +95,12 @@ function status(): string {
 console.log(
   `sim: first seed ${first}${options.break === undefined ? '' : `, broken: ${BREAKS[options.break].text}`}`,
 );
-while (total.schedules < schedulesMax && performance.now() - began < secondsMax * 1_000) {
+const movesMax = options.moves ?? Number.POSITIVE_INFINITY;
+while (
+  total.schedules < schedulesMax &&
+  total.moves < movesMax &&
+  performance.now() - began < secondsMax * 1_000
+) {
   const seed = first + total.schedules;
   const trace = options.trace === undefined ? undefined : (line: string) => console.log(line);
   const report = await (options.harmless ? runHarmless : runSchedule)(seed, {

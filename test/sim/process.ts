@@ -1,9 +1,9 @@
 import { ShardClient } from '../../src/cluster/app/client.js';
+import { isShardReply } from '../../src/cluster/callers.js';
 import type { Clock } from '../../src/cluster/clock.js';
 import type { Founded, FromWorker, WorkerSetup } from '../../src/cluster/protocol.js';
 import type { ConnectedPeer, Network } from '../../src/cluster/transport.js';
 import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
-import { HoldfastError } from '../../src/errors.js';
 import { type NativeHandle, native } from '../../src/native/addon.js';
 import { backlogBytes } from '../../src/net/backlog.js';
 import { frameHeaderBytes } from '../../src/net/codec/frame.js';
@@ -226,6 +226,8 @@ export class Process {
         peers: [],
         timers: swarm.timers,
         shards: swarm.shards,
+        copies: swarm.spread?.copies,
+        ...this.#world.zoneOf(self.name),
         timeoutMs: TIMEOUT_MS,
         dir: this.#peer.disk.dir,
         snapshotLogBytes: swarm.snapshotLogBytes,
@@ -252,11 +254,14 @@ export class Process {
     const { id } = this.#peer;
     const hasCapacity: Network['hasCapacity'] = (to, connection) =>
       network.isUp(id, to) && network.backlog(id, to, connection) < swarm.network.queueBytesMax;
+    const zoneOf = (name: string) => this.#world.zoneOf(name);
     let members: Configuration | undefined;
     const others = () => this.#world.peers.filter((other) => other.id !== id && network.isUp(id, other.id));
     return {
       get connected() {
-        return new Map(others().map((other) => [other.id, connectedPeer(other)]));
+        return new Map(
+          others().map((other) => [other.id, { ...connectedPeer(other), ...zoneOf(other.name) }]),
+        );
       },
       get members() {
         return members;
@@ -284,12 +289,8 @@ export class Process {
   /** What `src/cluster/app/peer.ts` does with the messages of a worker. */
   #receive(message: FromWorker): void {
     const world = this.#world;
-    if (message.type === 'outcomes') this.clients[message.shard]?.outcomes(message.outcomes, message.base);
-    else if (message.type === 'abandoned') this.clients[message.shard]?.abandoned(message.abandoned);
-    else if (message.type === 'barriers') {
-      const { shard, count, failure } = message;
-      this.clients[shard]?.barriersDone(count, failure && new HoldfastError(failure.code, failure.message));
-    } else if (message.type === 'fault') world.faulted(this.#peer, message.failure);
+    if (isShardReply(message)) this.clients[message.shard]?.receive(message);
+    else if (message.type === 'fault') world.faulted(this.#peer, message.failure);
     else if (message.type === 'event') world.event(this.#peer, message.event);
   }
 }

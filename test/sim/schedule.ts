@@ -19,6 +19,8 @@ export interface Report {
   readonly leaseReads: number;
   /** Voters that lost their data and were replaced. */
   readonly replaced: number;
+  /** Copies of shards that were placed on another member. */
+  readonly moves: number;
   /** Equal for equal seeds. */
   readonly hash: number;
   /** The first broken promise; undefined if all were kept. */
@@ -38,8 +40,10 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     faults.start();
     await world.run(world.swarm.faultsMs);
     const healthy = heal(world, faults);
+    await finishMoves(world, healthy);
     await settle(world, healthy);
     await checkLists(world, healthy);
+    if (world.swarm.spread?.isFaultless) checkNoFailure(world);
   });
 }
 
@@ -60,6 +64,24 @@ async function runLifeCycles(world: World, storage: Storage): Promise<void> {
   const running = world.peers.filter(({ isAlive }) => isAlive);
   await settle(world, running);
   await checkLists(world, running);
+  checkNoFailure(world);
+}
+
+/** When all members run, each move ends, the table fits them, and the sources free their data (rules H4 to H7). */
+export async function finishMoves(world: World, healthy: readonly Peer[]): Promise<void> {
+  const { spread, swarm, scheduler } = world;
+  if (spread === undefined || healthy.length < world.ids.length) return;
+  // A change that a leader has appended can still commit.
+  const left = () =>
+    spread.unfinished ?? spread.surplus(healthy) ?? (world.isSettled ? undefined : 'a change does not end');
+  await runUntil(world, scheduler.now + 3 * TIMEOUT_MS + swarm.shards * 3_000, () => left() === undefined);
+  check(left() === undefined, 'liveness', () => `${left()}`);
+  spread.checkTable();
+  const mayMove = swarm.weights.reshard + swarm.weights.exile > 0;
+  check(mayMove || spread.moves === 0, 'no move after a restart', () => `${spread.moves} moves`);
+}
+
+function checkNoFailure(world: World): void {
   const { failure } = world.clients.find((client) => client.failure !== undefined) ?? {};
   check(failure === undefined, 'no failed call', () => `${failure?.code}: ${failure?.message}`);
 }
@@ -85,6 +107,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     calls: world.clients.reduce((sum, client) => sum + client.finished, 0),
     leaseReads: world.leaseReads,
     replaced: world.replaced,
+    moves: world.spread?.moves ?? 0,
     hash: world.hash,
     failure,
   };
@@ -107,6 +130,12 @@ function heal(world: World, faults: Faults): Peer[] {
   // The cluster version only rises with all members.
   if (world.swarm.rollbackWindowMs !== undefined) return peers;
   if (lost.length > 0 || !world.isSettled || world.voters < 3) return peers;
+  if (
+    world.spread?.unfinished !== undefined ||
+    (world.swarm.spread?.copies ?? 3) < 3 ||
+    world.swarm.spread?.isFaultless
+  )
+    return peers;
   // A peer in trouble would not learn that an added member gets its vote.
   if (peers.some((peer) => peer.members(0)?.configuration.members.some(({ id }) => id === 0))) return peers;
   const victim = drawVictim(world, peers);
@@ -154,7 +183,9 @@ async function settle(world: World, healthy: readonly Peer[]): Promise<void> {
   const call = () => world.clients.find((client) => client.waitsFor !== undefined)?.waitsFor;
   const lagging = () =>
     healthy.find((peer) =>
-      world.truths.some(({ logs }, shard) => peer.host(shard)?.applied !== logs.committed),
+      world.truths.some(
+        ({ logs }, shard) => world.holds(peer, shard) && peer.host(shard)?.applied !== logs.committed,
+      ),
     );
   // A read waits for the one before it, and then as long itself.
   await runUntil(
@@ -185,7 +216,7 @@ async function checkLists(world: World, healthy: readonly Peer[]): Promise<void>
     const [shard = '', key = ''] = name.split('/');
     const peer = reader ?? world.leader(Number(shard));
     // A short schedule can be settled before the connections are back. Until then, `failFast` rightly rejects the read.
-    const isConnected = () => peer?.host(Number(shard))?.raft.isolated === false;
+    const isConnected = () => peer?.host(Number(shard))?.own.isIsolated() === false;
     await runUntil(world, world.scheduler.now + TIMEOUT_MS, isConnected);
     const client = peer?.process?.clients[Number(shard)];
     let elements: unknown;

@@ -79,6 +79,16 @@ describe('simulated clusters', () => {
     },
   );
 
+  it.each(['moves', 'calmMoves', 'exiles', 'guests', 'spreadLifeCycles'] as const)(
+    'lose nothing with spread data: %s',
+    { timeout: 120_000 },
+    async (flavour) => {
+      const { failure, moves } = await runSchedule(flavour === 'guests' ? 1 : 2, { flavour });
+      expect(failure).toBeUndefined();
+      expect(moves > 0).toBe(flavour !== 'guests');
+    },
+  );
+
   it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
     const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();

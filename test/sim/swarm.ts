@@ -4,6 +4,8 @@ import type { Storage } from './life-cycles.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
 import { slowNetwork } from './slow-network.js';
+import type { SpreadSwarm } from './spread.js';
+import { spreadFlavours } from './spread-swarm.js';
 
 /** What one schedule is like. Drawn per seed, so that each kind of trouble meets each other kind undiluted. */
 export interface Swarm {
@@ -59,6 +61,8 @@ export interface Swarm {
   readonly roundTripMs?: number;
   /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
   readonly storage?: Storage;
+  /** If it is set, each shard is on only some members. See `spread.ts`. */
+  readonly spread?: SpreadSwarm;
 }
 
 export const FAULTS = [
@@ -88,6 +92,9 @@ export const FAULTS = [
   'bypass',
   'transferPast',
   'returnLease',
+  'reshard',
+  'borrow',
+  'exile',
 ] as const;
 export type FaultKind = (typeof FAULTS)[number];
 
@@ -112,9 +119,13 @@ function addHostFaults(swarm: Swarm, random: Random): Swarm {
 /** Faults that only concern read leases, see {@link withReaders}. */
 const READER_FAULTS = ['bypass', 'transferPast', 'returnLease'] as const;
 
+/** Faults that only concern spread data. */
+const SPREAD_FAULTS = ['reshard', 'borrow', 'exile'] as const;
+
 /** Lets the followers of most schedules hold read leases. */
 export function withReaders(swarm: Swarm, random: Random): Swarm {
-  if (swarm.readers !== undefined || random.chance(0.25)) return swarm;
+  // Checking them takes most of the time in the long schedules with spread data.
+  if (swarm.readers !== undefined || random.chance(swarm.spread === undefined ? 0.25 : 0.75)) return swarm;
   const weights = { ...swarm.weights };
   for (const kind of READER_FAULTS) weights[kind] = random.chance(0.5) ? random.between(0, 0.5) : 0;
   const readers = { thinkMs: random.pick([10, 30, 100]), writeShare: random.pick([0.05, 0.5]) };
@@ -124,7 +135,7 @@ export function withReaders(swarm: Swarm, random: Random): Swarm {
 function weights(random: Random): Record<FaultKind, number> {
   const drawn = {} as Record<FaultKind, number>;
   for (const kind of FAULTS) {
-    const isAddedLater = [...HOST_FAULTS, ...READER_FAULTS].some((fault) => fault === kind);
+    const isAddedLater = [...HOST_FAULTS, ...READER_FAULTS, ...SPREAD_FAULTS].some((fault) => fault === kind);
     drawn[kind] = !isAddedLater && random.chance(0.6) ? random.next() : 0;
   }
   drawn.endAll *= 0.15;
@@ -449,6 +460,12 @@ const ALL_FLAVOURS = {
   ...MEMBER_FLAVOURS,
   ...WITNESS_FLAVOURS,
   ...HOLDER_FLAVOURS,
+  ...spreadFlavours({
+    brisk,
+    only,
+    lifeCycles: MEMBER_FLAVOURS.lifeCycles,
+    anyFaults: (random): Swarm => addHostFaults(drawOrdinary(random), random),
+  }),
   busyUsurpers,
   slowNetwork,
 };

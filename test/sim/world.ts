@@ -7,6 +7,7 @@ import { newestTime } from '../../src/cluster/entry-payload.js';
 import { memberOf } from '../../src/cluster/members/witness-members.js';
 import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
 import { witnessBytes } from '../../src/cluster/shard/compaction.js';
+import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
@@ -32,6 +33,7 @@ import { Reader } from './reader.js';
 import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
+import { Spread } from './spread.js';
 import { drawSwarm, type Flavour, type Swarm, vary, withReaders } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
@@ -71,6 +73,7 @@ export class World {
   readonly truths: readonly ShardTruth[];
   readonly lists = new Map<string, ListHistory>();
   readonly founding: FoundingRecord;
+  readonly spread: Spread | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** Of all processes, also of those that have ended. */
@@ -113,6 +116,7 @@ export class World {
     this.#trace = trace;
     this.dir = mkdtempSync(join(FILES, 'holdfast-sim-'));
     this.founding = this.#found();
+    this.spread = this.swarm.spread && new Spread(this, this.swarm.spread);
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -137,8 +141,9 @@ export class World {
     const clusterId = id();
     const members = Array.from({ length: this.swarm.peers }, (_, at) => {
       const name = `p${at + 1}`;
-      return memberOf({ id: at + 1, name, address: `${name}:1` }, this.roleOf(name));
+      return memberOf({ id: at + 1, name, address: `${name}:1`, ...this.zoneOf(name) }, this.roleOf(name));
     });
+    const { spread, shards } = this.swarm;
     return {
       clusterId,
       logId: clusterId,
@@ -146,13 +151,24 @@ export class World {
       limits: {},
       version: 1,
       members,
-      shards: this.swarm.shards,
+      shards,
+      ...(spread && { copies: spread.copies, placement: firstPlacement(members, shards, spread.copies) }),
       timers: this.swarm.timers,
     };
   }
 
   roleOf(name: string): PeerRole {
     return this.swarm.hasWitness && name === 'p2' ? 'witness' : 'member';
+  }
+
+  zoneOf(name: string): { zone?: string } {
+    const { zones = 0 } = this.swarm.spread ?? {};
+    return zones === 0 ? {} : { zone: `z${Number(name.slice(1)) % zones}` };
+  }
+
+  /** Whether a peer has to follow the log of a shard. */
+  holds(peer: Peer, shard: number): boolean {
+    return this.spread?.holds(peer, shard) ?? true;
   }
 
   get ids(): readonly MemberId[] {
@@ -178,6 +194,7 @@ export class World {
     peer.start();
     const { process } = peer;
     if (process === undefined || peer.role === 'witness') return;
+    this.spread?.report(peer, process);
     for (let i = 1; i <= this.swarm.clients; i++) {
       const client = new Client(this, peer, process, i);
       this.clients.push(client);
@@ -221,14 +238,20 @@ export class World {
 
   isSettledAmong(peers: readonly Peer[]): boolean {
     return this.truths.every((_, shard) => {
-      const known = this.configurations(shard, peers);
+      const known = this.configurations(
+        shard,
+        peers.filter((peer) => this.holds(peer, shard)),
+      );
       const isDone = ({ configuration, committed }: (typeof known)[number]) =>
         committed &&
         electorateOf(configuration).every((id) => !this.peer(id).isGone) &&
         !isJoint(configuration);
       const isEqual = ({ configuration }: (typeof known)[number]) =>
         isDeepStrictEqual(configuration, known[0]?.configuration);
-      return known.length > 0 && known.every((one) => isDone(one) && isEqual(one));
+      return (
+        (known.length > 0 || (this.spread !== undefined && shard > 0)) &&
+        known.every((one) => isDone(one) && isEqual(one))
+      );
     });
   }
 
@@ -310,7 +333,8 @@ export class World {
       });
     };
     // Sessions cope with any loss (X2, X3). The transfer of a snapshot relies on its connection.
-    if (kind === FrameKind.propose) this.network.send(from, to, connection, body.length, deliver);
+    if (kind === FrameKind.propose || kind === FrameKind.guestPropose)
+      this.network.send(from, to, connection, body.length, deliver);
     else this.network.sendReliably(from, to, connection, body.length, deliver);
   }
 
@@ -378,6 +402,7 @@ export class World {
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
+      this.spread?.committed(shard, entry);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];

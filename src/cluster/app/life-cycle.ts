@@ -80,11 +80,18 @@ export async function leave(
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
     if (clock.now() >= deadlineMs) {
-      const reason = reply.done ? `shard ${late.shard} still changes its members` : reply.reason;
+      const reason = reply.done ? reasonOf(late, self) : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
     if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
   }
+}
+
+function reasonOf({ shard, voters, awaitsVoter }: HostStatus, self: Departure): string {
+  const isLastCopy = awaitsVoter && voters.every((id) => id === self.id);
+  return isLastCopy
+    ? `no other member has copied shard ${shard}`
+    : `shard ${shard} still changes its members`;
 }
 
 /** Whether the process has a vote in a shard, or can receive one. */

@@ -371,11 +371,7 @@ export class MemberChanges {
   /** Starts a change of shard 0 if it is safe. Returns undefined if it is not, or not yet. */
   #start(current: Configuration, members: readonly Member[]): MemberReply | undefined {
     if (isDeepStrictEqual(members, current.members)) return DONE;
-    const next = { ...current, members, revision: revisionOf(current) + 1 };
-    const hasBegun = this.#begin(
-      current,
-      this.#deps.moves?.withHandOvers(current, next, this.#isAvailable(next)) ?? next,
-    );
+    const hasBegun = this.#begin(current, { ...current, members, revision: revisionOf(current) + 1 });
     return hasBegun ? waiting('the members are being changed') : undefined;
   }
 

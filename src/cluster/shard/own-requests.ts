@@ -11,6 +11,8 @@ const READ_STALL_MS = 1_000;
 const TOUCH_EVERY_MS = 120_000;
 /** The pause after the leader has refused requests. It doubles with each repetition, until a request has an outcome. */
 const REFUSAL_PAUSE_MS = { first: 20, max: 2_000 } as const;
+/** How long a guest waits for a reply from the previous leader, if the next one reports that it was too long to remember. */
+const LONG_REPLY_MS = 900;
 
 /**
  * The writes and read barriers of this process in one shard: sends them to the leader, repeats and ends them.
@@ -30,6 +32,8 @@ export class OwnRequests {
   #isGuest: boolean;
   /** H3: the outcomes of entries up to this index are handled or missed. Later ones must have higher indexes. */
   #outcomesIndex: LogIndex = 0;
+  /** When a guest has last received outcomes, or has turned to another leader. */
+  #progressAtMs = 0;
   /** The highest commit index in a heartbeat. */
   #heardCommit: LogIndex = 0;
   /** Whether this peer reaches neither a leader nor a quorum. A guest replaces it, because its log has outdated voters. */
@@ -75,9 +79,13 @@ export class OwnRequests {
   received(id: SessionId, index: LogIndex, outcomes: Buffer): void {
     const { session } = this.#deps;
     if (!this.#isGuest || id !== session.id || index <= this.#outcomesIndex) return;
-    this.#outcomesIndex = index;
+    const decoded = decodeOutcomes(outcomes);
     let [next, end] = [session.firstPendingSeq, 0];
-    for (const { kind, seq, replyEnd } of decodeOutcomes(outcomes)) {
+    const isGone = decoded.some(({ kind, seq }) => kind === 'gone' && seq >= next);
+    if (isGone && this.#deps.clock.now() < this.#progressAtMs + LONG_REPLY_MS) return;
+    this.#outcomesIndex = index;
+    this.#progressAtMs = this.#deps.clock.now();
+    for (const { kind, seq, replyEnd } of decoded) {
       if (kind !== 'expired' && kind !== 'forgotten' && seq > next) break;
       if ((kind === 'reply' || kind === 'gone') && seq === next) next++;
       end = replyEnd;
@@ -125,6 +133,7 @@ export class OwnRequests {
   resend(): void {
     const now = this.#deps.clock.now();
     if (this.#isGuest) this.#deps.session.entriesSkipped();
+    this.#progressAtMs = now;
     this.#deps.session.resend();
     this.#pauseMs = 0;
     this.#pausedUntilMs = Number.NEGATIVE_INFINITY;

@@ -566,6 +566,8 @@ export class ShardHost {
       this.#readiness.heard(message);
       this.own.heardCommit(message.commit);
     }
+    // A process that lacks the shard applies no entry that could show it that a new leader serves.
+    if (this.own.isGuest) this.#observer.applied(message.term, now, false);
     this.#observer.heard(message.term, now);
     const time = message.type === 'heartbeat' ? timeOf(message.time) : undefined;
     if (time !== undefined) this.#groupClock.observe(time);

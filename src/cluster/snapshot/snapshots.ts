@@ -130,7 +130,11 @@ export class Snapshots {
     const { raft } = this.#deps.host;
     if (!raft.holding.isSpread || this.#sent.size === 0) return;
     const following = raft.followers().map(({ id }) => id);
-    for (const id of this.#sent.keys()) if (!following.includes(id)) this.#sent.delete(id);
+    for (const id of this.#sent.keys()) {
+      if (following.includes(id)) continue;
+      this.#sent.delete(id);
+      this.#outgoing.get(id)?.end();
+    }
   }
 
   /**

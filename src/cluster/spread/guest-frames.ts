@@ -28,7 +28,7 @@ export interface SentOutcomes {
   readonly isRead: boolean;
   /** The session, or the round of the reads. */
   readonly key: number;
-  /** The index of the entry, or the request id of the first read. */
+  /** The index of the entry. For reads, a number that grows with each execution on this peer. */
   readonly index: number;
   /** Empty if the receiver of the reads cannot execute them. */
   readonly outcomes: Buffer;

@@ -42,6 +42,7 @@ export class LeaderReads {
   /** Resolves when the reads on the other thread have ended. */
   #executing: Promise<void> | undefined;
   #isDeferred = false;
+  #executions = 0;
 
   constructor(deps: LeaderReadsDeps) {
     this.#deps = deps;
@@ -114,8 +115,8 @@ export class LeaderReads {
     return new Barriers(this.#deps.clock.random32() * 2 ** 16);
   }
 
-  #refuse({ from, round, firstId }: Waiting): void {
-    this.#deps.send(from, { isRead: true, key: round, index: firstId, outcomes: NO_OUTCOMES });
+  #refuse({ from, round }: Waiting): void {
+    this.#deps.send(from, { isRead: true, key: round, index: 0, outcomes: NO_OUTCOMES });
   }
 
   #execute(): void {
@@ -164,6 +165,11 @@ export class LeaderReads {
     this.#confirmed.delete(from);
     if (queue.length > 0) this.#confirmed.set(from, queue);
     else if (this.#unconfirmed.every((other) => other.from !== from)) this.#newest.delete(from);
-    this.#deps.send(from, { isRead: true, key: round, index: firstId, outcomes: outcomes ?? NO_OUTCOMES });
+    this.#deps.send(from, {
+      isRead: true,
+      key: round,
+      index: ++this.#executions,
+      outcomes: outcomes ?? NO_OUTCOMES,
+    });
   }
 }

@@ -1,26 +1,43 @@
 /**
- * Decides when the placement table changes, on the leader of shard 0 (rules H5 and H8). It keeps no state of its own. The
+ * Decides when the placement table changes, on the leader of shard 0 (rules H5 and H8). The
  * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
  */
 import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { ShardId } from '../../engine/router.js';
-import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
+import {
+  type Configuration,
+  isNew,
+  type Member,
+  type PlacementTable,
+  revisionOf,
+} from '../../raft/configuration.js';
 import type { LeaderReports } from './leader-reports.js';
 import {
   membersOfRow,
   movesBetween,
+  movesTo,
   type PlannedMove,
-  plannedMoves,
   rowOf,
+  targetOf,
   withMove,
 } from './placement-table.js';
+import { ends } from './row-members.js';
 
 /** Whether a member has a running process that votes in shard 0 and does not close. */
 type IsAvailable = (member: Member) => boolean;
 
+/** The moves for a configuration. `members` describes what the planner has used of them. */
+interface Plan {
+  readonly configuration: Configuration;
+  readonly members: string;
+  readonly target: PlacementTable;
+  readonly moves: readonly PlannedMove[];
+}
+
 /** The moves of a cluster with spread data. */
 export class Moves {
   readonly #reports: LeaderReports;
+  #plan: Plan | undefined;
 
   constructor(reports: LeaderReports) {
     this.#reports = reports;
@@ -28,36 +45,59 @@ export class Moves {
 
   /**
    * Returns the configuration after the next move or removal, or undefined if none is due. Only one shard is copied at a
-   * time. A move that cannot continue does not count, because its shard has no leader or its target has failed. Otherwise
-   * it would also prevent the removal of that target.
+   * time. A move that cannot continue does not count, because its shard has no leader or its target has failed. Nor does
+   * a move to a member that is being removed, for example because its disk is full.
    */
   next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
     const { members, placement = [] } = current;
+    const handOver = this.#handOver(current, isAvailable);
+    if (handOver !== undefined) return { ...current, placement: withMove(placement, handOver) };
     if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
-    const move = plannedMoves(current).find((one) => this.#obstacle(current, one, isAvailable) === undefined);
+    const move = this.#planned(current).find(
+      (one) => this.#obstacle(current, one, isAvailable) === undefined,
+    );
     if (move !== undefined) return { ...current, placement: withMove(placement, move) };
     const done = members.find((member) => member.isLeaving && this.#holdsNothing(current, member));
     return done && { ...current, members: members.filter((member) => member !== done) };
   }
 
   /**
-   * H8: returns `next` with another member in each row that would lose its last running copy, because a process without a
-   * directory closes. That process ends only when the other member has the shard.
+   * H8: returns a move for a shard with a last copy that closes, if no member of its row can take over. That process waits
+   * for the move, so it does not wait for other ones.
    */
-  withHandOvers(current: Configuration, next: Configuration, isAvailable: IsAvailable): Configuration {
-    let { placement = [] } = next;
-    const loadOf = ({ name }: Member) => placement.filter((row) => row.includes(name)).length;
-    const hadVote = ({ name }: Member) =>
-      current.members.some((member) => member.name === name && member.id !== 0);
-    const heirs = next.members.filter((member) => isAvailable(member) && !member.isLeaving);
-    for (const shard of shardsOf(next)) {
-      const row = membersOfRow(next, shard);
-      const last = row.find((member) => member.id === 0 && hadVote(member));
-      const [heir] = heirs.toSorted((a, b) => loadOf(a) - loadOf(b));
-      if (last !== undefined && heir !== undefined && !row.some(isAvailable))
-        placement = withMove(placement, { shard, from: last.name, to: heir.name });
-    }
-    return { ...next, placement };
+  #handOver(current: Configuration, isAvailable: IsAvailable): PlannedMove | undefined {
+    const { members, placement = [] } = current;
+    const shard = shardsOf(current).find((one) => {
+      const { voters = [] } = this.#reports.get(one) ?? {};
+      const isEnding =
+        voters.length > 0 && voters.every((id) => ends(current, id)) && !this.#reports.isSilent(one);
+      return isEnding && !membersOfRow(current, one).some(isAvailable);
+    });
+    if (shard === undefined) return undefined;
+    const rankOf = ({ name, isLeaving }: Member) =>
+      placement.filter((row) => row.includes(name)).length + (isLeaving ? placement.length : 0);
+    const [heir] = members.filter(isAvailable).sort((a, b) => rankOf(a) - rankOf(b));
+    return heir && { shard, from: placement[shard]?.[0], to: heir.name };
+  }
+
+  /**
+   * Returns the planned moves. The planner would stop the heartbeats of this thread for some milliseconds at each status. So its
+   * result is kept while the members stay the same, and the table only changes by the planned moves.
+   */
+  #planned(configuration: Configuration): readonly PlannedMove[] {
+    const last = this.#plan;
+    if (last?.configuration === configuration) return last.moves;
+    const members = JSON.stringify(
+      configuration.members.map((one) => [one.name, one.zone, one.isLeaving, isNew(one)]),
+    );
+    const left = last?.members === members ? movesTo(configuration, last.target) : undefined;
+    const isOnCourse = left?.every(({ shard, from, to }) => {
+      const known = last?.moves.filter((move) => move.shard === shard) ?? [];
+      return known.some((move) => move.from === from) && known.some((move) => move.to === to);
+    });
+    const target = last !== undefined && isOnCourse ? last.target : targetOf(configuration);
+    this.#plan = { configuration, members, target, moves: movesTo(configuration, target) };
+    return this.#plan.moves;
   }
 
   /** Returns the moves that run, followed by the planned ones. */
@@ -74,7 +114,7 @@ export class Moves {
     });
     return [
       ...running.map((move) => ({ ...move, isRunning: true })),
-      ...plannedMoves(configuration).map((move) => ({ ...move, isRunning: false })),
+      ...this.#planned(configuration).map((move) => ({ ...move, isRunning: false })),
     ];
   }
 
@@ -114,7 +154,7 @@ export class Moves {
     if (report === undefined) return true;
     const row = membersOfRow(configuration, shard);
     const missing = row.filter(({ id }) => !report.voters.includes(id));
-    if (missing.length > 0) return missing.some(isAvailable);
+    if (missing.length > 0) return missing.some((member) => isAvailable(member) && !member.isLeaving);
     const isChanging = report.current.length === 0;
     return isChanging && report.voters.length > row.length && row.every(isAvailable);
   }

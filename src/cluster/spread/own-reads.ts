@@ -33,8 +33,8 @@ interface Chunk {
  * The reads that this process sends to the leader of a shard, until their outcomes arrive (rule H2).
  *
  * A read has no effect, so it is simply sent again when the leader or the connection changes. But the pipeline of a Redis
- * client must never see an older state in a later reply. So outcomes count only in the order of their reads, and only if
- * they belong to the newest round.
+ * client must never see an older state in a later reply. So outcomes count only if they belong to the newest round, and
+ * if the leader has executed their reads in order. Anything else, also a refusal, begins a new round.
  */
 export class OwnReads {
   readonly #deps: OwnReadsDeps;
@@ -43,6 +43,8 @@ export class OwnReads {
   #nextId = 1;
   /** Starts at random, because a leader can still send outcomes for the previous run of this process. */
   #round: number;
+  /** The leader's number of the last execution that has counted in this round. */
+  #execution = 0;
   /** How many of `#chunks` were sent in this round, and their size. */
   #sent = 0;
   #sentBytes = 0;
@@ -79,6 +81,7 @@ export class OwnReads {
   resend(delayMs = 0): void {
     const now = this.#deps.clock.now();
     this.#round++;
+    this.#execution = 0;
     [this.#sent, this.#sentBytes] = [0, 0];
     this.#inquiries.restart(now);
     if (this.hasPending) this.#retryAtMs = now + delayMs;
@@ -94,25 +97,28 @@ export class OwnReads {
   /** Rejects the reads with a deadline up to `untilMs`. */
   expire(untilMs: Milliseconds, code: 'NO_QUORUM' | 'TIMEOUT'): void {
     const { shard, post } = this.#deps;
+    // The leader drops the reads of an earlier round. Otherwise new reads would wait there for those that have timed out.
+    if (this.#sent > 0 && this.deadlineMs <= untilMs) this.resend();
     while (this.hasPending && this.deadlineMs <= untilMs) {
       const { firstId, endId } = this.#chunks[0] as Chunk;
       this.#remove(endId - firstId);
       const abandoned = [{ firstId, count: endId - firstId, code, mayTakeEffect: false }];
       post({ type: 'abandoned', shard, lane: 'reads', abandoned });
     }
-    if (this.#retryAtMs === Number.POSITIVE_INFINITY) this.#send();
   }
 
-  received({ key: round, index: firstId, outcomes }: SentOutcomes): void {
+  received({ key: round, index: execution, outcomes }: SentOutcomes): void {
     const first = this.#chunks[0];
     if (round !== this.#round || first === undefined) return;
-    if (outcomes.length === 0 || firstId > first.firstId) {
+    const decoded = decodeOutcomes(outcomes);
+    const firstId = decoded[0]?.seq ?? Number.POSITIVE_INFINITY;
+    const count = Math.min(firstId + decoded.length, first.endId) - first.firstId;
+    if (count <= 0) return;
+    if (firstId > first.firstId || execution < this.#execution) {
       this.resend(RETRY_MS);
       return;
     }
-    const decoded = decodeOutcomes(outcomes);
-    const count = Math.min(firstId + decoded.length, first.endId) - first.firstId;
-    if (count <= 0) return;
+    this.#execution = execution;
     this.#remove(count);
     this.#inquiries.restart(this.#deps.clock.now());
     this.#deps.post({ type: 'outcomes', shard: this.#deps.shard, lane: 'reads', base: 0, outcomes }, decoded);

@@ -4,6 +4,7 @@
  */
 import type { ShardId } from '../../engine/router.js';
 import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
+import { invariant } from '../../raft/invariant.js';
 
 /** The change of one row. Without `from` the row grows, and without `to` it shrinks. */
 export interface PlannedMove {
@@ -37,22 +38,24 @@ export function withMove(table: PlacementTable, { shard, from, to }: PlannedMove
   return table.with(shard, to === undefined ? others : [...others, to]);
 }
 
-const plans = new WeakMap<Placed, readonly PlannedMove[]>();
-
 /**
  * Returns the fewest moves to a table that fits the members. Rows that lack a copy come first, because their data is at
  * risk. Each move is valid by itself, so they can be made in any order.
  */
 export function plannedMoves(placed: Placed): readonly PlannedMove[] {
-  const known = plans.get(placed);
-  if (known !== undefined) return known;
-  const moves = new Planner(placed)
-    .solve()
-    .flatMap((row, shard) => movesBetween(shard, placed.placement?.[shard] ?? [], row));
-  const hasSource = ({ from }: PlannedMove) => Number(placed.members.some(({ name }) => name === from));
-  moves.sort((a, b) => hasSource(a) - hasSource(b));
-  plans.set(placed, moves);
-  return moves;
+  return movesTo(placed, targetOf(placed));
+}
+
+/** Returns the table that fits the members and is closest to the present one. It takes some milliseconds for 64 shards. */
+export function targetOf(placed: Placed): PlacementTable {
+  return new Planner(placed).solve();
+}
+
+/** Returns the moves from the present table to `target`, in the order of {@link plannedMoves}. */
+export function movesTo({ members, placement }: Placed, target: PlacementTable): PlannedMove[] {
+  const hasSource = ({ from }: PlannedMove) => Number(members.some(({ name }) => name === from));
+  const moves = target.flatMap((row, shard) => movesBetween(shard, placement?.[shard] ?? [], row));
+  return moves.sort((a, b) => hasSource(a) - hasSource(b));
 }
 
 /** Returns the moves that turn the row `before` into `after`. */
@@ -68,11 +71,14 @@ export function movesBetween(
   });
 }
 
-/** The cheapest known way to pass one copy on to a member: over the copy of `shard` that `from` gives up. */
-interface Step {
-  readonly cost: number;
-  readonly shard: ShardId;
-  readonly from: string | undefined;
+/** Stands for the member before the first step of a path. */
+const NONE = -1;
+
+/** For each member, the cheapest known way to a further copy: it takes that of `shards[member]` from `sources[member]`. */
+interface Paths {
+  readonly costs: Float64Array;
+  readonly shards: Int32Array;
+  readonly sources: Int32Array;
 }
 
 /**
@@ -89,11 +95,16 @@ interface Step {
  */
 class Planner {
   readonly #before: PlacementTable;
-  /** The zone of each member that can hold shards. Members without one count as different zones. */
-  readonly #zones: ReadonlyMap<string, string>;
+  /** The members that can hold shards. Elsewhere in this class, a member is a position in this list. */
+  readonly #names: readonly string[];
+  /** The zone of each member, as the position of its first member. Members without one count as different zones. */
+  readonly #zones: readonly number[];
   readonly #copies: number;
-  readonly #rows: string[][];
-  readonly #loads = new Map<string, number>();
+  readonly #rows: number[][];
+  /** By shard and member: the cost of a further copy there, or Infinity if it has one. */
+  readonly #costs: Float64Array[];
+  /** The shards of each member. */
+  readonly #held: Set<ShardId>[];
   /** A change of one property outweighs all possible changes of the next. */
   readonly #loadCost: number;
   readonly #zoneCost: number;
@@ -101,64 +112,81 @@ class Planner {
   constructor({ members, placement = [], copies = 0 }: Placed) {
     const staying = members.filter((member) => !member.isLeaving && !isNew(member));
     this.#before = placement;
-    this.#zones = new Map(staying.map(({ name, zone }) => [name, zone ?? ` ${name}`]));
+    this.#names = staying.map(({ name }) => name);
+    this.#zones = staying.map(({ zone }, at) =>
+      zone === undefined ? at : staying.findIndex((other) => other.zone === zone),
+    );
     this.#copies = Math.min(copies, staying.length);
     this.#rows = placement.map(() => []);
+    this.#held = staying.map(() => new Set());
     this.#loadCost = placement.length * copies + 1;
     this.#zoneCost = this.#loadCost * this.#loadCost * placement.length;
+    this.#costs = placement.map((_, shard) => this.#costsOf(shard));
   }
 
   solve(): PlacementTable {
     if (this.#copies === 0) return this.#before;
     for (let copy = 0; copy < this.#copies; copy++)
       for (let shard = 1; shard < this.#rows.length; shard++) this.#addCopy(shard);
-    return this.#rows;
+    return this.#rows.map((row) => row.map((member) => this.#names[member] as string));
   }
 
-  #addCopy(shard: ShardId): void {
-    const steps = this.#cheapestSteps(shard);
-    const total = (name: string) =>
-      (steps.get(name)?.cost ?? 0) + this.#loadCost * (this.#loads.get(name) ?? 0);
-    let name: string | undefined = [...steps.keys()].reduce((best, other) =>
-      total(other) < total(best) ? other : best,
-    );
-    this.#loads.set(name, (this.#loads.get(name) ?? 0) + 1);
-    while (name !== undefined) {
-      const { shard, from } = steps.get(name) as Step;
-      this.#rows[shard] = [...(this.#rows[shard] ?? []).filter((other) => other !== from), name];
-      name = from;
+  #addCopy(first: ShardId): void {
+    const { costs, shards, sources } = this.#cheapestPaths(first);
+    const totals = costs.map((cost, member) => cost + this.#loadCost * (this.#held[member]?.size ?? 0));
+    for (let member = totals.indexOf(Math.min(...totals)); member !== NONE; ) {
+      const [shard, source] = [shards[member] as ShardId, sources[member] as number];
+      this.#rows[shard] = [...(this.#rows[shard] ?? []).filter((other) => other !== source), member];
+      this.#costs[shard] = this.#costsOf(shard);
+      this.#held[member]?.add(shard);
+      this.#held[source]?.delete(shard);
+      member = source;
     }
   }
 
   /** Returns the cheapest way to each member for a further copy of `first` (Bellman and Ford, with a queue). */
-  #cheapestSteps(first: ShardId): Map<string, Step> {
-    const steps = new Map<string, Step>();
-    const changed = new Set<string>();
-    const offer = (shard: ShardId, from: string | undefined, costBefore: number) => {
-      const row = this.#rows[shard] ?? [];
-      const others = row.filter((name) => name !== from);
-      const saved = from === undefined ? 0 : this.#costOf(shard, others, from);
-      for (const to of this.#zones.keys()) {
-        if (row.includes(to)) continue;
-        const cost = costBefore - saved + this.#costOf(shard, others, to);
-        if (cost >= (steps.get(to)?.cost ?? Number.POSITIVE_INFINITY)) continue;
-        steps.set(to, { cost, shard, from });
-        changed.add(to);
-      }
+  #cheapestPaths(first: ShardId): Paths {
+    const count = this.#names.length;
+    const costs = Float64Array.from(this.#costs[first] ?? []);
+    const paths = {
+      costs,
+      shards: new Int32Array(count).fill(first),
+      sources: new Int32Array(count).fill(NONE),
     };
-    offer(first, undefined, 0);
-    for (const from of changed) {
-      changed.delete(from);
-      for (const [shard, row] of this.#rows.entries())
-        if (shard !== first && row.includes(from)) offer(shard, from, steps.get(from)?.cost ?? 0);
+    const changed = new Set(costs.keys());
+    let visits = 0;
+    for (const source of changed) {
+      invariant(visits++ <= count * count, 'H4: no cycle of moves improves the table');
+      changed.delete(source);
+      for (const shard of this.#held[source] ?? []) this.#passOn(paths, shard, source, changed);
     }
-    return steps;
+    return paths;
   }
 
-  /** The cost of a copy of `shard` on the member `name`, beside those on `others`. */
-  #costOf(shard: ShardId, others: readonly string[], name: string): number {
-    const zone = this.#zones.get(name);
-    const neighbours = others.filter((other) => this.#zones.get(other) === zone).length;
-    return neighbours * this.#zoneCost + Number(!this.#before[shard]?.includes(name));
+  /** Records the members for which the copy of `shard` on `source` is the cheapest one so far. */
+  #passOn({ costs, shards, sources }: Paths, shard: ShardId, source: number, changed: Set<number>): void {
+    const [zones, added] = [this.#zones, this.#costs[shard] as Float64Array];
+    const before = (costs[source] as number) - this.#costOf(shard, source);
+    for (let member = 0; member < costs.length; member++) {
+      const freed = zones[member] === zones[source] ? this.#zoneCost : 0;
+      const cost = before + (added[member] as number) - freed;
+      if (cost >= (costs[member] as number)) continue;
+      [costs[member], shards[member], sources[member]] = [cost, shard, source];
+      changed.add(member);
+    }
+  }
+
+  #costsOf(shard: ShardId): Float64Array {
+    return Float64Array.from(this.#names, (_, member) =>
+      this.#rows[shard]?.includes(member) ? Number.POSITIVE_INFINITY : this.#costOf(shard, member),
+    );
+  }
+
+  /** The cost of the copy of `shard` on `member`, beside the other ones in its row. */
+  #costOf(shard: ShardId, member: number): number {
+    let cost = this.#before[shard]?.includes(this.#names[member] as string) ? 0 : 1;
+    for (const other of this.#rows[shard] ?? [])
+      if (other !== member && this.#zones[other] === this.#zones[member]) cost += this.#zoneCost;
+    return cost;
   }
 }

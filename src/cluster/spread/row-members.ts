@@ -19,6 +19,14 @@ export interface LeaderView {
   isRunning(id: MemberId): boolean;
 }
 
+/** C12: whether a process closes without a directory, and has lost its vote in shard 0. */
+export function ends(decided: Configuration, id: MemberId): boolean {
+  return (
+    !votersOf(decided).includes(id) &&
+    (decided.departures ?? []).some((one) => one.id === id && !one.isDurable)
+  );
+}
+
 /**
  * Returns the members that a shard should have now, on its way from `current` to its row in `decided`.
  *
@@ -32,10 +40,7 @@ export function nextOfRow(
   view: LeaderView,
 ): readonly Member[] {
   const voters = votersOf(current);
-  const ends = (id: MemberId) =>
-    !votersOf(decided).includes(id) &&
-    (decided.departures ?? []).some((one) => one.id === id && !one.isDurable);
-  const staying = current.members.filter(({ id }) => id !== 0 && !ends(id));
+  const staying = current.members.filter(({ id }) => id !== 0 && !ends(decided, id));
   const row = membersOfRow(decided, shard).map((member) => {
     if (member.id === 0 || voters.includes(member.id) || view.hasData(member.id)) return member;
     return staying.find(({ name }) => name === member.name) ?? withoutVote(member);
@@ -47,7 +52,7 @@ export function nextOfRow(
     .sort((a, b) => Number(view.isRunning(b.id)) - Number(view.isRunning(a.id)));
   const members = [...row, ...sources.slice(0, Math.max(0, missing))];
   const isCopyLeft = members.some(({ id }) => id !== 0 && view.isRunning(id));
-  if (!voters.some(ends)) return isCopyLeft ? members : current.members;
+  if (!voters.some((id) => ends(decided, id))) return isCopyLeft ? members : current.members;
   return isCopyLeft ? withMajority(members, view) : onlyLeader(members, current, view.leader);
 }
 
@@ -76,6 +81,10 @@ export function awaitsVoter(
   isRunning: (id: MemberId) => boolean,
 ): boolean {
   if (decided === undefined || revisionOf(decided) < revisionOf(committed)) return true;
+  // H8: any member that stays can take the last copy. The leader of shard 0 chooses it after the next report.
+  const stays = ({ id }: Member) =>
+    isRunning(id) && !decided.departures?.some((one) => one.id === id && !one.isDurable);
+  if (votersOf(committed).every((id) => ends(decided, id))) return decided.members.some(stays);
   return membersOfRow(decided, shard).some(
     ({ id }) => id !== 0 && isRunning(id) && !votersOf(committed).includes(id),
   );

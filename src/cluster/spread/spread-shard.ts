@@ -58,6 +58,9 @@ export class SpreadShard implements ShardListener {
   readonly #pieces = new Map<MemberId, Pieces>();
   /** Whether the option `hold` names a key of this shard. */
   readonly #isPinned: boolean;
+  /** A former leader still sends the outcomes of its own entries, because the sessions forget very long replies (rule X2). */
+  #guestsUntil: LogIndex = 0;
+  #appliedIndex: LogIndex = 0;
   #borrowers = 0;
   #isReadyReported = false;
   #retryAtMs = Number.POSITIVE_INFINITY;
@@ -168,6 +171,10 @@ export class SpreadShard implements ShardListener {
   entryApplied(index: LogIndex): void {
     const { shard, machine, network } = this.#deps;
     const collected = machine.takeGuestOutcomes();
+    // After a snapshot, a guest would take the outcomes for complete, although those of the replaced entries are missing.
+    const isOver = !this.#deps.host.leads && (index > this.#guestsUntil || index !== this.#appliedIndex + 1);
+    this.#appliedIndex = index;
+    if (isOver) for (const guest of [...this.#guests.keys()]) this.#setGuest(guest, undefined);
     if (collected === undefined) return;
     const bySession = splitGuestOutcomes(collected);
     for (const [to, key] of this.#guests) {
@@ -185,7 +192,7 @@ export class SpreadShard implements ShardListener {
   }
 
   leaderChanged(): void {
-    for (const guest of [...this.#guests.keys()]) this.#setGuest(guest, undefined);
+    this.#guestsUntil = this.#deps.host.raft.status().lastIndex;
     this.#leaderReads.leaderChanged();
     this.#ownReads.resend();
   }

@@ -1,0 +1,215 @@
+/** Schedules with spread data (section 2.23): the reports of the leaders, faults that concern moves, and their checks. */
+
+import { firstConfiguration } from '../../src/cluster/members/founding.js';
+import { membersOfRow, plannedMoves, rowOf } from '../../src/cluster/spread/placement-table.js';
+import { shardReportOf } from '../../src/cluster/worker/member-service.js';
+import type { MemberRequest } from '../../src/engine/member-requests.js';
+import { type Configuration, decodeConfiguration, votersOf } from '../../src/raft/configuration.js';
+import type { Entry } from '../../src/raft/types.js';
+import { check } from './checkers/violation.js';
+import type { Peer } from './peer.js';
+import type { Process } from './process.js';
+import type { World } from './world.js';
+
+/** How a schedule spreads its data. */
+export interface SpreadSwarm {
+  readonly copies: number;
+  /** The number of zones, or 0. */
+  readonly zones: number;
+  /** The most members. */
+  readonly membersMax: number;
+  /** Whether nothing fails, so that no call may fail and only one shard may move at a time. */
+  readonly isFaultless?: boolean;
+}
+
+const REPORT_EVERY_MS = 150;
+
+const namesOf = ({ members }: Configuration) => members.filter(({ id }) => id !== 0).map(({ name }) => name);
+
+/** The operator of a cluster with spread data, and what the checkers know of its placement. */
+export class Spread {
+  readonly #world: World;
+  readonly #swarm: SpreadSwarm;
+  /** By shard: the newest committed configuration that is not joint. */
+  readonly #committed: Configuration[];
+  /** By shard: the members that have had a vote since they entered its configuration. */
+  readonly #holders: string[][];
+  /** The shortest row that any table has had. Requests at the same time can leave fewer members than `copies`. */
+  #fewestMembers: number;
+  /** The number of copies that have been placed on another member. */
+  moves = 0;
+
+  constructor(world: World, swarm: SpreadSwarm) {
+    this.#world = world;
+    this.#swarm = swarm;
+    this.#committed = Array.from({ length: world.swarm.shards }, (_, shard) =>
+      firstConfiguration(world.founding, shard),
+    );
+    this.#holders = this.#committed.map(namesOf);
+    this.#fewestMembers = swarm.copies;
+  }
+
+  /** The committed members and table of shard 0. */
+  get decided(): Configuration {
+    return this.#committed[0] as Configuration;
+  }
+
+  /** Sends the reports of a process regularly, as the thread with the sockets does. */
+  report(peer: Peer, process: Process): void {
+    const { network, random } = this.#world;
+    process.after(random.between(0.5, 1.5) * REPORT_EVERY_MS, 'timers', () => {
+      this.report(peer, process);
+      if (!process.clients.some((_, shard) => peer.host(shard)?.leads)) return;
+      const led = process.worker
+        .status()
+        .filter(({ role }) => role === 'leader')
+        .map(shardReportOf);
+      process.worker.reported(peer.id, led, undefined);
+      for (const other of this.#world.peers) {
+        if (other === peer || other.isGone) continue;
+        network.send(peer.id, other.id, 'control', 200, () => {
+          other.process?.enter('io', () => other.process?.worker.reported(peer.id, led, undefined));
+        });
+      }
+    });
+  }
+
+  /** Returns a request that changes the members, and starts a process for it if necessary. */
+  nextRequest(): MemberRequest {
+    const { random, peers, replica } = this.#world;
+    const { copies, membersMax } = this.#swarm;
+    const staying = this.decided.members.filter(({ isLeaving }) => !isLeaving);
+    const { name } = random.pick(staying);
+    if (staying.length >= membersMax || (staying.length > copies && random.chance(0.5)))
+      return { action: 'remove', name };
+    const leaving = this.decided.members.find(({ isLeaving }) => isLeaving);
+    const mayStart = this.#world.ids.length <= membersMax;
+    const other = (replica ?? (mayStart ? this.#world.join(`p${peers.length + 1}`) : leaving))?.name ?? name;
+    return random.chance(0.3) ? { action: 'replace', name, by: other } : { action: 'add', name: other };
+  }
+
+  /** Follows a shard for some time, so that the process gains and drops it without a move. */
+  borrow({ process }: Peer, shard: number): void {
+    const change = (change: 1 | -1) => process?.worker.application({ type: 'borrow', shard, change });
+    process?.enter('io', () => change(1));
+    process?.after(this.#world.random.around(300), 'io', () => change(-1));
+  }
+
+  /** Checks a configuration when the first peer applies it. */
+  committed(shard: number, entry: Entry): void {
+    const next = entry.kind === 'configuration' ? decodeConfiguration(entry.data) : undefined;
+    if (next === undefined || next.outgoing.length > 0) return;
+    this.#world.trace(() => `shard ${shard} commits ${JSON.stringify(next)}`);
+    const before = this.#committed[shard] as Configuration;
+    this.#committed[shard] = next;
+    if (shard === 0) this.#checkDecision(before, next);
+    else {
+      this.#countMoves(shard, next);
+      if (this.#world.swarm.storage !== undefined) return;
+      const least = Math.min(votersOf(before).length, this.#fewestMembers);
+      check(
+        votersOf(next).length >= least,
+        'copies during a move',
+        () => `shard ${shard} has only ${namesOf(next)}`,
+      );
+    }
+  }
+
+  #countMoves(shard: number, next: Configuration): void {
+    const kept = (this.#holders[shard] ?? []).filter((name) =>
+      next.members.some((member) => member.name === name),
+    );
+    const added = namesOf(next).filter((name) => !kept.includes(name));
+    this.#holders[shard] = [...kept, ...added];
+    this.moves += added.length;
+  }
+
+  #checkDecision(before: Configuration, next: Configuration): void {
+    this.#fewestMembers = Math.min(
+      this.#fewestMembers,
+      ...this.#shards.map((shard) => rowOf(next, shard).length),
+    );
+    const names = next.members.map(({ name }) => name);
+    for (const { name } of before.members.filter((member) => !names.includes(member.name))) {
+      const held = this.#shards.find((shard) =>
+        namesOf(this.#committed[shard] as Configuration).includes(name),
+      );
+      check(
+        held === undefined,
+        'removal after the moves',
+        () => `${name} is removed, but votes in shard ${held}`,
+      );
+    }
+    const moving = this.#shards.filter((shard) => !this.#followsRow(shard));
+    const isFirst = before.members.length < this.#swarm.copies;
+    check(
+      !this.#swarm.isFaultless || isFirst || moving.length <= 1,
+      'one move at a time',
+      () => `shards ${moving} move`,
+    );
+  }
+
+  get #shards(): number[] {
+    return [...this.#committed.keys()].slice(1);
+  }
+
+  #followsRow(shard: number): boolean {
+    const row = membersOfRow(this.decided, shard).map(({ id }) => id);
+    return (
+      row.toSorted().join() ===
+      votersOf(this.#committed[shard] as Configuration)
+        .toSorted()
+        .join()
+    );
+  }
+
+  /** Whether a peer has to follow the log of a shard. */
+  holds({ id }: Peer, shard: number): boolean {
+    return shard === 0 || votersOf(this.#committed[shard] as Configuration).includes(id);
+  }
+
+  /** Returns what is left to do for the placement, or undefined. All members must run. */
+  get unfinished(): string | undefined {
+    const [move] = plannedMoves(this.decided);
+    if (move !== undefined) return `the move ${JSON.stringify(move)} does not begin`;
+    const shard = this.#shards.find((one) => !this.#followsRow(one));
+    if (shard !== undefined) return `shard ${shard} does not follow its row`;
+    const leaving = this.decided.members.find(({ isLeaving }) => isLeaving);
+    return leaving && `${leaving.name} is not removed`;
+  }
+
+  /** Returns a description of data that one of `peers` keeps without need, or undefined. */
+  surplus(peers: readonly Peer[]): string | undefined {
+    for (const peer of peers) {
+      for (const shard of this.#shards) {
+        const host = peer.host(shard);
+        if (host === undefined || this.holds(peer, shard) || rowOf(this.decided, shard).includes(peer.name))
+          continue;
+        if (host.applied > 0 && !host.raft.holding.isDropped)
+          return `${peer.id} keeps the data of shard ${shard}`;
+      }
+    }
+    return undefined;
+  }
+
+  /** H4: checks the final table without the help of the planner. */
+  checkTable(): void {
+    const { copies, zones } = this.#swarm;
+    const members = this.decided.members.filter(({ id }) => id !== 0);
+    const rows = this.#shards.map((shard) => membersOfRow(this.decided, shard));
+    const text = () => JSON.stringify(this.decided);
+    check(
+      rows.every((row) => row.length === Math.min(copies, members.length)),
+      'number of copies',
+      text,
+    );
+    const zonesIn = (list: typeof members) => new Set(list.map(({ zone }) => zone)).size;
+    check(
+      rows.every((row) => zonesIn(row) === Math.min(row.length, zonesIn(members))),
+      'different zones',
+      text,
+    );
+    const loads = members.map((member) => rows.filter((row) => row.includes(member)).length);
+    check(zones > 0 || Math.max(...loads) - Math.min(...loads) <= 1, 'even placement', text);
+  }
+}
