@@ -77,7 +77,7 @@ export interface Founded {
 /**
  * The place of a process in a shard. `voter`: its vote is committed. `spare`: it has the data, and no vote is due to it,
  * because it is no member or another process votes under its name. `joining`: it waits for the data or for its vote.
- * `guest`: the placement table does not give this shard to the process.
+ * `guest`: the placement table does not name the process for this shard.
  */
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 

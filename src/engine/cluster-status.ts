@@ -19,7 +19,7 @@ export interface VersionStatus {
 /** The change of one copy of a shard, in a cluster with `copies`. */
 export interface MoveStatus {
   readonly shard: number;
-  /** The member that gives up its copy. Missing if the shard gains a copy. */
+  /** The member that loses its copy. Missing if the shard gains a copy. */
   readonly from?: string | undefined;
   /** The member that receives a copy. Missing if the shard loses one, because there are fewer members than `copies`. */
   readonly to?: string | undefined;

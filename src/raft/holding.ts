@@ -10,8 +10,8 @@ const QUIET_MS = 1_000;
 /**
  * Whether this process follows the log and has the data (rules H1 and H7). Without spread data, both always hold.
  *
- * A drop removes only the data. The term, the vote, the promise and the end of the log stay, so the process answers
- * each candidate as it would have before. It may still be a voter in the configuration of a candidate that lags.
+ * A drop removes only the data. The term, the vote, the promise and the end of the log stay, so the process replies
+ * to each candidate as it would have before. It may still be a voter in the configuration of a candidate that lags.
  */
 export class Holding {
   readonly #core: Core;

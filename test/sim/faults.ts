@@ -233,7 +233,7 @@ export class Faults {
   }
 
   /**
-   * A voter is cut off while another one gives up the shard. Then it campaigns with its old configuration, and reaches
+   * A voter is cut off while another one leaves the shard. Then it campaigns with its old configuration, and reaches
    * only the process that has dropped the shard (rule H7).
    */
   #exile(): void {

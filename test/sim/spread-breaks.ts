@@ -86,25 +86,25 @@ export const SPREAD_DEFECTS = {
   },
   'drop-as-voter': {
     text: 'H1: a process drops a shard as soon as the table omits it, although it still votes',
-    seed: 1,
+    seed: 2,
     install: () => replaceGetter(Holding.prototype, 'mayVote', () => false),
     flavour: 'moves',
   },
   'guest-read-without-barrier': {
     text: 'H2: a leader executes the reads of guests without a lease or a read barrier',
-    seed: 1,
+    seed: 5,
     install: unconfirmedReads,
     flavour: 'guests',
   },
   'guest-reads-out-of-order': {
     text: 'H2: the reply to a read counts although an earlier read is executed after it',
-    seed: 1,
+    seed: 8,
     install: unorderedReads,
-    flavour: 'guests',
+    flavour: 'unrulyGuests',
   },
   'outcome-after-a-gap': {
     text: 'H3: a guest accepts an outcome although an earlier one is missing',
-    seed: 1,
+    seed: 4,
     install: unorderedOutcomes,
     flavour: 'guests',
   },
@@ -182,7 +182,7 @@ export const SPREAD_DEFECTS = {
   },
   'entries-after-drop': {
     text: 'H7: a process continues its log after a drop, without a snapshot',
-    seed: 1,
+    seed: 3,
     install: beforeStep((message, { holding }) => {
       if (holding.isWanted) holding.isDropped = false;
       return message;
@@ -198,6 +198,6 @@ export const SPREAD_DEFECTS = {
           return { ...original.call(this), awaitsVoter: false };
         };
       }),
-    flavour: 'spreadLifeCycles',
+    flavour: 'lastCopies',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -44,9 +44,21 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       faultEveryMs: random.pick([100, 200]),
       buggify: 0.03,
       weights: only({
-        ...{ reshard: 3, borrow: 0.3, transfer: 0.5, campaign: 0.1, heal: 3 },
-        ...{ kill: 0.2, powerFailure: 0.1, endAll: 0.02, replace: 0.3, loseLog: 0.01, pause: 0.1 },
-        ...{ isolate: 0.2, cutPair: 0.2, oneWay: 0.1, halve: 0.05 },
+        reshard: 3,
+        borrow: 0.3,
+        transfer: 0.5,
+        campaign: 0.1,
+        heal: 3,
+        kill: 0.2,
+        powerFailure: 0.1,
+        endAll: 0.02,
+        replace: 0.3,
+        loseLog: 0.01,
+        pause: 0.1,
+        isolate: 0.2,
+        cutPair: 0.2,
+        oneWay: 0.1,
+        halve: 0.05,
       }),
     };
   };
@@ -88,6 +100,31 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
         weights: { ...weights, add: 0, remove: 0, borrow: random.pick([0, 1]) },
       };
     },
+    /** Guests write and read one key all the time, while their frames overtake each other. */
+    unrulyGuests: (random: Random): Partial<Swarm> => {
+      const swarm = brisk(random);
+      return {
+        ...moves(random),
+        network: { ...swarm.network, delayMs: 8, reorder: true, duplication: 0.1 },
+        spread: { copies: 1, zones: 0, membersMax: 0 },
+        peers: 3,
+        shards: 2,
+        thinkMs: 3,
+        pendingMax: 20,
+        faultsMs: 1_000,
+        weights: only({ transfer: 1, borrow: 1 }),
+      };
+    },
+    /** Each shard has a single copy, which is only in the memory of processes that open and close. */
+    lastCopies: (random: Random): Partial<Swarm> => ({
+      ...lifeCycles(random),
+      spread: { copies: 1, zones: 0, membersMax: 0 },
+      storage: 'memory',
+      hasWitness: false,
+      peers: 3,
+      shards: 3,
+      faultsMs: 2_000,
+    }),
     /** Like `lifeCycles`, where a closing process can have the last copy of a shard. */
     spreadLifeCycles: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),

@@ -456,8 +456,8 @@ impl Replica {
     }
 
     /// Returns whether a request writes, and its reply. Only the peer that sent a request without writes executes it,
-    /// because no other one needs its reply. With spread data all copies do, because the sender may lack the shard,
-    /// and any copy can become the leader that has to return the reply (rule H3).
+    /// because no other one needs its reply. With spread data all copies do, because the sender may lack the shard.
+    /// Any copy can become the leader that has to return the reply (rule H3).
     fn run_request(
         &self,
         request: &Request<'_>,

@@ -161,7 +161,7 @@ export class Moves {
 
   /**
    * Whether a member is in no row and has no vote in any other shard. The revisions show that no leader still follows an
-   * older table, by which it could give the member a vote again.
+   * older table, by which the member could get a vote again.
    */
   #holdsNothing(configuration: Configuration, { name }: Member): boolean {
     return shardsOf(configuration).every((shard) => {

@@ -163,7 +163,7 @@ class Planner {
     return paths;
   }
 
-  /** Records the members for which the copy of `shard` on `source` is the cheapest one so far. */
+  /** Records the members for which the copy of `shard` on `source` is cheaper than the known ones. */
   #passOn({ costs, shards, sources }: Paths, shard: ShardId, source: number, changed: Set<number>): void {
     const [zones, added] = [this.#zones, this.#costs[shard] as Float64Array];
     const before = (costs[source] as number) - this.#costOf(shard, source);

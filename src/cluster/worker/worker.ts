@@ -143,7 +143,13 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const membership = new Membership({
-    ...{ self, role, peers, shards, copies, zone, limits },
+    self,
+    role,
+    peers,
+    shards,
+    copies,
+    zone,
+    limits,
     incarnation,
     founding: identity?.founding,
     lostData: sockets.lostData,
