@@ -130,7 +130,9 @@ export class Spread {
       ...this.#shards.map((shard) => rowOf(next, shard).length),
     );
     const names = next.members.map(({ name }) => name);
-    for (const { name } of before.members.filter((member) => !names.includes(member.name))) {
+    // A leader reports a configuration when it is committed, but this class sees it only when it is applied.
+    const isPrompt = this.#world.swarm.apply.slowChance === 0;
+    for (const { name } of before.members.filter((member) => isPrompt && !names.includes(member.name))) {
       const held = this.#shards.find((shard) =>
         namesOf(this.#committed[shard] as Configuration).includes(name),
       );
@@ -140,10 +142,12 @@ export class Spread {
         () => `${name} is removed, but votes in shard ${held}`,
       );
     }
-    const moving = this.#shards.filter((shard) => !this.#followsRow(shard));
-    const isFirst = before.members.length < this.#swarm.copies;
+    const moving = this.#shards.filter((shard) => {
+      const voters = votersOf(this.#committed[shard] as Configuration);
+      return membersOfRow(next, shard).some(({ id }) => !voters.includes(id));
+    });
     check(
-      !this.#swarm.isFaultless || isFirst || moving.length <= 1,
+      !this.#swarm.isFaultless || moving.length <= 1,
       'one move at a time',
       () => `shards ${moving} move`,
     );
