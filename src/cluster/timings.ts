@@ -52,9 +52,15 @@ export function timedIo({ io, clock }: Platform, timings: ShardTimings | undefin
     work.then(() => addDuration(durations, clock.now() - startedAtMs)).catch(() => {});
     return work;
   };
+  const timedStream = <S extends { ended: Promise<unknown> }>(durations: Durations, stream: S): S => {
+    void timed(durations, () => stream.ended);
+    return stream;
+  };
   return {
     ...io,
     save: (...args) => timed(timings.save, () => io.save(...args)),
     load: (...args) => timed(timings.load, () => io.load(...args)),
+    saveStream: (...args) => timedStream(timings.save, io.saveStream(...args)),
+    loadStream: (...args) => timedStream(timings.load, io.loadStream(...args)),
   };
 }

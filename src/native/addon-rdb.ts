@@ -1,6 +1,20 @@
 /** Types of the native tools for RDB files. */
 import type { Bytes } from './addon.js';
 
+/** A queue of bytes to or from a native job. No call waits. */
+export interface NativeRdbPipe {
+  /** Number of unread bytes. */
+  readonly bytes: number;
+  /** Appends a copy of `bytes`. */
+  write(bytes: Uint8Array): void;
+  /** Moves the next bytes to `target`, and returns their number. */
+  read(target: Uint8Array): number;
+  /** Reports to the job that no more bytes follow. */
+  end(): void;
+  /** Frees the unread bytes. */
+  clear(): void;
+}
+
 /** Selects keys of a file. All conditions must hold. */
 export interface NativeRdbFilter {
   /** A glob pattern, as in `SCAN ... MATCH`. */

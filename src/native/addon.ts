@@ -21,6 +21,7 @@ import type {
   NativeRdbJoin,
   NativeRdbJoinOptions,
   NativeRdbJson,
+  NativeRdbPipe,
   NativeRdbRequestOptions,
   NativeRdbRequests,
 } from './addon-rdb.js';
@@ -308,11 +309,15 @@ export interface NativeSnapshotOptions {
 export interface NativeSnapshot {
   /** The offset of the first command after the snapshot in the stream for Redis replicas. */
   readonly backlogOffset: number;
+  /** The memory of all keys at the start. */
+  readonly memoryBytes: number;
   /**
    * Starts a job that writes the file, and `helpers` threads that encode values. The file replaces the one at
    * `path` when it is complete. With `inPlace`, it overwrites that file. The progress is a fraction of 1.
    */
   save(path: string, helpers: number, inPlace: boolean): NativeJob<NativeSaved>;
+  /** Like `save`, but writes to a pipe, and waits for its reader. */
+  stream(pipe: NativeRdbPipe, helpers: number): NativeJob<NativeSaved>;
   /** Releases the snapshot. The thread that created it must call this, also after an error. */
   drop(): void;
 }
@@ -482,6 +487,8 @@ export interface Native
    * progress is in bytes.
    */
   loadJob(keyspace: number, path: string, db?: number): NativeJob<NativeLoaded>;
+  /** The same for a pipe with about `bytes` bytes. The keyspace changes only after the end of the pipe. */
+  loadPipeJob(keyspace: number, pipe: NativeRdbPipe, bytes: number): NativeJob<NativeLoaded>;
   /** Starts a job that returns the same as `digest`. */
   digestJob(keyspace: number): NativeJob<string>;
   /** Whether a snapshot of any of these keyspaces exists. */
@@ -499,12 +506,7 @@ export interface Native
   descriptorLimit(): number;
   /** Creates a temporary file next to `path`. */
   newFile(path: string): Promise<NativeAnswer<NativeNewFile>>;
-  /**
-   * Creates a file in memory. Returns its descriptor, a negative `errno`, or `null` if the system does not
-   * support it.
-   */
-  memoryFile(): number | null;
-  closeMemoryFile(descriptor: number): void;
+  RdbPipe: new () => NativeRdbPipe;
   RdbRequests: new (options?: NativeRdbRequestOptions) => NativeRdbRequests;
   RdbJoin: new (options: NativeRdbJoinOptions) => NativeRdbJoin;
   RdbJson: new (canonical: boolean, folder?: string) => NativeRdbJson;

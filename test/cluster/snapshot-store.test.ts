@@ -1,10 +1,8 @@
 /** Snapshots as files: what is loaded equals what was saved. */
 import { randomFillSync } from 'node:crypto';
-import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import { Keyspace } from 'holdfast';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
@@ -20,25 +18,20 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-test.each([true, false])(
-  'a snapshot contains keys, clocks and long sessions, durable: %s',
-  async (durable) => {
-    const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, durable ? dir : undefined, systemIo);
-    const sessions = randomFillSync(Buffer.alloc(20_000_001));
-    using saved = new Keyspace();
-    using loaded = new Keyspace();
-    saved.set('k', 'v');
-    const configuration = { members: [{ id: 3, name: 'c', address: 'c:1' }], outgoing: [1, 2] };
-    const describe = () => ({ mark, state: { version: 1, time, configuration, sessions } });
-    await store.save(saved.id, describe, new AbortController().signal);
-    const state = await store.loadAt(mark, loaded.id);
-    expect(loaded.get('k')).toBe('v');
-    expect([state.time, state.configuration]).toEqual([time, configuration]);
-    expect(state.sessions.equals(sessions)).toBe(true);
-    store.release();
-    expect(store.pathOf(mark) === undefined).toBe(!durable);
-  },
-);
+test('a snapshot contains keys, clocks and long sessions', async () => {
+  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, dir, systemIo);
+  const sessions = randomFillSync(Buffer.alloc(20_000_001));
+  using saved = new Keyspace();
+  using loaded = new Keyspace();
+  saved.set('k', 'v');
+  const configuration = { members: [{ id: 3, name: 'c', address: 'c:1' }], outgoing: [1, 2] };
+  const describe = () => ({ mark, state: { version: 1, time, configuration, sessions } });
+  await store.save(saved.id, describe, new AbortController().signal);
+  const state = await store.loadAt(mark, loaded.id);
+  expect(loaded.get('k')).toBe('v');
+  expect([state.time, state.configuration]).toEqual([time, configuration]);
+  expect(state.sessions.equals(sessions)).toBe(true);
+});
 
 test.each([
   ['a later cluster version', { 'holdfast-version': '3/3' }],
@@ -60,38 +53,4 @@ test.each([
     message: expect.stringContaining(path),
   });
   expect(readFileSync(path)).toEqual(before);
-});
-
-test('a snapshot that has to wait for a backup keeps no file in memory', async () => {
-  using keyspace = new Keyspace();
-  const backup = takeSnapshot([keyspace.id], {});
-  const attempts: unknown[] = [];
-  const save: typeof systemIo.save = async (_, take) => {
-    for (let i = 0; i < 50; i++) attempts.push(take());
-    throw new Error('cancelled');
-  };
-  const store = new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, { ...systemIo, save });
-  const state = { version: 1, time, configuration: { members: [], outgoing: [] }, sessions: Buffer.alloc(0) };
-  const before = readdirSync('/dev/fd').length;
-  const saving = store.save(keyspace.id, () => ({ mark, state }), new AbortController().signal);
-  const after = readdirSync('/dev/fd').length;
-  backup?.drop();
-  await expect(saving).rejects.toThrow('cancelled');
-  expect(attempts).toEqual(Array(50).fill(undefined));
-  expect(after - before).toBeLessThan(10);
-});
-
-test('files in memory are closed without a warning of Node', async () => {
-  const code = `
-    process.on('warning', ({ message }) => require('node:worker_threads').parentPort.postMessage(message));
-    import(${JSON.stringify(new URL('../../dist/cluster/snapshot/memory-files.js', import.meta.url).href)}).then(({ MemoryFiles }) => {
-      const files = new MemoryFiles();
-      files.create();
-      files.clear();
-    });`;
-  const worker = new Worker(code, { eval: true });
-  const warnings: unknown[] = [];
-  worker.on('message', (message) => warnings.push(message));
-  await once(worker, 'exit');
-  expect(warnings).toEqual([]);
 });

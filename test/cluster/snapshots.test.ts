@@ -152,11 +152,13 @@ const setUp = (overrides: Overrides = {}) => {
       publish: async (draft) => draft,
       keepOnly: async () => {},
       remove: async (path) => rmSync(path, { force: true }),
-      release: () => {},
+      stream: () => undefined,
+      stateOf: () => expect.fail('the store has files'),
       ...overrides.store,
     },
     transport: {
       isUp: () => true,
+      isReplica: () => false,
       message: () => {},
       hasCapacityForChunk: () => true,
       snapshot: (to, frame) => {

@@ -1,5 +1,6 @@
 /** Snapshots in a running cluster: no room for them, and writes that never pause. */
-import { readdirSync, statSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readdirSync, readFileSync, readlinkSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { open } from 'holdfast';
@@ -65,5 +66,62 @@ test.each([true, false])(
     await cluster.peer(leader).ask('stopOverwriting');
     expect(new Set(await cluster.settled()).size).toBe(1);
     if (!durable) expect(cluster.temporaryFiles).toEqual([]);
+  },
+);
+
+/** Returns a size from the status of a Linux process, in bytes. */
+function statusBytes(pid: number, field: 'VmRSS' | 'VmHWM'): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return 1024 * Number(new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1]);
+}
+
+/** Returns the size of the files in memory of a process. A container counts them, but the resident size does not. */
+function memoryFileBytes(pid: number): number {
+  const bytesOf = (path: string): number => {
+    try {
+      return readlinkSync(path).startsWith('/memfd:') ? statSync(path).blocks * 512 : 0;
+    } catch {
+      // The descriptor was closed meanwhile.
+      return 0;
+    }
+  };
+  return readdirSync(`/proc/${pid}/fd`).reduce((sum, fd) => sum + bytesOf(`/proc/${pid}/fd/${fd}`), 0);
+}
+
+test.runIf(process.platform === 'linux')(
+  'without directories, neither the leader nor a new peer holds the data twice',
+  { timeout: 120_000 },
+  async () => {
+    const [keys, valueBytes] = [2_000, 100_000];
+    await using cluster = await ProcessCluster.open({ durable: false, snapshotLogBytes: 1024 * 1024 });
+    // Each value is compressed on its own, so all keys can have the same random one.
+    const value = randomBytes(valueBytes);
+    const set = (key: number) => cluster.peer('a').ask('call', 'SET', `k${key}`, value);
+    for (let key = 0; key < keys; key += 20)
+      await Promise.all(Array.from({ length: 20 }, (_, i) => set(key + i)));
+    await cluster.settled();
+    const name = (await cluster.leader('a')) === 'c' ? 'b' : 'c';
+    // A busy machine can change the leader, so both remaining peers are measured.
+    const senders = cluster.names.filter((other) => other !== name).map((other) => cluster.peer(other).pid);
+    const atRest = senders.map((pid) => statusBytes(pid, 'VmRSS'));
+    // Resets the peak of the resident size.
+    for (const pid of senders) writeFileSync(`/proc/${pid}/clear_refs`, '5');
+    await cluster.peer(name).kill();
+
+    const starting = cluster.start(name);
+    const pids = [...senders, cluster.peer(name).pid];
+    let fileBytes = pids.map(() => 0);
+    const sampling = setInterval(() => {
+      fileBytes = pids.map((pid, at) => Math.max(fileBytes[at] ?? 0, memoryFileBytes(pid)));
+    }, 10);
+    await starting.finally(() => clearInterval(sampling));
+
+    // The new peer has no size at rest yet, so that of another peer counts.
+    const growth = pids.map(
+      (pid, at) => statusBytes(pid, 'VmHWM') + (fileBytes[at] ?? 0) - (atRest[at] ?? Math.min(...atRest)),
+    );
+    expect(Math.max(...growth), `growth of each process: ${growth}`).toBeLessThan((keys * valueBytes) / 2);
+    expect(cluster.temporaryFiles).toEqual([]);
+    expect(new Set(await cluster.settled()).size).toBe(1);
   },
 );

@@ -6,7 +6,7 @@ import { Identity, shardDirectory } from '../../src/log/identity.js';
 import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
-import type { MemberId } from '../../src/raft/types.js';
+import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { Clocks } from './clocks.js';
 import { type Death, Disk } from './disk.js';
@@ -32,6 +32,7 @@ export class Peer {
   readonly name: string;
   readonly clocks: Clocks;
   readonly disk: Disk;
+  readonly hasDirectory: boolean;
   readonly #world: World;
   process: Process | undefined;
   hasLostLog = false;
@@ -42,6 +43,8 @@ export class Peer {
   #runs = 0;
   /** By shard: the members in the log of the last process that has ended. */
   #membersAtEnd: readonly (Members | undefined)[] = [];
+  /** By shard: the Raft core of that process. */
+  #raftsAtEnd: readonly (Raft | undefined)[] = [];
 
   constructor(world: World, id: MemberId, name: string) {
     this.#world = world;
@@ -49,6 +52,8 @@ export class Peer {
     this.name = name;
     this.clocks = new Clocks(world.random, drawRate(world, id));
     this.disk = new Disk(join(world.dir, `peer-${id}`), world);
+    const { withoutDirectory } = world.swarm;
+    this.hasDirectory = withoutDirectory === undefined || !world.random.chance(withoutDirectory);
   }
 
   get role(): PeerRole {
@@ -109,7 +114,16 @@ export class Peer {
     return members !== undefined && electorateOf(members.configuration).includes(this.id);
   }
 
+  /** Whether an entry is as durable as this peer can make it. Without a directory, that is in its memory. */
+  holds(shard: number, index: LogIndex, term: Term): boolean {
+    if (this.hasDirectory) return this.disk.log(shard).holds(index, term);
+    const raft = this.host(shard)?.raft ?? this.#raftsAtEnd[shard];
+    return raft !== undefined && (index <= raft.base.index || raft.termAt(index) === term);
+  }
+
   end(death: Death): void {
+    if (!this.hasDirectory && this.process !== undefined)
+      this.#raftsAtEnd = this.process.replicas.map((_, shard) => this.host(shard)?.raft);
     this.#membersAtEnd = Array.from({ length: this.#world.swarm.shards }, (_, shard) => this.members(shard));
     this.process?.end();
     this.process = undefined;

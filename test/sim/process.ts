@@ -227,7 +227,7 @@ export class Process {
         timers: swarm.timers,
         shards: swarm.shards,
         timeoutMs: TIMEOUT_MS,
-        dir: this.#peer.disk.dir,
+        dir: this.#peer.hasDirectory ? this.#peer.disk.dir : undefined,
         snapshotLogBytes: swarm.snapshotLogBytes,
         readLeases: swarm.readers !== undefined,
         failFast: swarm.failFast ?? false,

@@ -1,9 +1,10 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { BREAKS, type Break } from './breaks.js';
 import { runHarmless } from './harmless.js';
 import { type Report, runSchedule } from './schedule.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
+import { VirtualSnapshotFiles } from './snapshot-files.js';
 import { FAULTS, type FaultKind, type Flavour, type Swarm } from './swarm.js';
 import { World, type WorldOptions } from './world.js';
 
@@ -56,6 +57,17 @@ describe('simulated clusters', () => {
     expect(explain(await search(1, 5, { flavour: 'memberChanges' }), 'memberChanges')).toBe('nothing');
     const swarm = { faultsMs: 3_000 };
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
+  });
+
+  it('load snapshots while they arrive, without directories (S3, S4)', { timeout: 120_000 }, async () => {
+    const options = { flavour: 'streams', swarm: { faultsMs: 1_500 } } as const;
+    const loads = vi.spyOn(VirtualSnapshotFiles.prototype, 'loadStream');
+    const first = await runSchedule(1, options);
+    expect(first.failure).toBeUndefined();
+    expect((await search(2, 3, options))?.failure).toBeUndefined();
+    expect(loads.mock.calls.length).toBeGreaterThan(10);
+    loads.mockRestore();
+    expect(await runSchedule(1, options)).toEqual(first);
   });
 
   it('keep working while processes open and close in any timing (C12 to C14)', {

@@ -3,11 +3,14 @@ import type { OpenFile, SnapshotIo } from '../../src/cluster/worker/platform.js'
 import { type NativeJob, type NativeSnapshot, native } from '../../src/native/addon.js';
 import type { saveSnapshot } from '../../src/rdb/index.js';
 import type { SnapshotToSave } from '../../src/rdb/save.js';
+import type { LoadStream, SaveStream } from '../../src/rdb/streams.js';
 import type { Disk } from './disk.js';
 import type { Process } from './process.js';
 
 /** How often a save looks whether an earlier one of the same keyspace has ended. */
 const LOOK_EVERY_MS = 2;
+/** Snapshots are small here. With chunks of this size, faults meet their streams in the middle. */
+const STREAM_CHUNK_BYTES = 100;
 const sleeper = new Int32Array(new SharedArrayBuffer(4));
 
 /** Snapshot files of one process: real files and the native RDB codec, with virtual time for each operation. */
@@ -16,6 +19,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   readonly #disk: Disk;
   readonly #descriptors = new Set<number>();
   readonly #snapshots = new Set<NativeSnapshot>();
+  readonly #loads = new Set<NativeJob<object>>();
 
   constructor(process: Process, disk: Disk) {
     this.#process = process;
@@ -26,6 +30,7 @@ export class VirtualSnapshotFiles implements SnapshotIo {
   end(): void {
     for (const descriptor of this.#descriptors) closeSync(descriptor);
     for (const snapshot of this.#snapshots) snapshot.drop();
+    for (const job of this.#loads) job.cancel();
   }
 
   open(path: string, flags: 'r' | 'w'): Promise<OpenFile> {
@@ -62,6 +67,55 @@ export class VirtualSnapshotFiles implements SnapshotIo {
 
   load(path: string, keyspace: number): ReturnType<SnapshotIo['load']> {
     return this.#work(0, () => resultOf(native.loadJob(keyspace, path), path));
+  }
+
+  isSaving(keyspace: number): boolean {
+    return native.snapshotBusy([keyspace]);
+  }
+
+  /** All keys are encoded at one instant, because the pace of native threads does not follow from the seed. */
+  saveStream(snapshot: NativeSnapshot): SaveStream {
+    this.#snapshots.add(snapshot);
+    let rest: Buffer | undefined;
+    const encoded = this.#work(0, () => {
+      this.#snapshots.delete(snapshot);
+      rest = encode(snapshot);
+    });
+    const read = (): Buffer => {
+      const chunk = rest?.subarray(0, STREAM_CHUNK_BYTES) ?? Buffer.alloc(0);
+      rest = rest?.subarray(chunk.length);
+      return chunk;
+    };
+    return {
+      ended: encoded,
+      read: () => encoded.then(() => this.#work(STREAM_CHUNK_BYTES, read)),
+      close: () => encoded,
+    };
+  }
+
+  /** The native job runs in real time. Nothing depends on that, because it changes no key before the commit. */
+  loadStream(keyspace: number, sizeBytes: number, name: string): LoadStream {
+    const pipe = new native.RdbPipe();
+    const job = native.loadPipeJob(keyspace, pipe, sizeBytes);
+    this.#loads.add(job);
+    let commit = (): void => {};
+    const load = () => {
+      this.#loads.delete(job);
+      pipe.end();
+      return resultOf(job, name);
+    };
+    const ended = new Promise<void>((resolve) => {
+      commit = resolve;
+    }).then(() => this.#work(0, load));
+    return {
+      ended,
+      write: (bytes) => this.#work(bytes.length, () => pipe.write(bytes)),
+      commit,
+      close: async () => {
+        this.#loads.delete(job);
+        job.cancel();
+      },
+    };
   }
 
   #opened(descriptor: number): OpenFile {
@@ -101,6 +155,21 @@ function write({ snapshot, path, inPlace = false }: SnapshotToSave) {
   const saved = resultOf(snapshot.save(path, 0, inPlace), path);
   snapshot.drop();
   return { ...saved, durationMs: 0 };
+}
+
+/** Returns the bytes of a snapshot, as they come out of a native pipe, while virtual time stands still. */
+function encode(snapshot: NativeSnapshot): Buffer {
+  const pipe = new native.RdbPipe();
+  const job = snapshot.stream(pipe, 0);
+  const pieces: Buffer[] = [];
+  while (job.isRunning || pipe.bytes > 0) {
+    const piece = Buffer.alloc(pipe.bytes);
+    if (pipe.read(piece) > 0) pieces.push(piece);
+    else Atomics.wait(sleeper, 0, 0, 0.05);
+  }
+  resultOf(job, 'a stream');
+  snapshot.drop();
+  return Buffer.concat(pieces);
 }
 
 /** Waits for a native job while virtual time stands still. */

@@ -57,6 +57,8 @@ export interface Swarm {
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
   readonly roundTripMs?: number;
+  /** Chance that a peer has no directory. Its process must not restart, so it can only be replaced. */
+  readonly withoutDirectory?: number;
   /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
   readonly storage?: Storage;
 }
@@ -291,6 +293,17 @@ const MEMBER_FLAVOURS = {
       oneWay: 0.1,
       pause: 0.05,
     }),
+  }),
+  /** Peers without directories lag or are replaced, so that snapshots are loaded while they are encoded (S4). */
+  streams: (random: Random): Partial<Swarm> => ({
+    ...FLAVOURS.stragglers(random),
+    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
+    disk: { syncMs: random.pick([0.1, 0.5, 3]), bytesPerMs: 100_000 },
+    withoutDirectory: random.pick([1, 1, 0.6]),
+    faultsMs: 3_000,
+    faultEveryMs: random.pick([30, 100]),
+    buggify: 0,
+    weights: only({ isolate: 2, cutPair: 1, heal: 3, transfer: 1, pause: 0.3, replace: 1, add: 0.3 }),
   }),
   /** No faults, but processes open and close and the members change, all at once. */
   lifeCycles: (random: Random): Partial<Swarm> => {

@@ -318,7 +318,8 @@ export class World {
     const { from, to } = message;
     const sender = this.peer(from);
     const durable = sender.disk.log(shard);
-    this.checked(() => this.truths[shard]?.elections.sends(message, durable.hardState));
+    if (sender.hasDirectory)
+      this.checked(() => this.truths[shard]?.elections.sends(message, durable.hardState));
     if (message.type === 'timeoutNow') this.onHandOver(sender);
     this.#note(from * 64 + to + message.term * 4_096, message.type.length);
     this.network.send(from, to, connection, bytes, () => {
@@ -362,7 +363,7 @@ export class World {
     const truth = this.truths[shard];
     if (role !== 'leader' || truth === undefined) return;
     truth.elections.leads(peer.id, term);
-    truth.logs.leads(peer.id, term, (index, entryTerm) => peer.disk.log(shard).holds(index, entryTerm));
+    truth.logs.leads(peer.id, term, (index, entryTerm) => peer.holds(shard, index, entryTerm));
     this.onRare(peer);
   }
 
@@ -404,7 +405,7 @@ export class World {
     // C2: no newer configuration exists until a joint one is on a quorum of both sets, except its abort (C11).
     const possible = kind === 'configuration' && isJoint(own) ? [own] : [own, ...newer];
     if (isJoint(own)) possible.push(...abortOf(raft, index));
-    const holds = (id: MemberId) => (this.peer(id).disk.log(shard).holds(index, term) ? 1 : 0);
+    const holds = (id: MemberId) => (this.peer(id).holds(shard, index, term) ? 1 : 0);
     return possible.some((configuration) => quorumOf(configuration, holds) === 1);
   }
 

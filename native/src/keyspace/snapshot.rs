@@ -109,6 +109,8 @@ pub struct KeyspaceSnapshot {
     pub backlog_offset: u64,
     /// The scripts and libraries.
     pub catalog: Arc<Catalog>,
+    /// The memory of all keys and values.
+    pub memory_bytes: usize,
     at_ms: i64,
     wall_offset: WallOffset,
     counts: BTreeMap<Database, (usize, usize)>,
@@ -352,6 +354,7 @@ fn new_snapshot(guards: &[Guard<'_>], keyspace: &Keyspace, recorder: &Arc<dyn Re
         // offset.
         backlog_offset: keyspace.listeners.backlog.mark(),
         catalog: keyspace.scripts.catalog(),
+        memory_bytes: bytes,
         at_ms,
         wall_offset: keyspace.wall_offset(),
         counts,

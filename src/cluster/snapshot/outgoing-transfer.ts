@@ -1,4 +1,5 @@
 import type { SnapshotAck } from '../../net/codec/snapshot-codec.js';
+import type { MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 
 /** After this time without a reply, a transfer has failed. */
@@ -7,14 +8,16 @@ export const ACK_TIMEOUT_MS = 30_000;
 /** The transfer of a snapshot to a follower. */
 export class OutgoingTransfer {
   readonly transfer: number;
+  readonly to: MemberId;
   readonly #clock: Clock;
   #ack: SnapshotAck | undefined;
   #wake: (() => void) | undefined;
   #closed = false;
   #sent = false;
 
-  constructor(transfer: number, clock: Clock) {
+  constructor(transfer: number, to: MemberId, clock: Clock) {
     this.transfer = transfer;
+    this.to = to;
     this.#clock = clock;
   }
 
@@ -22,10 +25,17 @@ export class OutgoingTransfer {
   onAck(ack: SnapshotAck): void {
     if (ack.transfer !== this.transfer) return;
     this.#ack = ack;
+    // A write that was in progress on the follower is acknowledged after the refusal, and must not undo it.
+    if (ack.state === 'refused') this.#closed = true;
     this.#wake?.();
   }
 
-  /** The connection to the follower is closed. */
+  /** Whether the transfer was ended, or refused by the follower. */
+  get hasEnded(): boolean {
+    return this.#closed;
+  }
+
+  /** Ends the transfer, for example because the connection to the follower is closed. */
   end(): void {
     this.#closed = true;
     this.#wake?.();
@@ -51,7 +61,7 @@ export class OutgoingTransfer {
   }
 
   async #waitUntil(reached: (ack: SnapshotAck) => boolean): Promise<boolean> {
-    while (!this.#closed && this.#ack?.state !== 'refused') {
+    while (!this.#closed) {
       if (this.#ack !== undefined && reached(this.#ack)) return true;
       const acknowledged = await new Promise<boolean>((resolve) => {
         const cancel = this.#clock.after(ACK_TIMEOUT_MS, () => resolve(false));

@@ -8,7 +8,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import type { ShardLog } from '../shard/shard-log.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { ShardTransport } from '../transport.js';
-import type { SnapshotStore } from './snapshot-store.js';
+import type { SnapshotState, SnapshotStore } from './snapshot-store.js';
 
 /** What snapshots need from the host of the shard. */
 export interface SnapshotsHost
@@ -47,9 +47,13 @@ export interface SnapshotsDeps {
     | 'publish'
     | 'keepOnly'
     | 'remove'
-    | 'release'
+    | 'stream'
+    | 'stateOf'
   >;
-  readonly transport: Pick<ShardTransport, 'isUp' | 'message' | 'snapshot' | 'hasCapacityForChunk'>;
+  readonly transport: Pick<
+    ShardTransport,
+    'isUp' | 'isReplica' | 'message' | 'snapshot' | 'hasCapacityForChunk'
+  >;
   readonly clock: Clock;
   /** Size of the log above which a snapshot is taken. */
   readonly logBytesMax: number;
@@ -60,4 +64,13 @@ export interface SnapshotsDeps {
   readonly failed: (failure: Failure) => void;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
+}
+
+/** Returns the mark and the state of a snapshot that starts now. No entry may be executing (rule S1). */
+export function describeApplied({ machine, host }: SnapshotsDeps): {
+  mark: SnapshotMark;
+  state: SnapshotState;
+} {
+  const mark = { index: machine.applied, term: machine.appliedTerm };
+  return { mark, state: { ...machine.save(), configuration: host.raft.configurationAt(mark.index) } };
 }

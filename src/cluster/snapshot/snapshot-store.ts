@@ -1,18 +1,17 @@
-/**
- * The snapshot files of one shard. They are in the directory of the peer, or in memory while they are needed.
- */
+/** The snapshots of one shard: their fields, and their files in the directory of the peer. */
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../errors.js';
 import { codeOf, messageOf } from '../../kinds.js';
 import { damaged } from '../../log/durable-file.js';
 import { SnapshotFiles } from '../../log/snapshot-files.js';
 import { retryDuringShortage } from '../../log/waiting-disk.js';
+import type { NativeSnapshot } from '../../native/addon.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { SnapshotMark } from '../../raft/types.js';
 import { takeSnapshot } from '../../rdb/index.js';
 import type { MachineState } from '../shard/state-machine.js';
 import type { SnapshotIo } from '../worker/platform.js';
-import { MemoryFiles } from './memory-files.js';
+import type { TakenSnapshot } from './shared-stream.js';
 
 /** The AUX fields that a snapshot must contain. So snapshots of other clusters and shards are refused. */
 export interface SnapshotOwner {
@@ -45,13 +44,12 @@ const FIELDS: ReadonlySet<string> = new Set([
  */
 const SESSIONS_FIELD_BYTES = 16 * 1024 * 1024;
 
-/** The snapshot files of one shard. */
+/** The snapshots of one shard. Without a directory, they have no files, and exist only as streams. */
 export class SnapshotStore {
   readonly #owner: SnapshotOwner;
   readonly #dir: string | undefined;
   /** Undefined without a directory. */
   readonly #files: SnapshotFiles | undefined;
-  readonly #memory = new MemoryFiles();
   readonly io: SnapshotIo;
 
   /** @param dir - The directory of the shard, or undefined for a peer without one. */
@@ -67,16 +65,20 @@ export class SnapshotStore {
     return this.#files !== undefined;
   }
 
+  get #durableFiles(): SnapshotFiles {
+    if (this.#files === undefined) throw new TypeError('a peer without a directory has no snapshot files');
+    return this.#files;
+  }
+
   /** Returns the path of the snapshot at `mark`, or undefined. */
   pathOf(mark: SnapshotMark): string | undefined {
-    if (this.#files === undefined) return this.#memory.pathOf(mark);
-    return this.#files.list().find((file) => file.mark.index === mark.index && file.mark.term === mark.term)
+    return this.#files?.list().find((file) => file.mark.index === mark.index && file.mark.term === mark.term)
       ?.path;
   }
 
   /** Returns a path for a snapshot that is being received. */
   draftPath(mark: SnapshotMark): string {
-    return this.#files?.draftPath(mark) ?? this.#memory.create();
+    return this.#durableFiles.draftPath(mark);
   }
 
   /**
@@ -96,14 +98,10 @@ export class SnapshotStore {
       if (described === undefined) return undefined;
       const { mark, state } = described;
       const draft = this.draftPath(mark);
-      const snapshot = takeSnapshot([keyspace], { aux: this.#aux(mark, state), exact: true });
-      if (snapshot === undefined) {
-        // A backup has begun meanwhile. Each further attempt would leave another file in memory.
-        this.#memory.remove(draft);
-        return undefined;
-      }
+      const snapshot = this.#take(keyspace, mark, state);
+      if (snapshot === undefined) return undefined;
       saved = { mark, draft };
-      return { snapshot, path: draft, inPlace: !this.isDurable };
+      return { snapshot, path: draft };
     };
     try {
       await this.io.save([keyspace], take, { signal });
@@ -114,6 +112,17 @@ export class SnapshotStore {
     if (saved === undefined) throw new TypeError('the snapshot was saved but never taken');
     const { mark, draft } = saved;
     return { mark, path: await this.publish(draft, mark) };
+  }
+
+  /** Takes a snapshot that is encoded while it is read. Returns undefined while another snapshot exists. */
+  stream(keyspace: number, mark: SnapshotMark, state: SnapshotState): TakenSnapshot | undefined {
+    const snapshot = this.#take(keyspace, mark, state);
+    if (snapshot === undefined) return undefined;
+    return { mark, sizeBytes: Math.max(1, snapshot.memoryBytes), stream: this.io.saveStream(snapshot) };
+  }
+
+  #take(keyspace: number, mark: SnapshotMark, state: SnapshotState): NativeSnapshot | undefined {
+    return takeSnapshot([keyspace], { aux: this.#aux(mark, state), exact: true });
   }
 
   #aux(mark: SnapshotMark, state: SnapshotState): [string, string][] {
@@ -157,10 +166,15 @@ export class SnapshotStore {
   ): Promise<SnapshotState> {
     const { aux } = await this.io.load(path, keyspace);
     onReplaced();
+    return this.stateOf(path, aux, mark);
+  }
+
+  /** Checks the AUX fields of the snapshot at `mark`, and returns their state. `source` is its name in errors. */
+  stateOf(source: string, aux: readonly (readonly [string, string])[], mark: SnapshotMark): SnapshotState {
     const fields = new Map<string, string>(aux);
     const unknown = aux.find(([name]) => name.startsWith('holdfast-') && !FIELDS.has(name));
     if (unknown !== undefined) {
-      const text = `${path} has the unknown field ${unknown[0]}; start this peer with the release that wrote it`;
+      const text = `${source} has the unknown field ${unknown[0]}; start this peer with the release that wrote it`;
       throw new HoldfastError('VERSION', text);
     }
     const { clusterId, shard } = this.#owner;
@@ -173,11 +187,11 @@ export class SnapshotStore {
       if (fields.get(name) === value) continue;
       throw new HoldfastError(
         'CORRUPT',
-        `${path}: ${name} is ${fields.get(name) ?? 'missing'}, not ${value}`,
+        `${source}: ${name} is ${fields.get(name) ?? 'missing'}, not ${value}`,
       );
     }
     const version = Number.parseInt(fields.get('holdfast-version') ?? '', 10);
-    if (Number.isNaN(version)) throw new HoldfastError('CORRUPT', `${path}: holdfast-version is missing`);
+    if (Number.isNaN(version)) throw new HoldfastError('CORRUPT', `${source}: holdfast-version is missing`);
     const time = JSON.parse(fields.get('holdfast-clock') ?? '{}');
     const configuration = JSON.parse(fields.get('holdfast-members') ?? '{}');
     const sessions = aux.filter(([name]) => name === SESSIONS).map(([, text]) => Buffer.from(text, 'base64'));
@@ -190,11 +204,7 @@ export class SnapshotStore {
    * @param wait - Called during a shortage. Resolves after some time, to whether to try again. Default: no wait.
    */
   async publish(draft: string, mark: SnapshotMark, wait = async () => false): Promise<string> {
-    if (this.#files === undefined) {
-      this.#memory.publish(draft, mark);
-      return draft;
-    }
-    const path = this.#files.path(mark);
+    const path = this.#durableFiles.path(mark);
     await retryDuringShortage(() => this.io.rename(draft, path), wait);
     await retryDuringShortage(() => this.io.syncDirectory(dirname(path)), wait);
     return path;
@@ -207,14 +217,8 @@ export class SnapshotStore {
   }
 
   /** Removes a draft. */
-  async remove(path: string): Promise<void> {
-    if (this.isDurable) await this.io.remove(path);
-    else this.#memory.remove(path);
-  }
-
-  /** Frees the snapshots in memory. Called when none is being sent or loaded. */
-  release(): void {
-    this.#memory.clear();
+  remove(path: string): Promise<void> {
+    return this.io.remove(path);
   }
 }
 

@@ -21,15 +21,15 @@ import {
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
-import { writeAll } from '../../rdb/new-file.js';
-import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 import { ApplyPause } from './apply-pause.js';
+import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
-import type { SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, type SnapshotsDeps } from './snapshot-deps.js';
+import { CHUNK_BYTES, openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
 import type { SnapshotState } from './snapshot-store.js';
+import { StreamQueue } from './stream-queue.js';
 
-const CHUNK_BYTES = 256 * 1024;
 /** Bytes that may be sent before the follower has written them. */
 const CREDIT_BYTES = 8 * CHUNK_BYTES;
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
@@ -43,11 +43,12 @@ const FULL_WAIT_MS = 5;
 interface IncomingTransfer {
   readonly from: MemberId;
   readonly offer: SnapshotOffer;
-  readonly path: string;
-  readonly file: Promise<OpenFile>;
+  readonly draft: Draft;
   /** Number of bytes received, and number of bytes written. */
   received: number;
   written: number;
+  /** The last chunk has arrived. */
+  isComplete: boolean;
   /** Writes the received bytes in order. */
   work: Promise<void>;
   /** When the last chunk arrived. */
@@ -61,6 +62,7 @@ interface IncomingTransfer {
 export class Snapshots {
   readonly statistics: SnapshotStatistics;
   readonly #deps: SnapshotsDeps;
+  readonly #streams: StreamQueue;
   readonly #outgoing = new Map<MemberId, OutgoingTransfer>();
   /** For each follower, the index of the last snapshot that was sent over its current connection. */
   readonly #sent = new Map<MemberId, LogIndex>();
@@ -84,6 +86,7 @@ export class Snapshots {
   constructor(deps: SnapshotsDeps) {
     this.#deps = deps;
     this.statistics = new SnapshotStatistics(deps.clock);
+    this.#streams = new StreamQueue({ ...deps, guard: (work) => this.#guard(work) }, this.statistics);
     this.#logBytesMax = this.#randomLogBytesMax();
   }
 
@@ -95,6 +98,7 @@ export class Snapshots {
     const { log, machine, store, host, clock } = this.#deps;
     if (this.#closed) return;
     this.#endStaleTransfer();
+    this.#streams.tick();
     for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
     const now = clock.now();
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
@@ -160,12 +164,11 @@ export class Snapshots {
       if (before.isSent) before.end();
       return;
     }
-    const outgoing = new OutgoingTransfer(++this.#transfers, this.#deps.clock);
+    const outgoing = new OutgoingTransfer(++this.#transfers, to, this.#deps.clock);
     this.#outgoing.set(to, outgoing);
     this.#runReporting(
-      this.#send(to, outgoing).finally(() => {
+      this.#send(outgoing).finally(() => {
         this.#outgoing.delete(to);
-        this.#release();
         if (this.#requestedAgain.delete(to)) this.#guard(() => this.#failed(to));
       }),
     );
@@ -194,7 +197,6 @@ export class Snapshots {
     for (const outgoing of this.#outgoing.values()) outgoing.end();
     if (this.#incoming !== undefined) this.#abandon(this.#incoming);
     while (this.#pendingWork.size > 0) await Promise.allSettled(this.#pendingWork);
-    this.#deps.store.release();
   }
 
   /** {@link Snapshots.close} waits for this work. */
@@ -212,14 +214,9 @@ export class Snapshots {
   }
 
   async #takeNow(): Promise<string> {
-    const { machine, store, host } = this.#deps;
+    const { machine, store } = this.#deps;
     const pause = new ApplyPause(this.#deps, (work) => this.#guard(work));
-    const describe = () => {
-      if (!pause.reached()) return undefined;
-      const mark = { index: machine.applied, term: machine.appliedTerm };
-      const configuration = host.raft.configurationAt(mark.index);
-      return { mark, state: { ...machine.save(), configuration } };
-    };
+    const describe = () => (pause.reached() ? describeApplied(this.#deps) : undefined);
     const saving = store.save(machine.id, describe, this.#closing.signal);
     const { mark, path } = await saving.finally(() => pause.end());
     await this.#compact(mark);
@@ -235,22 +232,28 @@ export class Snapshots {
     log.compact(mark.index);
   }
 
-  async #send(to: MemberId, outgoing: OutgoingTransfer): Promise<void> {
-    const { log, store, host, clock } = this.#deps;
-    let mark = log.mark;
-    let sent = false;
+  async #send(outgoing: OutgoingTransfer): Promise<void> {
+    const { host, clock } = this.#deps;
+    let sent: SnapshotMark | undefined;
     try {
-      // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
-      const path = store.pathOf(mark) ?? (await this.#take());
-      mark = log.mark;
-      sent = await this.#stream(to, outgoing, path, mark);
+      const source = await this.#open(outgoing);
+      if (source !== undefined && (await this.#stream(outgoing, source).finally(source.close)))
+        sent = source.mark;
     } finally {
       this.#guard(() => {
-        if (sent) host.raft.snapshotSent(clock.now(), to, mark);
-        else this.#failed(to);
+        if (sent !== undefined) host.raft.snapshotSent(clock.now(), outgoing.to, sent);
+        else this.#failed(outgoing.to);
       });
     }
-    if (sent) await outgoing.waitUntilDurable();
+    if (sent !== undefined) await outgoing.waitUntilDurable();
+  }
+
+  async #open(outgoing: OutgoingTransfer): Promise<SnapshotSource | undefined> {
+    const { log, store } = this.#deps;
+    // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
+    if (!store.isDurable) return this.#streams.open(outgoing);
+    const path = store.pathOf(log.mark) ?? (await this.#take());
+    return openFileSource(store.io, path, log.mark);
   }
 
   /** The follower has no snapshot. The Raft core asks for the end of its log, and may request another one. */
@@ -259,56 +262,44 @@ export class Snapshots {
     host.raft.snapshotFailed(clock.now(), to, log.mark);
   }
 
-  async #stream(
-    to: MemberId,
-    outgoing: OutgoingTransfer,
-    path: string,
-    mark: SnapshotMark,
-  ): Promise<boolean> {
-    const { shard, self, host, store } = this.#deps;
-    const { transfer } = outgoing;
-    const file = await openIfExists(store.io, path);
-    if (file === undefined) return false;
-    try {
-      const sizeBytes = (await file.stat()).size;
-      const term = host.raft.status().term;
-      this.#sent.set(to, mark.index);
-      const header = new Uint8Array();
-      const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes, header });
-      if (!(await this.#sendFrame(to, mark, offer))) return false;
-      for (let offset = 0; offset < sizeBytes; ) {
-        const { buffer, bytesRead } = await file.read(
-          Buffer.allocUnsafeSlow(CHUNK_BYTES),
-          0,
-          CHUNK_BYTES,
-          offset,
-        );
-        const end = offset + bytesRead;
-        if (bytesRead === 0 || !(await outgoing.waitForCredit(end))) return false;
-        const data = buffer.subarray(0, bytesRead);
-        const chunk = encodeSnapshotChunk(shard, { transfer, offset, last: end === sizeBytes, data });
-        if (!(await this.#sendFrame(to, mark, chunk))) return false;
-        offset = end;
-      }
-      return true;
-    } finally {
-      await file.close();
+  /** Sends the offer and all chunks. Returns false if the transfer ends before. */
+  async #stream(outgoing: OutgoingTransfer, source: SnapshotSource): Promise<boolean> {
+    const { shard, self, host, log } = this.#deps;
+    const { transfer, to } = outgoing;
+    const { mark, sizeBytes } = source;
+    this.#sent.set(to, mark.index);
+    // A stream starts after the mark of the log. The log keeps no entries for a replica, so a compaction
+    // during the transfer would make it useless. After this one, the next is as far away as possible.
+    if (mark.index > log.mark.index) await this.#compact(mark);
+    const term = host.raft.status().term;
+    const header = new Uint8Array();
+    const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes, header });
+    if (!(await this.#sendFrame(outgoing, mark, offer))) return false;
+    for (let offset = 0; ; ) {
+      const chunk = await source.next();
+      if (chunk === undefined || !(await outgoing.waitForCredit(offset + chunk.data.length))) return false;
+      const frame = encodeSnapshotChunk(shard, { transfer, offset, ...chunk });
+      if (!(await this.#sendFrame(outgoing, mark, frame))) return false;
+      if (chunk.last) return true;
+      offset += chunk.data.length;
     }
   }
 
   /**
    * Sends one frame of a transfer, and waits while the connection is full. A `snapshotChunk` message precedes
    * each attempt, so that the follower renews its promise (rule E4). Returns false if this peer is no longer
-   * the leader, or if the follower is not connected.
+   * the leader, if the follower is not connected, or if the transfer has ended.
    */
-  async #sendFrame(to: MemberId, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
+  async #sendFrame(outgoing: OutgoingTransfer, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
     const { transport, host, clock } = this.#deps;
+    const { to } = outgoing;
     for (;;) {
       const sign = host.raft.snapshotChunk(clock.now(), to, mark);
       if (this.#closed || sign === undefined || !transport.isUp(to)) return false;
       transport.message(sign);
       if (transport.hasCapacityForChunk(to) && transport.snapshot(to, frame)) return true;
       await new Promise<void>((resolve) => clock.after(FULL_WAIT_MS, resolve));
+      if (outgoing.hasEnded) return false;
     }
   }
 
@@ -316,9 +307,9 @@ export class Snapshots {
    * A newer offer replaces the current transfer. While a snapshot is being loaded, all offers are refused.
    */
   #offered(from: MemberId, offer: SnapshotOffer): void {
-    const { store, clock } = this.#deps;
+    const { clock } = this.#deps;
     const before = this.#incoming;
-    if (before !== undefined && before.received === before.offer.sizeBytes) {
+    if (before?.isComplete) {
       this.#refuse(from, offer.transfer, 'another snapshot is being loaded');
       return;
     }
@@ -328,23 +319,21 @@ export class Snapshots {
       return;
     }
     if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
-    let path: string;
+    let draft: Draft;
     try {
-      path = store.draftPath(offer.mark);
+      draft = createDraft(this.#deps, offer);
     } catch (error) {
-      // Without a directory, the draft is a file in memory, which needs a descriptor. The leader offers again.
+      // Without a directory, the draft needs a thread, which the system may refuse. The leader offers again.
       this.#refuse(from, offer.transfer, messageOf(error));
       return;
     }
-    const file = store.io.open(path, 'w');
-    file.catch(() => {});
     this.#incoming = {
       from,
       offer,
-      path,
-      file,
+      draft,
       received: 0,
       written: 0,
+      isComplete: false,
       work: Promise.resolve(),
       heardAtMs: clock.now(),
       installing: false,
@@ -373,7 +362,7 @@ export class Snapshots {
    */
   #endStaleTransfer(): void {
     const incoming = this.#incoming;
-    if (incoming === undefined || incoming.received === incoming.offer.sizeBytes) return;
+    if (incoming === undefined || incoming.isComplete) return;
     const { machine, clock } = this.#deps;
     const silent = clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
     if (!silent && incoming.offer.mark.index > machine.applied) return;
@@ -393,10 +382,11 @@ export class Snapshots {
     // The chunk is written later, and the socket reuses its buffer before that, so the bytes are copied.
     const data = Buffer.from(chunk.data);
     incoming.received += data.length;
+    incoming.isComplete ||= chunk.last;
     incoming.heardAtMs = this.#deps.clock.now();
     incoming.work = incoming.work.then(async () => {
       if (incoming.ended) return;
-      await writeAll(await incoming.file, data);
+      await incoming.draft.write(data);
       incoming.written += data.length;
       if (chunk.last) await this.#finish(incoming);
       else this.#acknowledge(incoming, 'going');
@@ -409,9 +399,7 @@ export class Snapshots {
   async #finish(incoming: IncomingTransfer): Promise<void> {
     const { host, log, store, clock } = this.#deps;
     const { mark } = incoming.offer;
-    const file = await incoming.file;
-    await file.sync();
-    await file.close();
+    await incoming.draft.sync();
     // A snapshot that this peer is taking still reads the old keys. When it ends, it records its own mark and
     // removes all other snapshots, so it must end before this one is installed.
     await this.#taking?.catch(() => {});
@@ -430,7 +418,6 @@ export class Snapshots {
     }
     log.compact(mark.index);
     await store.keepOnly(mark);
-    this.#release();
     this.#acknowledge(incoming, 'done');
   }
 
@@ -441,13 +428,13 @@ export class Snapshots {
    * another one. After the load, the keys no longer fit the log, so there is no way back. A shortage is then
    * waited for, and any other error faults the store.
    */
-  async #install({ path }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
-    const { host, log, store, machine, clock, fault } = this.#deps;
+  async #install({ draft }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
+    const { host, log, machine, clock, fault } = this.#deps;
     let state: SnapshotState;
     let isReplaced = false;
     try {
       await log.drained();
-      state = await store.load(path, machine.id, mark, () => {
+      state = await draft.load(() => {
         isReplaced = true;
       });
     } catch (error) {
@@ -458,7 +445,7 @@ export class Snapshots {
       throw error;
     }
     try {
-      await store.publish(path, mark, async () => {
+      await draft.publish(async () => {
         await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
         return !this.#closed;
       });
@@ -473,11 +460,6 @@ export class Snapshots {
     }
   }
 
-  /** Frees snapshots in memory if none is being sent or received. */
-  #release(): void {
-    if (this.#outgoing.size === 0 && this.#incoming === undefined) this.#deps.store.release();
-  }
-
   /** Ends a transfer and informs the sender. */
   #reject(incoming: IncomingTransfer, reason: string): void {
     this.#abandon(incoming);
@@ -489,10 +471,7 @@ export class Snapshots {
     if (incoming.ended) return;
     incoming.ended = true;
     if (this.#incoming === incoming) this.#incoming = undefined;
-    const remove = async () => {
-      await (await incoming.file).close().catch(() => {});
-      await this.#deps.store.remove(incoming.path);
-    };
+    const { remove } = incoming.draft;
     incoming.work = incoming.work.then(remove, remove).catch(() => {});
     this.#track(incoming.work);
   }
@@ -538,15 +517,5 @@ export class Snapshots {
 
   #guard(work: () => void): void {
     if (!this.#closed) this.#deps.guard(work);
-  }
-}
-
-/** Returns undefined if a newer snapshot has replaced the file. */
-async function openIfExists(io: SnapshotIo, path: string): Promise<OpenFile | undefined> {
-  try {
-    return await io.open(path, 'r');
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return undefined;
-    throw error;
   }
 }

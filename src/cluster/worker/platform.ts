@@ -5,7 +5,9 @@ import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
 import { loadFile, saveSnapshot } from '../../rdb/index.js';
+import { translated } from '../../rdb/native-jobs.js';
 import type { Writable } from '../../rdb/new-file.js';
+import { loadStream, saveStream } from '../../rdb/streams.js';
 import { type Clock, processClock } from '../clock.js';
 import { Replica } from '../shard/state-machine.js';
 import { WitnessReplica } from './witness.js';
@@ -35,6 +37,11 @@ export interface SnapshotIo {
   readonly save: typeof saveSnapshot;
   /** Replaces the keys of a keyspace by those of a file. */
   load(path: string, keyspace: number): Promise<{ readonly aux: readonly (readonly [string, string])[] }>;
+  /** The same two without a file. */
+  readonly saveStream: typeof saveStream;
+  readonly loadStream: typeof loadStream;
+  /** Whether a snapshot of the keyspace exists, so that no other one can be taken. */
+  isSaving(keyspace: number): boolean;
 }
 
 /** The clocks, files and native functions that the shards of a worker use. The simulator replaces them. */
@@ -66,6 +73,9 @@ export const systemIo: SnapshotIo = {
   },
   save: saveSnapshot,
   load: loadFile,
+  saveStream,
+  loadStream,
+  isSaving: (keyspace) => translated(() => native.snapshotBusy([keyspace])),
 };
 
 /** The real clocks, files and native replicas of this process. */

@@ -16,7 +16,7 @@ export interface SnapshotOffer {
   readonly from: MemberId;
   readonly term: Term;
   readonly mark: SnapshotMark;
-  /** Size of the snapshot, or 0 if it is not known in advance. */
+  /** Size of the snapshot, or an estimate if it is encoded while it is sent. 0 only for a witness (rule W4). */
   readonly sizeBytes: number;
   /** Further data of the sender, such as clocks. */
   readonly header: Uint8Array;
@@ -27,7 +27,7 @@ export interface SnapshotChunk {
   readonly transfer: number;
   /** Position of `data` in the snapshot. Chunks are sent in order and without gaps. */
   readonly offset: number;
-  /** Whether this is the last chunk. */
+  /** Whether this is the last chunk, which may be empty. */
   readonly last: boolean;
   readonly data: Uint8Array;
 }

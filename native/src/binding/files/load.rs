@@ -1,6 +1,7 @@
 //! Loads RDB files on a background thread.
 
 use crate::binding::files::job::{self, Failure, Job, Outcome, Progress, RdbLoaded};
+use crate::binding::files::pipe::{Pipe, RdbPipe};
 use crate::binding::files::rdb::{corrupt, intact_keyspace};
 use crate::binding::replica::VERSION;
 use crate::binding::runtime::guard::Refused;
@@ -28,6 +29,32 @@ pub fn load_job(keyspace_id: u32, path: String, db: Option<u32>) -> Result<Job, 
     job::start("holdfast-read", control, work)
 }
 
+/// Starts a job that loads the bytes of a pipe as they arrive. `bytes` is their expected number.
+///
+/// The keyspace changes only after the end of the pipe, even if the file is complete before. So the caller
+/// chooses the moment, and can cancel the job until then.
+#[napi(catch_unwind)]
+pub fn load_pipe_job(keyspace_id: u32, pipe: &RdbPipe, bytes: f64) -> Result<Job, Refused> {
+    let target = intact_keyspace(keyspace_id)?;
+    let control = Arc::new(Progress::default());
+    let (progress, pipe) = (control.clone(), pipe.share());
+    let work = move || load_pipe(&target.keyspace, &pipe, bytes as u64, &progress);
+    job::start("holdfast-read", control, work)
+}
+
+fn load_pipe(target: &Keyspace, pipe: &Pipe, bytes: u64, progress: &Progress) -> Outcome {
+    let (loader, loaded) = stage(target, None, bytes, progress, |buffer| {
+        Ok(pipe.read_or_wait(buffer))
+    })?;
+    // The reader stops early if it tolerates the bytes after the checksum.
+    while pipe.read_or_wait(&mut [0; 1024]) != Some(0) {
+        progress.check()?;
+    }
+    progress.check()?;
+    loader.commit(target);
+    Ok(Either4::B(loaded))
+}
+
 fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> Outcome {
     // Without `O_NONBLOCK`, opening a pipe blocks until there is a writer.
     let mut options = OpenOptions::new();
@@ -37,19 +64,37 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
     if found.file_type().is_fifo() {
         return Err(Failure::Refused("IO", "it is a pipe".into()));
     }
-    progress.total.store(found.len(), Ordering::Relaxed);
+    let read = |buffer: &mut [u8]| match file.read(buffer) {
+        Ok(count) => Ok(Some(count)),
+        Err(error) if error.kind() == ErrorKind::Interrupted => Ok(None),
+        Err(error) => Err(Failure::of("read", &error)),
+    };
+    let (loader, loaded) = stage(target, db, found.len(), progress, read)?;
+    progress.check()?;
+    loader.commit(target);
+    Ok(Either4::B(loaded))
+}
+
+/// Reads and verifies a whole file, without changing `target`. `read` returns 0 at the end, or `None` if it
+/// must be called again.
+fn stage(
+    target: &Keyspace,
+    db: Option<u64>,
+    file_bytes: u64,
+    progress: &Progress,
+    mut read: impl FnMut(&mut [u8]) -> Result<Option<usize>, Failure>,
+) -> Result<(Loader, RdbLoaded), Failure> {
+    progress.total.store(file_bytes, Ordering::Relaxed);
     let now_ms = target.now_ms();
-    let mut loader = Loader::for_keyspace(LoadOptions { db, now_ms }, target).with_file_bytes(found.len());
+    let mut loader = Loader::for_keyspace(LoadOptions { db, now_ms }, target).with_file_bytes(file_bytes);
     let mut reader = Reader::new(Options {
         refuse_duplicate_keys: false,
     });
     let (mut buffer, mut bytes) = (vec![0; READ_BYTES], 0);
     loop {
         progress.check()?;
-        let count = match file.read(&mut buffer) {
-            Ok(count) => count,
-            Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-            Err(error) => return Err(Failure::of("read", &error)),
+        let Some(count) = read(&mut buffer)? else {
+            continue;
         };
         let pushed = reader.push(&buffer[..count], &mut loader);
         let used = pushed.map_err(|error| match loader.is_unsupported() {
@@ -76,7 +121,5 @@ fn load(target: &Keyspace, path: &str, db: Option<u64>, progress: &Progress) -> 
         aux: aux.map(|(key, value)| (text(key), text(value))).collect(),
         bytes: bytes as f64,
     };
-    progress.check()?;
-    loader.commit(target);
-    Ok(Either4::B(loaded))
+    Ok((loader, loaded))
 }

@@ -4,6 +4,7 @@ pub(super) mod file_lock;
 pub(super) mod job;
 pub(super) mod load;
 pub(super) mod new_file;
+pub(super) mod pipe;
 pub(super) mod rdb;
 pub(super) mod rdb_tools;
 pub(super) mod snapshot;

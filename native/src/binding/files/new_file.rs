@@ -125,38 +125,3 @@ impl Task for Removal {
 pub fn new_file(path: String) -> AsyncTask<Creation> {
     AsyncTask::new(Creation(path))
 }
-
-/// Creates an empty file in memory that no directory contains. Returns its descriptor, the negative number of the
-/// system's error, or null where the system has no such files.
-#[napi(catch_unwind)]
-pub fn memory_file() -> Option<i32> {
-    #[cfg(target_os = "linux")]
-    {
-        // The system call itself: the C library has had a function for it only since glibc 2.27.
-        // SAFETY: the name is a string that ends with a zero byte.
-        let fd = unsafe {
-            libc::syscall(
-                libc::SYS_memfd_create,
-                c"holdfast-snapshot".as_ptr(),
-                libc::MFD_CLOEXEC,
-            )
-        };
-        Some(if fd >= 0 {
-            fd as i32
-        } else {
-            -io::Error::last_os_error().raw_os_error().unwrap_or(libc::EIO)
-        })
-    }
-    #[cfg(not(target_os = "linux"))]
-    None
-}
-
-/// Closes a file of [`memory_file`]. Node warns if a worker thread closes a descriptor that it has not opened.
-#[napi(catch_unwind)]
-pub fn close_memory_file(descriptor: i32) {
-    // SAFETY: the caller has the only copy of the descriptor.
-    #[cfg(target_os = "linux")]
-    unsafe {
-        libc::close(descriptor)
-    };
-}

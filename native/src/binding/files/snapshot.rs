@@ -2,16 +2,18 @@
 //! threads write the file.
 
 use crate::binding::files::job::{self, Control, Failure, Job, RdbSaved};
+use crate::binding::files::pipe::RdbPipe;
 use crate::binding::files::rdb::{ERR, Refused, closed, field, intact_keyspace, keyspace_of};
 use crate::binding::runtime::guard::{finalize, panicked};
 use crate::keyspace::registry::Registered;
 use crate::priority;
 use crate::rdb::WriteOptions;
-use crate::rdb::write::{Role, Snapshot, SnapshotError, Step, VERSIONS, save, save_in_place};
+use crate::rdb::write::{Role, Snapshot, SnapshotError, Step, VERSIONS, save, save_in_place, write_pieces};
 use napi::bindgen_prelude::{Either, Either4, Uint8Array};
 use napi_derive::napi;
 use parking_lot::Mutex;
 use std::collections::HashMap;
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -25,6 +27,11 @@ type Shared = Arc<Snapshot<Arc<Registered>>>;
 
 /// Maximum time that a helper thread waits for work.
 const HELPER_WAIT: Duration = Duration::from_millis(2);
+
+/// Encoding pauses while a pipe contains this number of bytes.
+const PIPE_BYTES_MAX: usize = 2 << 20;
+/// It continues nevertheless while more than this part of the pre-image queue is in use.
+const QUEUE_FILL_MAX: f64 = 0.5;
 
 static NEXT_ID: AtomicU32 = AtomicU32::new(1);
 static SNAPSHOTS: LazyLock<Mutex<HashMap<u32, Shared>>> = LazyLock::new(Default::default);
@@ -70,20 +77,17 @@ impl RdbSnapshot {
     fn snapshot(&self) -> Result<Shared, Refused> {
         find(self.id).ok_or_else(|| closed("the snapshot was given up"))
     }
-}
 
-#[napi]
-impl RdbSnapshot {
-    /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run
-    /// at low priority, so that they do not delay the event loop. If the system cannot start all of them, the
-    /// others do the work.
-    #[napi(catch_unwind)]
-    pub fn save(&self, path: String, helpers: u32, in_place: bool) -> Result<Job, Refused> {
+    /// Starts a job that runs `write`, and its helpers. `write` returns the size, or `None` if it was cancelled.
+    fn start(
+        &self,
+        helpers: u32,
+        write: impl FnOnce(&Shared) -> io::Result<Option<u64>> + Send + 'static,
+    ) -> Result<Job, Refused> {
         let id = self.id;
         let snapshot = self.snapshot()?;
         let work = move || {
-            let save = if in_place { save_in_place } else { save };
-            let saved = save(&snapshot, Path::new(&path));
+            let saved = write(&snapshot);
             let keys = snapshot.keys() as f64;
             if snapshot.is_given_up() {
                 sweep(snapshot);
@@ -103,11 +107,49 @@ impl RdbSnapshot {
         help(id, helpers);
         Ok(job)
     }
+}
+
+#[napi]
+impl RdbSnapshot {
+    /// Starts a job that saves the snapshot as a file, and `helpers` threads that encode values. Helpers run
+    /// at low priority, so that they do not delay the event loop. If the system cannot start all of them, the
+    /// others do the work.
+    #[napi(catch_unwind)]
+    pub fn save(&self, path: String, helpers: u32, in_place: bool) -> Result<Job, Refused> {
+        let save = if in_place { save_in_place } else { save };
+        self.start(helpers, move |snapshot| save(snapshot, Path::new(&path)))
+    }
+
+    /// Like `save`, but writes to a pipe, at the pace of its reader.
+    ///
+    /// If keys change faster than the reader proceeds, the pre-image queue fills up, and writers would wait for
+    /// that reader. So the pipe then exceeds its limit. Pre-images are encoded first, so it grows only by them.
+    #[napi(catch_unwind)]
+    pub fn stream(&self, pipe: &RdbPipe, helpers: u32) -> Result<Job, Refused> {
+        let pipe = pipe.share();
+        self.start(helpers, move |snapshot| {
+            write_pieces(snapshot, |piece| {
+                while snapshot.queue_fill() <= QUEUE_FILL_MAX && !pipe.wait_for_room(PIPE_BYTES_MAX) {
+                    if snapshot.is_given_up() {
+                        return Ok(false);
+                    }
+                }
+                pipe.write(piece);
+                Ok(true)
+            })
+        })
+    }
 
     /// See [`Snapshot::backlog_offset`].
     #[napi(getter, catch_unwind)]
     pub fn backlog_offset(&self) -> Result<f64, Refused> {
         Ok(self.snapshot()?.backlog_offset() as f64)
+    }
+
+    /// See [`Snapshot::memory_bytes`].
+    #[napi(getter, catch_unwind)]
+    pub fn memory_bytes(&self) -> Result<f64, Refused> {
+        Ok(self.snapshot()?.memory_bytes() as f64)
     }
 
     /// Releases the snapshot. If it is not complete, it is given up.

@@ -247,7 +247,10 @@ impl PreimageQueue {
     pub(super) fn clear(&self) {
         let mut queues = self.queues.lock();
         let dropped = std::mem::take(&mut *queues);
-        self.bytes.store(0, Ordering::Relaxed);
+        // An encoded snapshot can be released long after the next one has begun, which uses the same counter.
+        if !dropped.is_empty() {
+            self.bytes.store(0, Ordering::Relaxed);
+        }
         self.has_capacity.notify_all();
         // Freeing many entries takes time, and writers need this lock while they hold their segments.
         drop(queues);

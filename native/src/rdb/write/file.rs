@@ -30,7 +30,7 @@ pub fn save<S: Source>(snapshot: &Snapshot<S>, path: &Path) -> io::Result<Option
     Ok(written)
 }
 
-/// Overwrites an existing file, such as one in memory. Returns its size, or `None` if the snapshot was
+/// Overwrites an existing file. Returns its size, or `None` if the snapshot was
 /// cancelled.
 ///
 /// # Errors
@@ -96,9 +96,33 @@ fn write_all<S: Source>(
     sender: SyncSender<u64>,
 ) -> io::Result<Option<u64>> {
     let (mut written, mut sent) = (0, 0);
+    write_pieces(snapshot, |piece| {
+        file.write_all(piece)?;
+        written += piece.len() as u64;
+        if written - sent >= SYNC_BYTES {
+            match sender.try_send(written) {
+                Ok(()) => sent = written,
+                Err(TrySendError::Full(_)) => {}
+                // A sync failed.
+                Err(TrySendError::Disconnected(_)) => return Ok(false),
+            }
+        }
+        Ok(true)
+    })
+}
+
+/// Encodes a snapshot, and passes its bytes to `write` in order. Returns their number, or `None` if the snapshot
+/// was cancelled or `write` has returned false.
+///
+/// # Errors
+/// Those of `write`.
+pub fn write_pieces<S: Source>(
+    snapshot: &Snapshot<S>,
+    mut write: impl FnMut(&[u8]) -> io::Result<bool>,
+) -> io::Result<Option<u64>> {
     while !snapshot.is_given_up() {
         let Some(chunk) = snapshot.read() else {
-            return Ok(Some(written));
+            return Ok(Some(snapshot.bytes()));
         };
         if chunk.is_empty() {
             if snapshot.encode(Role::Copier) == Step::Wait {
@@ -108,16 +132,8 @@ fn write_all<S: Source>(
         }
         // A chunk with a large value exceeds the limit.
         for piece in chunk.chunks(WRITE_BYTES) {
-            file.write_all(piece)?;
-            written += piece.len() as u64;
-            if written - sent < SYNC_BYTES {
-                continue;
-            }
-            match sender.try_send(written) {
-                Ok(()) => sent = written,
-                Err(TrySendError::Full(_)) => {}
-                // A sync failed.
-                Err(TrySendError::Disconnected(_)) => return Ok(None),
+            if !write(piece)? {
+                return Ok(None);
             }
         }
         snapshot.reuse(chunk);

@@ -12,7 +12,7 @@ mod worker;
 pub(super) use encode::{EncodeOptions, Encoder};
 #[cfg(test)]
 pub(super) use file::write_file;
-pub use file::{save, save_in_place};
+pub use file::{save, save_in_place, write_pieces};
 pub use new_file::NewFile;
 pub use snapshot::{Role, Snapshot, SnapshotError, Source, Step};
 

@@ -201,6 +201,14 @@ impl<S: Source> Snapshot<S> {
         self.sources.first().map_or(0, |(_, first)| first.backlog_offset)
     }
 
+    /// The memory of all keys at the start. The file is seldom larger.
+    pub fn memory_bytes(&self) -> usize {
+        self.sources
+            .iter()
+            .map(|(_, snapshot)| snapshot.memory_bytes)
+            .sum()
+    }
+
     /// Number of encoded keys.
     pub fn keys(&self) -> u64 {
         self.keys.load(Ordering::Relaxed)
@@ -294,7 +302,7 @@ impl<S: Source> Snapshot<S> {
     }
 
     /// The used part of the fullest pre-image queue.
-    fn queue_fill(&self) -> f64 {
+    pub fn queue_fill(&self) -> f64 {
         self.sources
             .iter()
             .map(|(_, snapshot)| snapshot.queue_fill())

@@ -1,0 +1,68 @@
+/** Where the bytes of a received snapshot go, until the Raft core accepts it. */
+import type { SnapshotOffer } from '../../net/codec/snapshot-codec.js';
+import { writeAll } from '../../rdb/new-file.js';
+import type { SnapshotsDeps } from './snapshot-deps.js';
+import type { SnapshotState } from './snapshot-store.js';
+
+/** The name of a snapshot without a file, in errors. */
+const RECEIVED = 'the snapshot of the leader';
+
+/** A snapshot that is being received. Only {@link Draft.load} changes the keyspace. */
+export interface Draft {
+  /** Appends the next bytes. */
+  write(bytes: Uint8Array): Promise<void>;
+  /** Called after the last bytes. Makes them durable. */
+  sync(): Promise<void>;
+  /** Replaces the keys, as `SnapshotStore.load` does. */
+  load(onReplaced: () => void): Promise<SnapshotState>;
+  /** Keeps the loaded snapshot for the next start, as `SnapshotStore.publish` does. */
+  publish(wait: () => Promise<boolean>): Promise<unknown>;
+  /** Frees everything that was written. */
+  remove(): Promise<void>;
+}
+
+/** Creates the draft for an offer. Throws if the system has no thread for it. */
+export function createDraft(deps: Pick<SnapshotsDeps, 'store' | 'machine'>, offer: SnapshotOffer): Draft {
+  return (deps.store.isDurable ? fileDraft : stagedDraft)(deps.store, deps.machine.id, offer);
+}
+
+/** With a directory, the file must be written anyway, and needs no memory. So it is loaded when it is complete. */
+function fileDraft(store: SnapshotsDeps['store'], keyspace: number, { mark }: SnapshotOffer): Draft {
+  const path = store.draftPath(mark);
+  const opening = store.io.open(path, 'w');
+  opening.catch(() => {});
+  return {
+    write: async (bytes) => writeAll(await opening, bytes),
+    sync: async () => {
+      const file = await opening;
+      await file.sync();
+      await file.close();
+    },
+    load: (onReplaced) => store.load(path, keyspace, mark, onReplaced),
+    publish: (wait) => store.publish(path, mark, wait),
+    remove: async () => {
+      await (await opening).close().catch(() => {});
+      await store.remove(path);
+    },
+  };
+}
+
+/**
+ * Without a directory, each chunk is loaded into staging tables when it arrives. Readers cannot see these
+ * tables, so rule S3 holds whether the keyspace has keys or not.
+ */
+function stagedDraft(store: SnapshotsDeps['store'], keyspace: number, offer: SnapshotOffer): Draft {
+  const stream = store.io.loadStream(keyspace, offer.sizeBytes, RECEIVED);
+  return {
+    write: stream.write,
+    sync: async () => {},
+    load: async (onReplaced) => {
+      stream.commit();
+      const { aux } = await stream.ended;
+      onReplaced();
+      return store.stateOf(RECEIVED, aux, offer.mark);
+    },
+    publish: async () => {},
+    remove: stream.close,
+  };
+}

@@ -1,0 +1,131 @@
+import type { Milliseconds, SnapshotMark } from '../../raft/types.js';
+import type { SaveStream } from '../../rdb/streams.js';
+import type { Clock } from '../clock.js';
+import type { OutgoingTransfer } from './outgoing-transfer.js';
+import { CHUNK_BYTES, type SnapshotSource } from './snapshot-source.js';
+
+/** Number of chunks that are kept. No follower can be further ahead of another one. */
+const WINDOW_CHUNKS = 32;
+/** How long a slow follower may keep others waiting. */
+export const PATIENCE_MS = 5_000;
+/** How often a waiting transfer checks whether it can continue. */
+export const POLL_MS = 2;
+
+/** A snapshot that was just taken. */
+export interface TakenSnapshot {
+  readonly mark: SnapshotMark;
+  /** An estimate. */
+  readonly sizeBytes: number;
+  readonly stream: SaveStream;
+}
+
+/**
+ * One snapshot without a file, which is sent to one or more followers while it is encoded (rule S4).
+ *
+ * Only a window of chunks exists at a time, so the slowest follower sets the pace. If it keeps the others
+ * waiting for too long, its transfer ends, and it gets the next snapshot. The snapshot is cancelled when its
+ * last transfer ends, so that writers no longer store pre-images for it.
+ */
+export class SharedStream {
+  readonly #taken: TakenSnapshot;
+  readonly #clock: Clock;
+  /** For each transfer, the number of chunks that it has taken. */
+  readonly #positions = new Map<OutgoingTransfer, number>();
+  /** The window. The last chunk of the snapshot is empty. */
+  readonly #chunks: Buffer[] = [];
+  /** Number of chunks before the window. */
+  #dropped = 0;
+  /** How long the faster followers have waited since the window last moved by its whole size. */
+  #waitedMs: Milliseconds = 0;
+  #advancing: Promise<void> | undefined;
+  #isCancelled = false;
+  #isOver = false;
+
+  constructor(taken: TakenSnapshot, clock: Clock) {
+    this.#taken = taken;
+    this.#clock = clock;
+  }
+
+  get mark(): SnapshotMark {
+    return this.#taken.mark;
+  }
+
+  get transfers(): OutgoingTransfer[] {
+    return [...this.#positions.keys()];
+  }
+
+  /** Whether the first chunk still exists. */
+  get canJoin(): boolean {
+    return this.#dropped === 0 && !this.#isCancelled;
+  }
+
+  /** Whether the encoder has ended, and only the window is left. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  /** Settles when the encoder has ended. A cancellation is no failure. */
+  async encoded(): Promise<void> {
+    await this.#taken.stream.ended.catch((error: unknown) => {
+      if (!this.#isCancelled) throw error;
+    });
+  }
+
+  /** Adds a transfer, which must close the result. */
+  join(transfer: OutgoingTransfer): SnapshotSource {
+    const { mark, sizeBytes } = this.#taken;
+    this.#positions.set(transfer, 0);
+    return { mark, sizeBytes, next: () => this.#next(transfer), close: () => this.#leave(transfer) };
+  }
+
+  async #next(transfer: OutgoingTransfer): ReturnType<SnapshotSource['next']> {
+    const position = this.#positions.get(transfer) ?? 0;
+    while (!transfer.hasEnded) {
+      const data = this.#chunks[position - this.#dropped];
+      if (data !== undefined) {
+        this.#positions.set(transfer, position + 1);
+        return { data, last: data.length === 0 };
+      }
+      this.#advancing ??= this.#advance().finally(() => {
+        this.#advancing = undefined;
+      });
+      await this.#advancing;
+    }
+    return undefined;
+  }
+
+  /** Appends a chunk to the window, or waits for a moment. Chunks stay as long as possible, for late followers. */
+  async #advance(): Promise<void> {
+    if (this.#chunks.length === WINDOW_CHUNKS) {
+      if (this.#slowest().length > 0) return this.#waitForSlowest();
+      this.#chunks.shift();
+      if (++this.#dropped % WINDOW_CHUNKS === 0) this.#waitedMs = 0;
+    }
+    const chunk = await this.#taken.stream.read(CHUNK_BYTES);
+    this.#chunks.push(chunk);
+    if (chunk.length === 0) this.#isOver = true;
+  }
+
+  /** Returns the transfers that still need the first chunk of the window. */
+  #slowest(): OutgoingTransfer[] {
+    return this.transfers.filter((one) => !one.hasEnded && this.#positions.get(one) === this.#dropped);
+  }
+
+  async #waitForSlowest(): Promise<void> {
+    const beganAtMs = this.#clock.now();
+    await new Promise<void>((resolve) => this.#clock.after(POLL_MS, resolve));
+    this.#waitedMs += this.#clock.now() - beganAtMs;
+    if (this.#waitedMs <= PATIENCE_MS) return;
+    this.#waitedMs = 0;
+    for (const transfer of this.#slowest()) transfer.end();
+  }
+
+  async #leave(transfer: OutgoingTransfer): Promise<void> {
+    this.#positions.delete(transfer);
+    if (this.#positions.size > 0) return;
+    this.#isCancelled = true;
+    this.#chunks.length = 0;
+    await this.#taken.stream.close();
+    this.#isOver = true;
+  }
+}

@@ -1,0 +1,328 @@
+/**
+ * Snapshots of peers without a directory (rules S3 and S4): real keyspaces, encoders and loaders. The test carries
+ * the frames, so that it can hold them back or damage them, and it sets the clock.
+ */
+import { randomBytes } from 'node:crypto';
+import { Keyspace } from 'holdfast';
+import { afterEach, expect, test } from 'vitest';
+import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js';
+import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
+import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
+import { systemIo } from '../../dist/cluster/worker/platform.js';
+import { native } from '../../dist/native/addon.js';
+import { FrameKind } from '../../dist/net/codec/frame.js';
+import { takeSnapshot } from '../../dist/rdb/index.js';
+import { TestClock } from './test-clock.js';
+
+const MIB = 1024 * 1024;
+const HEADER_BYTES = 12;
+const LEADER = 1;
+const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
+const configuration = { members: [], outgoing: [] };
+
+const clock = new TestClock();
+const peers = new Map<number, Peer>();
+afterEach(async () => {
+  for (const peer of peers.values()) await peer.snapshots.close();
+  for (const peer of peers.values()) peer.keyspace.close();
+  peers.clear();
+});
+
+/** A peer with a Raft core that only takes note. */
+class Peer {
+  readonly keyspace = new Keyspace();
+  readonly snapshots: Snapshots;
+  readonly events: string[] = [];
+  role: 'leader' | 'follower';
+  isReplica = false;
+  applied: number;
+  /** Number of bytes that have arrived, and the number from which frames are held back. */
+  receivedBytes = 0;
+  stopsAtBytes = Number.POSITIVE_INFINITY;
+  /** Frames that were held back. */
+  readonly held: (() => void)[] = [];
+  /** Can change a frame before it arrives. */
+  damage: (body: Buffer) => void = () => {};
+
+  constructor(id: number) {
+    this.role = id === LEADER ? 'leader' : 'follower';
+    this.applied = id === LEADER ? 9 : 0;
+    this.snapshots = new Snapshots(this.#deps(id));
+    peers.set(id, this);
+  }
+
+  /** Lets the frames pass again. */
+  resume(): void {
+    this.stopsAtBytes = Number.POSITIVE_INFINITY;
+    for (const deliver of this.held.splice(0)) deliver();
+  }
+
+  get isSaving(): boolean {
+    return systemIo.isSaving(this.keyspace.id);
+  }
+
+  #receive(from: number, frame: Buffer): void {
+    const deliver = () => {
+      const body = frame.subarray(HEADER_BYTES);
+      const kind = frame.readUInt8(5) as FrameKind;
+      if (kind === FrameKind.snapshotChunk) this.damage(body);
+      this.receivedBytes += body.length;
+      this.snapshots.frame(from, kind, body);
+    };
+    if (this.receivedBytes >= this.stopsAtBytes) this.held.push(deliver);
+    else deliver();
+  }
+
+  #host(id: number): SnapshotsDeps['host'] {
+    const note = (text: string) => void this.events.push(text);
+    const status = { id, term: 1, leader: LEADER, commit: 0, applied: 0, lastIndex: 0, barrierUntil: 0 };
+    return {
+      applying: false,
+      holdApply: async () => {},
+      releaseApply: () => {},
+      compact: () => {},
+      limitWrites: () => {},
+      snapshotLoaded: () => note('loaded'),
+      raft: {
+        status: () => ({ ...status, role: this.role }),
+        bytesAfter: () => 0,
+        configurationAt: () => configuration,
+        snapshotChunk: (sentAt, to, mark) => ({ type: 'snapshotChunk', from: id, to, term: 1, mark, sentAt }),
+        snapshotSent: (_, to) => note(`sent ${to}`),
+        snapshotFailed: (_, to) => note(`failed ${to}`),
+        installSnapshot: (_, mark) => {
+          if (mark.index > this.applied) return 'dropLog';
+          note('refused');
+          return 'refused';
+        },
+        snapshotAbandoned: () => note('abandoned'),
+      },
+    };
+  }
+
+  #deps(id: number): SnapshotsDeps {
+    const peer = this;
+    const log = { bytes: 0, mark: { index: 0, term: 0 }, drained: async () => {}, compact: () => {} };
+    const machine = {
+      id: this.keyspace.id,
+      get applied() {
+        return peer.applied;
+      },
+      appliedTerm: 1,
+      receivedBytes: 0,
+      save: () => ({ version: 1, time, sessions: Buffer.alloc(0) }),
+      restore: ({ index }: { index: number }) => void Object.assign(this, { applied: index }),
+    };
+    const send = (to: number, frame: Uint8Array) => {
+      const receiver = peers.get(to) as Peer;
+      setImmediate(() => receiver.#receive(id, Buffer.from(frame)));
+      return true;
+    };
+    return {
+      shard: 0,
+      self: id,
+      host: this.#host(id),
+      machine,
+      log: Object.assign(log, { setMark: async (mark: object) => void Object.assign(log, { mark }) }),
+      store: new SnapshotStore({ clusterId: 'c', shard: 0 }, undefined, systemIo),
+      transport: {
+        isUp: () => true,
+        isReplica: (other) => peers.get(other)?.isReplica === true,
+        message: () => {},
+        hasCapacityForChunk: () => true,
+        snapshot: send,
+      },
+      clock,
+      logBytesMax: MIB,
+      isOutdated: () => false,
+      fault: ({ message }) => void this.events.push(`fault: ${message}`),
+      failed: ({ message }) => void this.events.push(`error: ${message}`),
+      guard: (work) => work(),
+    };
+  }
+}
+
+const KEYS = 400;
+const value = () => randomBytes(60_000);
+
+/** Returns a leader with more data than all queues of a transfer hold. */
+function leaderWithData(keys = KEYS): Peer {
+  const leader = new Peer(LEADER);
+  for (let i = 0; i < keys; i++) leader.keyspace.set(`k${i}`, value());
+  return leader;
+}
+
+/** Starts a transfer to a new follower, and returns the follower when it holds frames back. */
+async function stalled(leader: Peer, id: number, atBytes = MIB): Promise<Peer> {
+  const follower = new Peer(id);
+  follower.keyspace.set('old', '1');
+  follower.stopsAtBytes = atBytes;
+  leader.snapshots.send(id);
+  await expect.poll(() => follower.held.length).toBeGreaterThan(0);
+  return follower;
+}
+
+const loaded = (peer: Peer) => expect.poll(() => peer.events).toEqual(['loaded']);
+
+/** Lets time pass on the clock of the peers, until the leader reports `event`. */
+async function passUntil(leader: Peer, event: string): Promise<void> {
+  const pass = () => {
+    clock.pass(1_000);
+    return leader.events;
+  };
+  await expect.poll(pass, { interval: 5 }).toContain(event);
+}
+
+test('a follower keeps its keys until the end, and then has those of the start of the snapshot', async () => {
+  const leader = leaderWithData();
+  const digest = leader.keyspace.digest();
+  const follower = await stalled(leader, 2);
+  for (let i = 0; i < KEYS; i += 10) leader.keyspace.set(`k${i}`, 'changed');
+  expect(leader.isSaving).toBe(true);
+  expect(follower.keyspace.keys('*')).toEqual(['old']);
+  follower.resume();
+  await loaded(follower);
+  expect([follower.keyspace.digest(), follower.applied]).toEqual([digest, 9]);
+});
+
+test('writers do not wait for a stalled follower, because their pre-images are encoded', async () => {
+  const leader = leaderWithData();
+  const digest = leader.keyspace.digest();
+  const follower = await stalled(leader, 2);
+  for (let i = 0; i < KEYS; i++) leader.keyspace.set(`k${i}`, 'changed');
+  // Half of the smallest queue of pre-images.
+  await expect.poll(() => leader.keyspace.memory().snapshotBytes).toBeLessThanOrEqual(2 * MIB);
+  follower.resume();
+  await loaded(follower);
+  expect(follower.keyspace.digest()).toBe(digest);
+});
+
+test('a damaged byte changes no key, and the next transfer succeeds', async () => {
+  const leader = leaderWithData(1);
+  const follower = new Peer(2);
+  follower.keyspace.set('old', '1');
+  follower.damage = (body) => body.length > 30_000 && body.writeUInt8(body.readUInt8(30_000) ^ 1, 30_000);
+  leader.snapshots.send(2);
+  await expect.poll(() => follower.events).toEqual(['abandoned']);
+  expect([follower.keyspace.keys('*'), follower.applied]).toEqual([['old'], 0]);
+  follower.damage = () => {};
+  // The Raft core asks again until the previous transfer has ended.
+  const retry = () => {
+    leader.snapshots.send(2);
+    return follower.events;
+  };
+  await expect.poll(retry).toContain('loaded');
+  expect(follower.keyspace.digest()).toBe(leader.keyspace.digest());
+});
+
+test('a complete snapshot changes no key if the log has overtaken it', async () => {
+  const leader = leaderWithData(1);
+  const follower = await stalled(leader, 2, 1);
+  await expect.poll(() => leader.events).toEqual(['sent 2']);
+  // The frames are on their way for one turn of the event loop.
+  await new Promise(setImmediate);
+  follower.applied = 10;
+  follower.resume();
+  await expect.poll(() => follower.events).toEqual(['refused']);
+  await follower.snapshots.close();
+  expect([follower.keyspace.keys('*'), follower.applied, follower.events]).toEqual([
+    ['old'],
+    10,
+    ['refused'],
+  ]);
+});
+
+test.each<[string, (leader: Peer, follower: Peer) => unknown]>([
+  ['the connection ends', (leader) => leader.snapshots.peerDown(2)],
+  ['the leader closes', (leader) => leader.snapshots.close()],
+  ['the leader steps down', (leader) => Object.assign(leader, { role: 'follower' }).snapshots.tick()],
+  [
+    'the follower refuses the rest',
+    (_, follower) => {
+      follower.snapshots.peerDown(LEADER);
+      follower.resume();
+    },
+  ],
+])('the snapshot is released, and the follower keeps its keys, if %s', async (_, end) => {
+  const leader = leaderWithData();
+  const follower = await stalled(leader, 2);
+  await end(leader, follower);
+  await expect.poll(() => leader.isSaving).toBe(false);
+  await follower.snapshots.close();
+  expect([follower.keyspace.keys('*'), follower.events]).toEqual([['old'], []]);
+  expect(leader.events.filter((event) => event !== 'failed 2')).toEqual([]);
+  expect(leader.snapshots.statistics.counts.failures).toBe(0);
+});
+
+test('a transfer that starts again replaces the half that was loaded', async () => {
+  const leader = leaderWithData();
+  const follower = await stalled(leader, 2);
+  leader.snapshots.peerDown(2);
+  await expect.poll(() => leader.events).toEqual(['failed 2']);
+  leader.keyspace.flushall();
+  leader.keyspace.set('new', '1');
+  leader.applied = 11;
+  leader.snapshots.send(2);
+  follower.resume();
+  await loaded(follower);
+  expect([follower.keyspace.keys('*'), follower.applied]).toEqual([['new'], 11]);
+});
+
+test('followers share a snapshot, and one that comes too late gets the next', async () => {
+  const leader = leaderWithData();
+  const [first, second] = await Promise.all([stalled(leader, 2, 12 * MIB), stalled(leader, 3, 10 * MIB)]);
+  const late = new Peer(4);
+  leader.snapshots.send(4);
+  first.resume();
+  second.resume();
+  for (const follower of [first, second, late]) {
+    await loaded(follower);
+    expect(follower.keyspace.digest()).toBe(leader.keyspace.digest());
+  }
+  expect(leader.snapshots.statistics.counts.count).toBe(2);
+});
+
+test('a stalled follower stops another one only for a while', async () => {
+  const leader = leaderWithData();
+  const fast = new Peer(3);
+  const stalling = stalled(leader, 2);
+  leader.snapshots.send(3);
+  await stalling;
+  await expect.poll(() => fast.receivedBytes).toBeGreaterThan(7 * MIB);
+  expect(leader.isSaving).toBe(true);
+  await passUntil(leader, 'failed 2');
+  await loaded(fast);
+  expect(fast.keyspace.digest()).toBe(leader.keyspace.digest());
+});
+
+test('a member does not wait for the transfer to a replica', async () => {
+  const leader = leaderWithData();
+  const replica = await stalled(leader, 2, 10 * MIB);
+  replica.isReplica = true;
+  const member = new Peer(3);
+  leader.snapshots.send(3);
+  await passUntil(leader, 'failed 2');
+  await loaded(member);
+});
+
+test('a transfer waits for a backup', async () => {
+  const leader = leaderWithData(1);
+  const backup = takeSnapshot([leader.keyspace.id], {});
+  const follower = new Peer(2);
+  leader.snapshots.send(2);
+  expect(leader.snapshots.statistics.counts.count).toBe(0);
+  backup?.drop();
+  await loaded(follower);
+});
+
+test('the release of an encoded snapshot leaves the pre-images of the next one counted', async () => {
+  const { keyspace } = leaderWithData(10);
+  const encoded = takeSnapshot([keyspace.id], {}) ?? expect.fail('no other snapshot exists');
+  const job = encoded.stream(new native.RdbPipe(), 0);
+  await expect.poll(() => job.isRunning).toBe(false);
+  const next = takeSnapshot([keyspace.id], {});
+  keyspace.set('k0', 'changed');
+  encoded.drop();
+  expect(keyspace.memory().snapshotBytes).toBeGreaterThan(50_000);
+  next?.drop();
+});
