@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
@@ -19,6 +19,10 @@ const HEADER_BYTES = 12;
 const LEADER = 1;
 const time = { groupMs: 0, wallMs: 0, trustedMs: 0, addedMs: 0, outagePending: false };
 const configuration = { members: [], outgoing: [] };
+
+// An addon that is not optimized needs seconds for each snapshot.
+const LONG = { timeout: 50_000 };
+vi.setConfig({ testTimeout: 120_000 });
 
 const clock = new TestClock();
 const peers = new Map<number, Peer>();
@@ -158,11 +162,11 @@ async function stalled(leader: Peer, id: number, atBytes = MIB): Promise<Peer> {
   follower.keyspace.set('old', '1');
   follower.stopsAtBytes = atBytes;
   leader.snapshots.send(id);
-  await expect.poll(() => follower.held.length).toBeGreaterThan(0);
+  await expect.poll(() => follower.held.length, LONG).toBeGreaterThan(0);
   return follower;
 }
 
-const loaded = (peer: Peer) => expect.poll(() => peer.events).toEqual(['loaded']);
+const loaded = (peer: Peer) => expect.poll(() => peer.events, LONG).toEqual(['loaded']);
 
 /** Lets time pass on the clock of the peers, until the leader reports `event`. */
 async function passUntil(leader: Peer, event: string): Promise<void> {
@@ -288,7 +292,7 @@ test('a stalled follower stops another one only for a while', async () => {
   const stalling = stalled(leader, 2);
   leader.snapshots.send(3);
   await stalling;
-  await expect.poll(() => fast.receivedBytes).toBeGreaterThan(7 * MIB);
+  await expect.poll(() => fast.receivedBytes, LONG).toBeGreaterThan(7 * MIB);
   expect(leader.isSaving).toBe(true);
   await passUntil(leader, 'failed 2');
   await loaded(fast);
