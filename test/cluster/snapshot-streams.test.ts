@@ -11,6 +11,7 @@ import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
 import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { native } from '../../dist/native/addon.js';
 import { FrameKind } from '../../dist/net/codec/frame.js';
+import type { Holding } from '../../dist/raft/holding.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 import { TestClock } from './test-clock.js';
 
@@ -88,6 +89,8 @@ class Peer {
       limitWrites: () => {},
       snapshotLoaded: () => note('loaded'),
       raft: {
+        holding: { isSpread: false, isDropped: false } as Holding,
+        followers: () => [],
         status: () => ({ ...status, role: this.role }),
         bytesAfter: () => 0,
         configurationAt: () => configuration,
@@ -114,6 +117,7 @@ class Peer {
       },
       appliedTerm: 1,
       receivedBytes: 0,
+      drop: () => {},
       save: () => ({ version: 1, time, sessions: Buffer.alloc(0) }),
       restore: ({ index }: { index: number }) => void Object.assign(this, { applied: index }),
     };

@@ -1,3 +1,4 @@
+import type { LogIndex } from '../../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
 import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.js';
@@ -27,8 +28,8 @@ export class StreamQueue {
     for (const transfer of this.#current.transfers) transfer.end();
   }
 
-  /** Waits for a snapshot. Returns undefined if the transfer or the leadership ends before. */
-  async open(transfer: OutgoingTransfer): Promise<SnapshotSource | undefined> {
+  /** Waits for a snapshot at `indexMin` or later. Returns undefined if the transfer or the leadership ends before. */
+  async open(transfer: OutgoingTransfer, indexMin: LogIndex): Promise<SnapshotSource | undefined> {
     const { clock, log, store, machine, guard } = this.#deps;
     const beganAtMs = clock.now();
     let pause: ApplyPause | undefined;
@@ -37,7 +38,8 @@ export class StreamQueue {
       while (!transfer.hasEnded && this.#leads) {
         const current = this.#current;
         // After a later compaction, the log may lack the entries that follow the current snapshot.
-        if (current?.canJoin && current.mark.index >= log.mark.index) return current.join(transfer);
+        if (current?.canJoin && current.mark.index >= Math.max(indexMin, log.mark.index))
+          return current.join(transfer);
         if (current?.isOver === false || store.io.isSaving(machine.id)) {
           // The wait can be long, so entries must not be held back meanwhile.
           pause?.end();
