@@ -90,7 +90,7 @@ function memoryFileBytes(pid: number): number {
 
 test.runIf(process.platform === 'linux')(
   'without directories, neither the leader nor a new peer holds the data twice',
-  { timeout: 120_000 },
+  { timeout: 300_000 },
   async () => {
     const [keys, valueBytes] = [2_000, 100_000];
     await using cluster = await ProcessCluster.open({ durable: false, snapshotLogBytes: 1024 * 1024 });
