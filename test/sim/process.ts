@@ -229,7 +229,7 @@ export class Process {
         copies: swarm.spread?.copies,
         ...this.#world.zoneOf(self.name),
         timeoutMs: TIMEOUT_MS,
-        dir: this.#peer.disk.dir,
+        dir: this.#peer.hasDirectory ? this.#peer.disk.dir : undefined,
         snapshotLogBytes: swarm.snapshotLogBytes,
         readLeases: swarm.readers !== undefined,
         failFast: swarm.failFast ?? false,
