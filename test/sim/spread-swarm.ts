@@ -65,7 +65,24 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
   return {
     /** Members are added, removed and replaced, while processes crash, lose their disks and are cut off. */
     moves,
-    /** The same without faults. No call may fail. */
+    /** The same on peers without directories, which load a shard while it is encoded, and never restart. */
+    streamedMoves: (random: Random): Partial<Swarm> => ({
+      ...moves(random),
+      withoutDirectory: 1,
+      snapshotLogBytes: 3_000,
+      buggify: 0,
+      weights: only({
+        reshard: 3,
+        borrow: 0.3,
+        transfer: 0.5,
+        heal: 3,
+        replace: 0.3,
+        pause: 0.1,
+        isolate: 0.2,
+        cutPair: 0.2,
+      }),
+    }),
+    /** Moves without faults. No call may fail. */
     calmMoves: (random: Random): Partial<Swarm> => {
       const swarm = moves(random);
       return {

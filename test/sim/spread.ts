@@ -144,7 +144,7 @@ export class Spread {
     }
     const moving = this.#shards.filter((shard) => {
       const voters = votersOf(this.#committed[shard] as Configuration);
-      return membersOfRow(next, shard).some(({ id }) => !voters.includes(id));
+      return membersOfRow(next, shard).some(({ id, isLeaving }) => !isLeaving && !voters.includes(id));
     });
     check(
       !this.#swarm.isFaultless || moving.length <= 1,
