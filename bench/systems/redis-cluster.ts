@@ -4,7 +4,8 @@ import type { Address, Contender, Servers } from './contender.js';
 import { DOWN_AFTER_MS, IN_MEMORY, missingProgram, RedisServer, serverOf } from './redis-server.js';
 import type { Site } from './site.js';
 
-const SLOTS = 16_384;
+/** The number of hash slots. */
+export const SLOTS = 16_384;
 
 /** The servers of one machine. */
 interface Pair {
@@ -13,7 +14,13 @@ interface Pair {
 }
 
 /** Starts a node and introduces it to the nodes in `known`, which is faster than to wait for their gossip. */
-async function startNode(site: Site, machine: string, address: Address, known: RedisServer[]) {
+export async function startNode(
+  site: Site,
+  machine: string,
+  address: Address,
+  known: RedisServer[],
+  settings: readonly string[] = [],
+) {
   const busPort = (await site.newAddress(machine)).port;
   const node = new RedisServer(site, 'Redis', { machine, address }, [
     ...IN_MEMORY,
@@ -25,6 +32,7 @@ async function startNode(site: Site, machine: string, address: Address, known: R
     'cluster-replica-validity-factor 0',
     // A master counts a replica as ready only after it has replicated something, which may be this ping.
     'repl-ping-replica-period 1',
+    ...settings,
   ]);
   await node.untilReply(/PONG/, 'ping');
   await node.call('cluster', 'set-config-epoch', known.length + 1);

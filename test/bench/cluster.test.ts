@@ -5,7 +5,8 @@ import { APPLICATIONS } from '../../bench/applications/index.js';
 import { atFullSpeed, clockMs, EARLY_MS, runLoad } from '../../bench/applications/load.js';
 import { type Journal, judge, longestPause, writeRates } from '../../bench/questions/cluster/verdict.js';
 import { type Phase, slowestMs, slowestRate } from '../../bench/questions/cluster/workload.js';
-import type { Client } from '../../bench/systems/clients/client.js';
+import { OwnKeys } from '../../bench/questions/resharding/data.js';
+import type { Client, DataTypes } from '../../bench/systems/clients/client.js';
 import { openPeer } from '../../bench/systems/clients/holdfast.js';
 import { SeededRandom } from '../support/random.js';
 
@@ -112,4 +113,19 @@ describe('the check of an application', () => {
     await DAMAGES[name](client);
     await vi.waitFor(() => expect(check()).rejects.toThrow('wrong result'), 10_000);
   });
+});
+
+test('the keys of `resharding` notice a lost write and a lost key', async () => {
+  const client = await openPeer({});
+  onTestFinished(() => client.close());
+  const { commands } = client.dataTypes as DataTypes;
+  const keys = new OwnKeys({ index: 0, count: 1 }, 3);
+  await keys.fill(commands);
+  await keys.write(250, client.set);
+  await keys.verify(commands);
+  await keys.write(250, async () => {});
+  await expect(keys.verify(commands)).rejects.toThrow('wrong result: {0.2}50 has the value {0.2}50=1;');
+  await keys.write(250, client.set);
+  await client.delete(keys.keyOf(7));
+  await expect(keys.verify(commands)).rejects.toThrow('wrong result: {0.0}7 ');
 });

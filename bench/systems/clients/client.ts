@@ -1,6 +1,6 @@
 /** The calls that the applications make. Each system implements them as its own users would. */
 import type { ConnectionOptions } from 'bullmq';
-import type { OpenOptions } from 'holdfast';
+import type { OpenOptions, Store } from 'holdfast';
 import type { Address } from '../contender.js';
 import type { Needs } from '../site.js';
 
@@ -47,6 +47,8 @@ interface Multi {
 
 /** The commands that a `Store` and ioredis offer with the same arguments. */
 export interface SharedCommands {
+  mset(entries: Record<string, string>): Promise<unknown>;
+  mget(keys: string[]): Promise<(string | null)[]>;
   hset(key: string, fields: Record<string, string | number>): Promise<unknown>;
   hget(key: string, field: string): Promise<string | null>;
   hgetall(key: string): Promise<Record<string, string>>;
@@ -77,6 +79,8 @@ export interface DataTypes {
 /** The connection of one process to a store. */
 export interface Client {
   readonly dataTypes?: DataTypes;
+  /** Only for holdfast, which is administered from the application process. */
+  readonly peer?: Pick<Store, 'members' | 'status'>;
   /** Selects the best settings of the client library for dozens of concurrent calls, or else for a few. */
   tuneFor?(isBusy: boolean): void;
   get(key: string): Promise<string | null>;

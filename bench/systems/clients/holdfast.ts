@@ -29,6 +29,7 @@ export async function openPeer(options: OpenOptions): Promise<Client> {
   const setMany = (entries: readonly Entry[]) => store.mset(Object.fromEntries(entries));
   return {
     dataTypes,
+    peer: store,
     get: (key) => store.get(key),
     set: (key, value, ex) => (ex === undefined ? store.set(key, value) : store.set(key, value, { ex })),
     delete: (key) => store.del(key),

@@ -1,0 +1,89 @@
+/** What the question `resharding` needs from a system that can grow and shrink. */
+import { compiled } from '../../harness/compile.js';
+import { Script } from '../../harness/processes.js';
+import type { System } from '../../harness/result.js';
+import type { Connection } from '../../systems/clients/client.js';
+import type { Site } from '../../systems/site.js';
+import { until } from '../../systems/until.js';
+import type { ProcessFunctions } from './process.js';
+
+/** The machines that stay, and run the applications. */
+export const STAYING = ['a', 'b', 'c'];
+/** The machines that join and leave again. */
+export const JOINING = ['d', 'e', 'f'];
+/** Both systems keep each key on this number of machines. */
+export const COPIES = 3;
+
+const STEP_POLL_MS = 200;
+const STEP_LIMIT_MS = 600_000;
+
+/** Polls for the end of a step that can take minutes. */
+export const untilStepEnds = (what: string, probe: () => Promise<boolean>): Promise<void> =>
+  until(what, probe, STEP_POLL_MS, STEP_LIMIT_MS);
+
+/** The processes that run `process.ts`, by machine. Disposing of it kills them. */
+export class Processes implements AsyncDisposable {
+  readonly #scratch: string;
+  readonly #scripts = new Map<string, Script<ProcessFunctions>>();
+
+  constructor(scratch: string) {
+    this.#scratch = scratch;
+  }
+
+  /** Resolves when the process is connected. */
+  async start(machine: string, connection: Connection): Promise<void> {
+    const program = await compiled(new URL('./process.ts', import.meta.url), this.#scratch);
+    this.#scripts.set(machine, new Script(program));
+    await this.on(machine).call('connect', connection);
+  }
+
+  on(machine: string): Script<ProcessFunctions> {
+    const script = this.#scripts.get(machine);
+    if (script === undefined) throw new RangeError(`machine ${machine} has no process`);
+    return script;
+  }
+
+  /** Returns the id of the process on `machine`, or no id if there is none. */
+  pids(machine: string): number[] {
+    return [this.#scripts.get(machine)?.process.pid ?? []].flat();
+  }
+
+  /** Closes the connection, and ends the process. */
+  async close(machine: string): Promise<void> {
+    const script = this.on(machine);
+    await script.call('close');
+    this.#scripts.delete(machine);
+    await script.stop();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#scripts.values()].map((script) => script.stop()));
+  }
+}
+
+/** A running cluster. */
+export interface Cluster {
+  /** Starts the processes of {@link JOINING}, which receive no shard yet. */
+  join(): Promise<void>;
+  /** Resolves when the new machines have their part of the data with all its copies, and the others have dropped it. */
+  grow(): Promise<void>;
+  /** Moves the data back. */
+  shrink(): Promise<void>;
+  /** Ends the processes of {@link JOINING}. */
+  leave(): Promise<void>;
+  /** Returns the ids of the processes that hold the data of a machine. */
+  pids(machine: string): number[];
+  /** Returns the part of all data that is on a machine, from 0 to 1. */
+  shareOf(machine: string): Promise<number>;
+  /** Returns a test for whether the application on `machine` has a hash tag in its own memory. Clients of Redis never do. */
+  holds?(machine: string): Promise<(tag: string) => boolean>;
+}
+
+/** A system that can change its number of machines. */
+export interface Resizable {
+  describe(): System;
+  /** Returns why the system cannot run here, or undefined if it can. */
+  unavailable(): string | undefined;
+  /** Starts the servers and the application processes of {@link STAYING}. */
+  start(site: Site, processes: Processes): Promise<Cluster>;
+}

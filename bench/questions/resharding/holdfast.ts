@@ -1,0 +1,73 @@
+/** holdfast with spread data. `store.members` moves the shards. */
+import { holdfastVersion } from '../../harness/machine.js';
+import { majorityOf } from '../../systems/contender.js';
+import type { Site } from '../../systems/site.js';
+import {
+  type Cluster,
+  COPIES,
+  JOINING,
+  type Processes,
+  type Resizable,
+  STAYING,
+  untilStepEnds,
+} from './cluster.js';
+
+const SHARDS = 16;
+
+async function start(site: Site, processes: Processes): Promise<Cluster> {
+  const address = await site.newAddresses();
+  const open = (name: string) => {
+    const known = [...STAYING, name].map((one) => [one, `${address(one).host}:${address(one).port}`]);
+    const options = { name, peers: Object.fromEntries(known), shards: SHARDS, copies: COPIES };
+    return processes.start(name, { kind: 'holdfast', options });
+  };
+  const heldOn = async (machine: string) =>
+    (await processes.on(machine).call('status')).shards
+      .filter(({ isHeld }) => isHeld)
+      .map(({ shard }) => shard);
+  const isSettled = async () => {
+    const { moves = [] } = await processes.on('a').call('status');
+    if (moves.length > 0) return false;
+    // Shard 0 is on each process. More copies of the others show that a process has not yet dropped one.
+    const held = await Promise.all(site.names.map(heldOn));
+    return held.flat().filter((shard) => shard !== 0).length === COPIES * (SHARDS - 1);
+  };
+  // All three change at once, because a shard could otherwise move to one member and then on to the next.
+  const change = async (method: 'add' | 'remove') => {
+    const call = (name: string) => processes.on('a').call('changeMember', method, name);
+    await Promise.all(JOINING.map((name) => untilStepEnds(`members.${method} resolves`, () => call(name))));
+    await untilStepEnds('all shards have moved', isSettled);
+  };
+  await Promise.all(STAYING.map(open));
+  return {
+    async join() {
+      await Promise.all(JOINING.map(open));
+    },
+    grow: () => change('add'),
+    shrink: () => change('remove'),
+    async leave() {
+      await Promise.all(JOINING.map((name) => processes.close(name)));
+    },
+    pids: (machine) => processes.pids(machine),
+    shareOf: async (machine) => (await heldOn(machine)).length / SHARDS,
+    async holds(machine) {
+      // The process of each question loads this file, and most of them need no addon.
+      const { native } = await import('../../../src/native/addon.js');
+      const { shardOfSlot } = await import('../../../src/engine/router.js');
+      const held = await heldOn(machine);
+      return (tag) => held.includes(shardOfSlot(native.slotOf(tag), SHARDS));
+    },
+  };
+}
+
+/** holdfast without `dir`. */
+export const holdfast: Resizable = {
+  describe: () => ({
+    name: `holdfast, ${COPIES} copies`,
+    version: holdfastVersion(),
+    setup: `a peer in each application process and on each further machine, with shards: ${SHARDS} and copies: ${COPIES}`,
+    acknowledged: `in memory on ${majorityOf(COPIES)} of ${COPIES} copies`,
+  }),
+  unavailable: () => undefined,
+  start,
+};

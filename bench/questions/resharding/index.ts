@@ -1,0 +1,238 @@
+/** The question about a cluster that grows from three machines to six and shrinks again, under load. */
+import { totalmem } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { clockMs } from '../../applications/load.js';
+import type { Context, Question } from '../../harness/question.js';
+import type { Size, System } from '../../harness/result.js';
+import { quantile } from '../../harness/statistics.js';
+import { Site } from '../../systems/site.js';
+import { residentMb } from '../../systems/usage.js';
+import { bars, cost, latency, rate, table } from '../cluster/figures.js';
+import { type Cluster, COPIES, JOINING, Processes, STAYING } from './cluster.js';
+import { GROUP_KEYS, tagOf, VALUE_BYTES } from './data.js';
+import { holdfast } from './holdfast.js';
+import { redis } from './redis.js';
+import { ARRIVALS_PER_SECOND, CALLERS } from './traffic.js';
+
+const MACHINES = [...STAYING, ...JOINING];
+const MEMORY_POLL_MS = 100;
+/** The memory that a run needs for each byte of data: its copies, each twice while the sources have not yet freed them. */
+const MEMORY_FACTOR = 2 * COPIES;
+
+/** What a run of one size measures. `seconds` is the duration of the load between two steps. */
+interface Extent {
+  readonly megabytes: number;
+  readonly seconds: number;
+}
+
+const EXTENTS: Readonly<Record<Size, Extent>> = {
+  tiny: { megabytes: 12, seconds: 0.2 },
+  quick: { megabytes: 50, seconds: 1 },
+  default: { megabytes: 2_000, seconds: 5 },
+  full: { megabytes: 2_000, seconds: 5 },
+};
+
+function figuresOf(context: Context, { megabytes }: Extent) {
+  return {
+    duration: bars(context, {
+      id: 'duration',
+      title: `Time to move the data of a cluster with ${megabytes} MB`,
+      note: 'The processes already run. Redis runs three migrations at a time, and holdfast one move.',
+      quantity: cost('time', 's'),
+    }),
+    calls: table(context, {
+      id: 'calls',
+      title: 'The calls of the applications in each step',
+      note: 'The throughput is the sum of all processes. The 99th percentile is that of the slowest process, for its calls at the fixed rate.',
+      columns: [
+        cost('duration', 's'),
+        rate('calls'),
+        latency('99th percentile'),
+        latency('longest wait'),
+        cost('failed calls'),
+      ],
+    }),
+    memory: table(context, {
+      id: 'memory',
+      title: 'Data and memory of each machine',
+      note:
+        `The peak is that of the preceding step, sampled every ${MEMORY_POLL_MS} ms. For holdfast, the share counts shards, and the ` +
+        'memory includes the application. For Redis, the share counts keys, and the memory excludes the forks that send them.',
+      columns: [cost('share of the data', '%'), cost('resident memory', 'MB'), cost('peak', 'MB')],
+    }),
+    single: bars(context, {
+      id: 'single',
+      title: 'One call at a time on six machines, without other load',
+      note: 'The application process never has the data of Redis, so its calls are the same in both cases.',
+      quantity: latency('median latency'),
+    }),
+  };
+}
+
+/** The steps of one system. */
+class Measurement {
+  readonly #context: Context;
+  readonly #figures: ReturnType<typeof figuresOf>;
+  readonly #system: System;
+  readonly #cluster: Cluster;
+  readonly #processes: Processes;
+  readonly #extent: Extent;
+  /** The groups of keys of each application process. */
+  readonly #groups: number;
+  /** The highest memory of each machine since the last rows of the table. */
+  readonly #peaksMb = new Map<string, number>();
+  readonly #errors: string[] = [];
+
+  constructor(
+    context: Context,
+    figures: ReturnType<typeof figuresOf>,
+    running: { system: System; cluster: Cluster; processes: Processes },
+  ) {
+    this.#context = context;
+    this.#figures = figures;
+    this.#system = running.system;
+    this.#cluster = running.cluster;
+    this.#processes = running.processes;
+    this.#extent = EXTENTS[context.size];
+    this.#groups = Math.ceil((this.#extent.megabytes * 1e6) / (VALUE_BYTES * GROUP_KEYS * STAYING.length));
+  }
+
+  /** Returns the messages of the failed calls. */
+  async run(): Promise<string[]> {
+    const timer = setInterval(() => this.#sampleMemory(), MEMORY_POLL_MS);
+    try {
+      await this.#steps();
+    } finally {
+      clearInterval(timer);
+    }
+    return this.#errors;
+  }
+
+  get #applications() {
+    return STAYING.map((machine) => this.#processes.on(machine));
+  }
+
+  async #steps(): Promise<void> {
+    const rest = () => sleep(1_000 * this.#extent.seconds);
+    const count = STAYING.length;
+    await this.#withoutLoad('writing all keys', () =>
+      this.#applications.map((one, index) => one.call('fill', { index, count }, this.#groups)),
+    );
+    await this.#underLoad('warming up', rest);
+    await this.#underLoad('three machines, before', rest);
+    await this.#showMemory('before');
+    await this.#underLoad('starting three machines', () => this.#cluster.join());
+    const growing = await this.#underLoad('growing', () => this.#cluster.grow());
+    this.#figures.duration(this.#system, 'from three machines to six', growing);
+    await this.#underLoad('six machines', rest);
+    await this.#showMemory('grown');
+    await this.#timeSingleCalls();
+    const shrinking = await this.#underLoad('shrinking', () => this.#cluster.shrink());
+    this.#figures.duration(this.#system, 'from six machines to three', shrinking);
+    await this.#underLoad('stopping three machines', () => this.#cluster.leave());
+    await this.#underLoad('three machines, after', rest);
+    await this.#showMemory('shrunk');
+    await this.#withoutLoad('verifying all keys', () => this.#applications.map((one) => one.call('verify')));
+  }
+
+  /** Returns the seconds of `work`. */
+  async #time(step: string, work: () => Promise<unknown>): Promise<number> {
+    this.#context.progress(`${this.#system.name}, ${step}`);
+    const startMs = clockMs();
+    await work();
+    return (clockMs() - startMs) / 1_000;
+  }
+
+  async #withoutLoad(step: string, calls: () => Promise<unknown>[]): Promise<void> {
+    const seconds = await this.#time(step, () => Promise.all(calls()));
+    this.#figures.calls(this.#system, step, [seconds, null, null, null, null]);
+  }
+
+  /** Returns the seconds of `work`. */
+  async #underLoad(step: string, work: () => Promise<unknown>): Promise<number> {
+    await Promise.all(this.#applications.map((one) => one.call('startTraffic')));
+    const seconds = await this.#time(step, work);
+    const all = await Promise.all(this.#applications.map((one) => one.call('stopTraffic')));
+    const errors = all.flatMap((one) => one.errors);
+    this.#errors.push(...new Set(errors.map((message) => `${step}: ${message}`)));
+    this.#figures.calls(this.#system, step, [
+      seconds,
+      all.reduce((sum, { perSecond }) => sum + perSecond, 0),
+      Math.max(...all.map(({ latenciesMs }) => quantile(latenciesMs, 0.99))),
+      Math.max(...all.map(({ longestMs }) => longestMs)),
+      errors.length,
+    ]);
+    return seconds;
+  }
+
+  #sampleMemory(): void {
+    for (const machine of MACHINES) {
+      const megabytes = residentMb(this.#cluster.pids(machine)) ?? 0;
+      if (megabytes > (this.#peaksMb.get(machine) ?? 0)) this.#peaksMb.set(machine, megabytes);
+    }
+  }
+
+  /** A machine that has left has only a peak. */
+  async #showMemory(state: string): Promise<void> {
+    this.#sampleMemory();
+    for (const machine of MACHINES) {
+      const [pids, peakMb = null] = [this.#cluster.pids(machine), this.#peaksMb.get(machine)];
+      const add = (...cells: (number | null)[]) =>
+        this.#figures.memory(this.#system, `${state}, machine ${machine}`, [...cells, peakMb]);
+      if (pids.length > 0) add(100 * (await this.#cluster.shareOf(machine)), residentMb(pids));
+      else if (peakMb !== null) add(null, null);
+    }
+    this.#peaksMb.clear();
+  }
+
+  async #timeSingleCalls(): Promise<void> {
+    const holds = await this.#cluster.holds?.('a');
+    const all = Array.from({ length: this.#groups }, (_, group) => group);
+    for (const kind of ['read', 'write'] as const) {
+      for (const isHeld of [true, false]) {
+        const groups = all.filter((group) => holds === undefined || holds(tagOf(0, group)) === isHeld);
+        const ms = await this.#processes.on('a').call('timeCalls', kind, groups, this.#extent.seconds / 5);
+        this.#figures.single(this.#system, `${kind}, shard that the peer ${isHeld ? 'holds' : 'lacks'}`, ms);
+      }
+    }
+  }
+}
+
+/** Durations, waits and memory while the data moves to more machines and back. */
+export const resharding: Question = {
+  id: 'resharding',
+  title: 'What happens when my cluster grows from three machines to six, and shrinks again?',
+  method:
+    `Both systems keep ${COPIES} copies of values with ${VALUE_BYTES} random characters. Three machines join and leave ` +
+    'again, while the applications on the other three read and write random keys in equal parts. Each application ' +
+    `has ${CALLERS} callers at full speed, and ${ARRIVALS_PER_SECOND} further calls/s that arrive at a fixed rate. Each read ` +
+    'is compared with the last write, and so is each key in the end. All machines are processes on this computer, so ' +
+    'six of them have no more cores than three, and cannot show a gain in throughput.',
+  seconds: { full: 360 },
+  async run(context) {
+    const extent = EXTENTS[context.size];
+    const neededGb = (MEMORY_FACTOR * extent.megabytes) / 1_000;
+    if (totalmem() < neededGb * 1e9)
+      return context.missing(
+        'this size',
+        `it needs ${neededGb} GB of memory; add --quick for a small cluster`,
+      );
+    const figures = figuresOf(context, extent);
+    for (const contender of [holdfast, redis]) {
+      const [system, reason] = [contender.describe(), contender.unavailable()];
+      if (reason !== undefined) {
+        context.missing(system.name, reason);
+        continue;
+      }
+      await context.attempt(system.name, async () => {
+        await using site = await Site.open(context.scratch, { machines: MACHINES.length });
+        await using processes = new Processes(context.scratch);
+        const cluster = await contender.start(site, processes);
+        const errors = await new Measurement(context, figures, { system, cluster, processes }).run();
+        // holdfast promises that a move fails no call, so this is a failure of the run and not only a figure.
+        if (contender === holdfast && errors.length > 0)
+          throw new Error(`calls have failed: ${errors.slice(0, 3).join('; ')}`);
+      });
+    }
+  },
+};

@@ -1,0 +1,134 @@
+/**
+ * Redis Cluster with as many copies as holdfast. Each machine has a master, and a replica of the two other masters of its
+ * group of three machines. Atomic slot migration moves half of each old master's slots to a new master, and back.
+ */
+import { kill } from '../../harness/processes.js';
+import { SLOTS, startNode } from '../../systems/redis-cluster.js';
+import { missingProgram, type RedisServer, serverOf } from '../../systems/redis-server.js';
+import type { Site } from '../../systems/site.js';
+import {
+  type Cluster,
+  COPIES,
+  JOINING,
+  type Processes,
+  type Resizable,
+  STAYING,
+  untilStepEnds,
+} from './cluster.js';
+
+const SETTINGS = [
+  // The default. With a shorter time, the load on this computer could cause a failover.
+  'cluster-node-timeout 15000',
+  'cluster-allow-replica-migration no',
+  // An import arrives faster than the replicas take it. At the default limit, they would start again with a full copy.
+  'client-output-buffer-limit replica 0 0 0',
+];
+
+/** A master with its replicas. */
+interface Shard {
+  readonly master: RedisServer;
+  readonly replicas: readonly RedisServer[];
+}
+
+const nodesOf = (shards: readonly Shard[]) => shards.flatMap(({ master, replicas }) => [master, ...replicas]);
+const firstSlot = (half: number): number => Math.floor((half * SLOTS) / (2 * STAYING.length));
+const keysOn = async (nodes: readonly RedisServer[]): Promise<number> =>
+  (await Promise.all(nodes.map((node) => node.call('dbsize')))).reduce((sum, keys) => sum + Number(keys), 0);
+
+/** Starts a master without slots on each of `machines`, and its replicas on the others. */
+async function startShards(site: Site, machines: readonly string[], known: RedisServer[]): Promise<Shard[]> {
+  const startOn = async (machine: string) =>
+    startNode(site, machine, await site.newAddress(machine), known, SETTINGS);
+  const shards: Shard[] = [];
+  for (const machine of machines) {
+    const master = await startOn(machine);
+    const replicas: RedisServer[] = [];
+    for (const other of machines) if (other !== machine) replicas.push(await startOn(other));
+    shards.push({ master, replicas });
+  }
+  for (const { master, replicas } of shards) {
+    const id = await master.call('cluster', 'myid');
+    for (const replica of replicas) await replica.untilReply(/^OK/, 'cluster', 'replicate', id);
+  }
+  for (const { replicas } of shards)
+    for (const replica of replicas) await replica.untilReply(/master_link_status:up/, 'info', 'replication');
+  return shards;
+}
+
+async function untilServing(nodes: readonly RedisServer[]): Promise<void> {
+  for (const node of nodes)
+    await node.untilReply(/cluster_state:ok.*cluster_slots_ok:16384/s, 'cluster', 'info');
+}
+
+/** Moves the upper half of each third of the slots to a master of `targets`. The three migrations run at the same time. */
+async function migrate(targets: readonly Shard[]): Promise<void> {
+  const migrations = targets.map(async ({ master }, at) => {
+    const range = [firstSlot(2 * at + 1), firstSlot(2 * at + 2) - 1];
+    const id = await master.call('cluster', 'migration', 'import', ...range);
+    if (!/^\w+$/.test(id)) throw new Error(`the migration was refused: ${id}`);
+    await untilStepEnds('the slots have moved', async () =>
+      /^state\ncompleted$/m.test(await master.call('cluster', 'migration', 'status', 'id', id)),
+    );
+  });
+  await Promise.all(migrations);
+}
+
+async function start(site: Site, processes: Processes): Promise<Cluster> {
+  const nodes: RedisServer[] = [];
+  const staying = await startShards(site, STAYING, nodes);
+  for (const [at, { master }] of staying.entries())
+    await master.call('cluster', 'addslotsrange', firstSlot(2 * at), firstSlot(2 * at + 2) - 1);
+  await untilServing(nodes);
+  const masters = staying.map(({ master }) => master);
+  const connection = { kind: 'cluster', nodes: masters.map(({ address }) => address), needs: {} } as const;
+  await Promise.all(STAYING.map((machine) => processes.start(machine, connection)));
+  let joined: Shard[] = [];
+  const nodesOn = (machine: string) => nodes.filter((node) => node.machine === machine);
+  /** A step ends as for holdfast: all copies have the keys, and the sources have dropped them. */
+  const move = async (targets: readonly Shard[], keys: number) => {
+    await migrate(targets);
+    await untilStepEnds('each key has its copies', async () => {
+      // `nodes` lists each master before its replicas.
+      const counts = await Promise.all(nodes.map((node) => keysOn([node])));
+      const isCopied = counts.every((count, at) => count === counts[at - (at % COPIES)]);
+      return isCopied && counts.reduce((sum, count) => sum + count) === COPIES * keys;
+    });
+  };
+  let keys: number | undefined;
+  /** The load only overwrites keys, so their number is constant after the fill. */
+  const allKeys = async () => (keys ??= await keysOn(masters));
+  return {
+    async join() {
+      joined = await startShards(site, JOINING, nodes);
+      await untilServing(nodesOf(joined));
+    },
+    grow: async () => move(joined, await allKeys()),
+    shrink: async () => move(staying, await allKeys()),
+    async leave() {
+      const leaving = nodes.splice(nodesOf(staying).length);
+      const ids = await Promise.all(leaving.map((node) => node.call('cluster', 'myid')));
+      for (const id of ids) await Promise.all(nodes.map((node) => node.call('cluster', 'forget', id)));
+      await Promise.all(leaving.map((node) => kill(node.process)));
+    },
+    pids: (machine) => nodesOn(machine).flatMap(({ process }) => process.pid ?? []),
+    shareOf: async (machine) => (await keysOn(nodesOn(machine))) / (await allKeys()),
+  };
+}
+
+/** Redis Cluster without persistence. */
+export const redis: Resizable = {
+  describe: () => ({
+    name: `Redis Cluster, ${COPIES} copies`,
+    version: serverOf('Redis')?.version ?? '',
+    setup:
+      'a master and two replicas on each machine, no persistence; CLUSTER MIGRATION, three at a time; ioredis',
+    acknowledged: "in one master's memory; a failover can lose it",
+  }),
+  unavailable() {
+    const isOld = (serverOf('Redis')?.version ?? '').localeCompare('8.4', 'en', { numeric: true }) < 0;
+    return isOld
+      ? 'install Redis 8.4 or later as redis-server-8, for its atomic slot migration'
+      : missingProgram('Redis');
+  },
+  start,
+};
