@@ -51,7 +51,8 @@ export class Clients {
   /** Records the recent keys of a store that has just been opened. It must contain all writes before `beganMs`. */
   readAtOpen(store, beganMs) {
     const periods = [0, 1, 2].map((age) => Math.floor(beganMs / this.#options.periodMs) - age);
-    for (const key of TAGS.flatMap((tag) => periods.flatMap((period) => keysOf(tag, period)))) {
+    const tags = this.#options.hold ?? TAGS;
+    for (const key of tags.flatMap((tag) => periods.flatMap((period) => keysOf(tag, period)))) {
       const reply = replyOf(store.local.get(key));
       const call = { kind: 'read', way: 'local after open', peer: this.#options.peer, key, beganMs };
       this.#records.push({ ...call, ...reply, endedMs: nowMs(), outcome: 'ok' });
@@ -65,8 +66,9 @@ export class Clients {
     const tick = () => {
       for (let i = 0; i < READS_PER_TICK; i++) this.#begin('read');
       // A read waits for the earlier writes of its caller. A peer that is cut off with a pending write would therefore
-      // never serve the stale read that this test looks for. So in each period, one machine only reads.
-      if (++ticks % TICKS_PER_WRITE === 0 && this.#period % 3 !== this.#options.place) this.#begin('write');
+      // never serve the stale read that this test looks for. So in each period, every third machine only reads.
+      const mayWrite = this.#period % 3 !== this.#options.place % 3;
+      if (++ticks % TICKS_PER_WRITE === 0 && mayWrite) this.#begin('write');
     };
     this.#timers = [setInterval(tick, this.#options.tickMs), setInterval(() => this.#report(), REPORT_MS)];
   }

@@ -3,11 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { TIMERS } from '../../src/raft/limits.js';
 import type { SeededRandom } from '../support/random.js';
 import type { Machines } from './machines.js';
-import { NAMES, type System } from './system.js';
+import type { System } from './system.js';
 
 /** The system of a run, with its surroundings. */
 export interface Target {
   readonly system: System;
+  /** The names of the machines. */
+  readonly names: readonly string[];
   readonly machines: Machines | undefined;
   readonly isHoldfast: boolean;
   /** Whether the only fault is the replacement of one peer after another. */
@@ -23,7 +25,7 @@ export interface Target {
 /** `ms` is a random number below 900, from which the fault derives its duration. A fault resolves to false if it did nothing. */
 export type Fault = (target: Target, name: string, ms: number) => Promise<unknown>;
 
-const othersOf = (name: string): string[] => NAMES.filter((other) => other !== name);
+const othersOf = ({ names }: Target, name: string): string[] => names.filter((other) => other !== name);
 
 const kill: Fault = async ({ system, restart }, name, ms) => {
   await system.kill(name);
@@ -37,7 +39,10 @@ const close: Fault = async ({ system, restart }, name, ms) => {
   await restart(name);
 };
 
-/** A peer loses its data. M4: the others must have a majority without it, so replacements run one by one. */
+/**
+ * A peer loses its data. M4: the others must have a majority without it, so replacements run one by one. With spread data
+ * this applies to each shard. `destroy` waits for `safeToStop()`, which examines all of them.
+ */
 const replace: Fault = (target, name, ms) => {
   target.replaced = target.replaced.then(async () => {
     await target.system.destroy?.(name);
@@ -63,7 +68,7 @@ async function cut({ machines }: Target, ways: readonly [string, string][], ms: 
 }
 
 export const cutOff: Fault = (target, name, ms) => {
-  const ways = othersOf(name).flatMap((other): [string, string][] => [
+  const ways = othersOf(target, name).flatMap((other): [string, string][] => [
     [name, other],
     [other, name],
   ]);
@@ -73,20 +78,21 @@ export const cutOff: Fault = (target, name, ms) => {
 const mute: Fault = (target, name, ms) =>
   cut(
     target,
-    othersOf(name).map((other) => [name, other]),
+    othersOf(target, name).map((other) => [name, other]),
     ms,
   );
 
 const deafen: Fault = (target, name, ms) =>
   cut(
     target,
-    othersOf(name).map((other) => [other, name]),
+    othersOf(target, name).map((other) => [other, name]),
     ms,
   );
 
-/** Two of three peers do not reach each other, but both reach the third. */
+/** Two peers do not reach each other, but both reach all others. */
 const cutOneLink: Fault = async (target, name, ms) => {
-  const [other = ''] = othersOf(name);
+  const others = othersOf(target, name);
+  const other = others[ms % others.length] ?? '';
   const ways: [string, string][] = [
     [name, other],
     [other, name],

@@ -1,9 +1,10 @@
-/** Three peers of holdfast as the system under test. The callers run in the processes of the peers. */
+/** The peers of holdfast as the system under test. The callers run in the processes of the peers. */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type PeerProcess, ProcessCluster } from '../support/processes.js';
 import type { Machines } from './machines.js';
-import { type ClientOptions, NAMES, type System } from './system.js';
+import { COPIES, holdOf, Placement } from './placement.js';
+import type { ClientOptions, System } from './system.js';
 
 /** Keys in different shards, if there are several. */
 const HEALED = ['{a}healed', '{b}healed', '{c}healed', '{d}healed'];
@@ -23,14 +24,18 @@ export function readKeys(peer: PeerProcess, keys: readonly string[]): Promise<(s
 
 /** The options of a cluster that differ between runs. */
 interface Shape {
+  readonly names: readonly string[];
   readonly shards: number;
   readonly durable: boolean;
+  /** Whether each shard is only on some of the peers. */
+  readonly isSpread: boolean;
 }
 
 /** A running cluster. */
 export class Holdfast implements System {
   readonly setup: string;
   readonly durable: boolean;
+  readonly placement: Placement | undefined;
   readonly #shards: number;
   readonly #cluster: ProcessCluster;
   readonly #machines: Machines | undefined;
@@ -39,16 +44,22 @@ export class Holdfast implements System {
   /** A process that is starting or has ended cannot reply, and keeps its last count. */
   readonly #poll = setInterval(() => this.#countLeaseReads().catch(() => {}), POLL_MS);
 
-  private constructor({ shards, durable }: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
-    this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}, ${durable ? 'on disk' : 'in memory'}`;
+  private constructor(shape: Shape, cluster: ProcessCluster, machines: Machines | undefined) {
+    const { names, shards, durable, isSpread } = shape;
+    const copies = isSpread ? ` with ${COPIES} copies on ${names.length} peers` : '';
+    this.setup = `${shards === 1 ? '1 shard' : `${shards} shards`}${copies}, ${durable ? 'on disk' : 'in memory'}`;
     this.durable = durable;
+    this.placement = isSpread ? new Placement(cluster) : undefined;
     this.#shards = shards;
     this.#cluster = cluster;
     this.#machines = machines;
   }
 
   static async open(shape: Shape, machines: Machines | undefined): Promise<Holdfast> {
-    const options = { ...shape, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
+    const { isSpread, ...shared } = shape;
+    const own = Object.fromEntries(shape.names.map((name) => [name, { hold: holdOf(name) }]));
+    const spread = isSpread && { copies: COPIES, own };
+    const options = { ...shared, ...spread, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
     const cluster = await ProcessCluster.open(options, machines);
     try {
       await cluster.peer('a').ask('call', 'SET', LASTING, '', 'PX', String(LASTING_MS));
@@ -64,7 +75,7 @@ export class Holdfast implements System {
   }
 
   async #countLeaseReads(): Promise<void> {
-    const peers = NAMES.map((name) => this.application(name));
+    const peers = this.#cluster.names.map((name) => this.application(name));
     await Promise.all(peers.map(async (peer) => this.#leaseReads.set(peer, await peer.ask('leaseReads'))));
   }
 
@@ -73,7 +84,8 @@ export class Holdfast implements System {
   }
 
   startClients(options: ClientOptions): Promise<void> {
-    return this.application(options.peer).ask('startClients', options);
+    const hold = this.placement && holdOf(options.peer);
+    return this.application(options.peer).ask('startClients', { ...options, hold });
   }
 
   start(name: string): Promise<void> {
@@ -115,7 +127,7 @@ export class Holdfast implements System {
 
   /** Writes and reads a key of each shard on each peer. */
   async heal(): Promise<void> {
-    const calls = NAMES.flatMap((name) =>
+    const calls = this.#cluster.names.flatMap((name) =>
       HEALED.map(async (key) => {
         await this.application(name).ask('call', 'SET', key, name);
         await this.application(name).ask('call', 'GET', key);
@@ -128,7 +140,7 @@ export class Holdfast implements System {
     return readKeys(this.application('a'), keys);
   }
 
-  /** Keys must expire on time, and all peers must have the same data. */
+  /** Keys must expire on time, and all copies must have the same data. */
   async inspect(): Promise<string[]> {
     const [a, b] = [this.application('a'), this.application('b')];
     const problems: string[] = [];
@@ -139,6 +151,7 @@ export class Holdfast implements System {
     // While all peers are down, only the wall clocks know the time.
     if (!this.durable && (await b.ask('call', 'EXISTS', LASTING)) !== 1)
       problems.push(`${LASTING} expired early`);
+    if (this.placement !== undefined) return [...problems, ...(await this.placement.inspect())];
     const digests = new Set(await this.#cluster.settled());
     if (digests.size !== 1) problems.push(`the peers' digests differ: ${[...digests].join(', ')}`);
     return problems;

@@ -55,9 +55,15 @@ const command = new Command('npm run torture --')
     new Option('--starved', 'four shards, and no fault but a lack of processor time').conflicts('harmless'),
   )
   .addOption(
+    new Option(
+      '--moves',
+      'five peers with three copies of each shard; members change during the faults',
+    ).conflicts(['localReads', 'harmless', 'starved']),
+  )
+  .addOption(
     new Option('--deployments <n>', 'no faults and no page: replace all members n times')
       .argParser(positive)
-      .conflicts(['seconds', 'seed', 'report', 'localReads', 'harmless', 'starved']),
+      .conflicts(['seconds', 'seed', 'report', 'localReads', 'harmless', 'starved', 'moves']),
   )
   .parse();
 const { report, deployments, ...options } = command.opts<
@@ -65,9 +71,11 @@ const { report, deployments, ...options } = command.opts<
 >();
 if (
   options.target !== 'holdfast' &&
-  (options.localReads || options.harmless || options.starved || deployments)
+  (options.localReads || options.harmless || options.starved || options.moves || deployments)
 )
-  command.error('error: --local-reads, --harmless, --starved and --deployments need --target holdfast');
+  command.error(
+    'error: --local-reads, --harmless, --starved, --moves and --deployments need --target holdfast',
+  );
 
 /** Ends the program if the target cannot run. Returns whether the machines are available. */
 function checkTools(): boolean {

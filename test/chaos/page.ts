@@ -16,7 +16,6 @@ import { type Drawing, FAULT_COLOUR, grid, heading, inline, plot } from '../../b
 import type { Verdict } from './judge.js';
 import type { RoundOptions } from './run.js';
 import { commandOf, digestOf, findingsOf, SLICE_MS, type Summary, type WayTotals } from './summary.js';
-import { NAMES } from './system.js';
 
 /** The file beside the page with the calls of the keys that did not pass. */
 export const REJECTED_FILE = 'rejected.jsonl';
@@ -61,11 +60,12 @@ function introductionOf({ target, verdict, interrupted, hasMachines, rounds }: R
       ...(target === 'holdfast' && {
         'Calls that read under a read lease': total((round) => round.leaseReads ?? 0),
       }),
+      ...(rounds[0]?.moves !== undefined && { 'Completed moves': total((round) => round.moves ?? 0) }),
       'Keys, each checked separately': total((round) => round.judgement.keys),
       Machine: `${type()} ${release()}, ${arch()}, ${availableParallelism()} processors`,
       'Node.js, date': `${process.version}, ${new Date().toISOString().slice(0, 10)}`,
     }),
-    html`<p>Callers on three machines append unique ids to keys and read them, while the machines suffer faults.
+    html`<p>Callers on each machine append unique ids to keys and read them, while the machines suffer faults.
 Two independent checkers then examine each reply: porcupine-rs, which searches for a valid order of all calls, and
 our own checker, which names lost writes and stale reads. A call with two keys counts twice.</p>`,
   ];
@@ -163,7 +163,7 @@ function roundSection(round: Summary, at: number): Section {
     ...slices.map(({ seconds }) => seconds + SLICE_MS / 1_000),
   );
   const timeline = grid(
-    NAMES.flatMap((peer) => [
+    round.names.flatMap((peer) => [
       heading(`Machine ${peer}`),
       faultsPlot(round, peer, [0, end]),
       latencyPlot(round, peer, [0, end]),

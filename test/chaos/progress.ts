@@ -3,15 +3,15 @@ import logUpdate from 'log-update';
 import { formatNumber } from '../../bench/report/format.js';
 import { nowMs } from './history.js';
 import type { Round } from './run.js';
-import { NAMES } from './system.js';
 
 const REDRAW_MS = 200;
 const LINE_MS = 5_000;
 const BAR_WIDTH = 30;
 
-/** Returns the numbers of faults and replies of a round, in words. */
-export function countsOf({ faults, replies }: Round): string {
-  return `${faults.size} faults, ${formatNumber(replies.write)} writes, ${formatNumber(replies.read)} reads`;
+/** Returns the numbers of faults, moves and replies of a round, in words. */
+export function countsOf({ faults, moves, replies }: Round): string {
+  const moved = moves === undefined ? '' : ` ${moves} moves,`;
+  return `${faults.size} faults,${moved} ${formatNumber(replies.write)} writes, ${formatNumber(replies.read)} reads`;
 }
 
 const elapsedOf = ({ history }: Round): number => (nowMs() - history.zeroMs) / 1_000;
@@ -20,8 +20,9 @@ function screenOf(round: Round): string {
   const filled = Math.round(Math.min(1, elapsedOf(round) / round.options.seconds) * BAR_WIDTH);
   const bar = '█'.repeat(filled).padEnd(BAR_WIDTH, '░');
   const present = [...round.faults].filter(({ endedMs }) => endedMs === undefined);
-  const machines = NAMES.map((name) => {
-    return `  machine ${name}: ${present.find(({ peer }) => peer === name)?.kind ?? '-'}`;
+  const machines = round.names.map((name) => {
+    const kinds = present.filter(({ peer }) => peer === name).map(({ kind }) => kind);
+    return `  machine ${name}: ${kinds.join(', ') || '-'}`;
   });
   const head = `  ${bar} ${Math.floor(elapsedOf(round))} s, ${round.phase}`;
   return [head, `  ${countsOf(round)}`, ...machines].join('\n');

@@ -7,17 +7,21 @@ import { type Call, History, isServed, nowMs } from './history.js';
 import { Holdfast } from './holdfast.js';
 import { type Judgement, judge, worstOf } from './judge.js';
 import { Machines } from './machines.js';
+import { type Placement, pickChanges } from './placement.js';
 import { Sentinel } from './sentinel.js';
 import { starve } from './starvation.js';
-import { NAMES, PERIOD_MS, type System } from './system.js';
+import { NAMES, PERIOD_MS, SPREAD_NAMES, type System } from './system.js';
 
 export const TARGETS = ['holdfast', 'sentinel'] as const;
 
+/** With more than three machines, ticks are longer, so that the calls of all machines together are as frequent. */
 const TICK_MS = 4;
 /** A round fails if the end of its faults, the recovery and the last reads take longer than this. */
 const OVERTIME_MS = 180_000;
 /** A time without faults, in which followers can obtain read leases again. */
 const CALM_MS = 1_500;
+/** The longest time between the end of a move and the next change of the members. */
+const CHANGE_PAUSE_MS = 500;
 /** The errors of calls that no fault explains. After `FAULTED`, a restart would hide that the store has shut itself down. */
 const DEFECT = /^(FAULTED|CORRUPT|WRONGTYPE|TypeError|RangeError|ReferenceError)\b/;
 
@@ -30,6 +34,8 @@ export interface RoundOptions {
   readonly harmless?: boolean;
   /** The only fault is a lack of processor time, in a cluster with four shards. */
   readonly starved?: boolean;
+  /** Spreads four shards over five peers, and changes the members during the faults, so that shards move. */
+  readonly moves?: boolean;
   /** Records reads of `store.local` as if they were linearizable, so the round should fail. */
   readonly localReads?: boolean;
   /** Causes these faults instead of random ones. */
@@ -53,6 +59,8 @@ export interface FaultRecord {
 /** A round. Its fields show its progress while {@link Round.run} is pending. */
 export class Round {
   readonly options: RoundOptions;
+  /** The names of the machines. */
+  readonly names: readonly string[];
   readonly history = new History();
   readonly faults = new Set<FaultRecord>();
   /** Broken promises that a history does not show, such as a crash or a cluster that does not recover. */
@@ -66,6 +74,8 @@ export class Round {
   readonly replies = { write: 0, read: 0 };
   /** The reads that followers have served from memory. Without any, the round has not tested read leases. */
   leaseReads: number | undefined;
+  /** The copies that have moved to another member. A lower bound, and undefined without the option `moves`. */
+  moves: number | undefined;
   /** New terms in all shards. With `harmless`, each one is needless. */
   elections: number | undefined;
   /** From the end of the last fault until the system served calls again. */
@@ -77,6 +87,8 @@ export class Round {
 
   constructor(options: RoundOptions) {
     this.options = options;
+    this.names = options.moves ? SPREAD_NAMES : NAMES;
+    this.moves = options.moves ? 0 : undefined;
     this.#random = new SeededRandom(options.seed);
   }
 
@@ -106,7 +118,7 @@ export class Round {
   async #onMachines(): Promise<void> {
     const { harmless = false, target = 'holdfast' } = this.options;
     const ended = once(this.#end.signal, 'abort');
-    await using machines = Machines.areSupported() ? await Machines.open(NAMES) : undefined;
+    await using machines = Machines.areSupported() ? await Machines.open(this.names) : undefined;
     await using system = await this.#open(machines);
     const rolling = !harmless && !system.durable && this.#random.once(2);
     this.setup = rolling ? `${system.setup}, only replacements` : system.setup;
@@ -119,7 +131,7 @@ export class Round {
     const replaced = Promise.resolve();
     try {
       await Promise.race([
-        this.#play({ system, machines, isHoldfast, harmless, rolling, restart, replaced }),
+        this.#play({ system, names: this.names, machines, isHoldfast, harmless, rolling, restart, replaced }),
         ended,
       ]);
       this.#end.signal.throwIfAborted();
@@ -130,34 +142,38 @@ export class Round {
   }
 
   #open(machines: Machines | undefined): Promise<System> {
-    const { target, harmless, starved } = this.options;
+    const { target, harmless, starved, moves = false } = this.options;
     if (target === 'sentinel') {
       if (machines === undefined) throw new Error('Redis with Sentinel needs network namespaces');
       return Sentinel.open(machines, this.#end.signal);
     }
     // With several shards, transfers for balance would count as elections.
-    const shards = harmless ? 1 : starved ? 4 : this.#random.pick([1, 1, 3]);
-    return Holdfast.open({ shards, durable: !this.#random.once(3) }, machines);
+    const shards = harmless ? 1 : starved || moves ? 4 : this.#random.pick([1, 1, 3]);
+    const durable = !this.#random.once(3);
+    return Holdfast.open({ names: this.names, shards, durable, isSpread: moves }, machines);
   }
 
   async #play(target: Target): Promise<void> {
     const { system } = target;
     const { script, starved, seconds } = this.options;
-    await Promise.all(NAMES.map((name) => this.#startClients(system, name)));
+    await Promise.all(this.names.map((name) => this.#startClients(system, name)));
     const firstTerms = await system.terms();
     this.phase = 'causing faults';
     const cause: Cause = (kind, fault, peer, ms) => this.#record(kind, [peer], fault(target, peer, ms));
-    const pids = NAMES.map((name) => system.application(name).pid);
+    const pids = this.names.map((name) => system.application(name).pid);
+    const changing = system.placement && this.#changeMembers(system.placement);
     if (script !== undefined) await script(cause);
-    else if (starved) await this.#record('starvation', NAMES, starve(pids, seconds, this.#end.signal));
+    else if (starved) await this.#record('starvation', this.names, starve(pids, seconds, this.#end.signal));
     else await this.#disturb(target, cause);
     this.#end.signal.throwIfAborted();
     this.phase = 'recovering';
     const calmFromMs = nowMs();
     await system.heal();
     this.healMs = Math.round(nowMs() - calmFromMs);
+    await changing;
+    if (this.moves === 0) this.problems.push('no shard has moved');
     const ways = await Promise.all(
-      NAMES.map((name) => system.application(name).ask<string[]>('stopClients')),
+      this.names.map((name) => system.application(name).ask<string[]>('stopClients')),
     );
     await this.history.finish((keys) => system.read(keys));
     this.problems.push(...((await system.inspect?.()) ?? []));
@@ -168,7 +184,7 @@ export class Round {
   /** A system that refuses all calls is linearizable, so each kind of call needs a reply. */
   *#findGaps(ways: readonly string[], { leaseReads }: System): Generator<string> {
     const served = this.history.calls.filter(isServed);
-    for (const name of NAMES) {
+    for (const name of this.names) {
       if (!served.some(({ peer }) => peer === name)) yield `no call on machine ${name} had a reply`;
     }
     for (const name of new Set(ways)) {
@@ -187,10 +203,10 @@ export class Round {
     };
     return system.startClients({
       peer,
-      place: NAMES.indexOf(peer),
+      place: this.names.indexOf(peer),
       tag: `${peer}${++this.#starts}`,
       periodMs: PERIOD_MS,
-      tickMs: TICK_MS,
+      tickMs: Math.round((TICK_MS * this.names.length) / NAMES.length),
       localReads: this.options.localReads ?? false,
     });
   }
@@ -208,6 +224,30 @@ export class Round {
     }
   }
 
+  /** Changes the members until the faults end. The last change must then finish. An error ends the round. */
+  async #changeMembers(placement: Placement): Promise<void> {
+    // With its own generator, the duration of a change does not affect the kinds of the faults.
+    const random = new SeededRandom(this.options.seed + 1);
+    const { signal } = this.#end;
+    const patience = { signal, hasFaults: () => this.phase === 'causing faults' };
+    try {
+      await placement.settle(patience);
+      do {
+        const changes = pickChanges(this.names, placement.members, random);
+        await Promise.all(
+          changes.map((change) =>
+            this.#record(`members.${change.method}`, change.names, placement.change(change, patience)),
+          ),
+        );
+        await placement.settle(patience);
+        this.moves = placement.moves;
+        await sleep(random.below(CHANGE_PAUSE_MS), undefined, { signal });
+      } while (patience.hasFaults());
+    } catch (error) {
+      this.#end.abort(error);
+    }
+  }
+
   /** Causes random faults for the time of the round, and waits until all are over. */
   async #disturb(target: Target, cause: Cause): Promise<void> {
     const random = this.#random;
@@ -218,12 +258,12 @@ export class Round {
       await sleep(100 + random.below(700), undefined, { signal: this.#end.signal });
       // Mostly, a majority is left.
       if (busy.size > 0 && !random.once(3)) continue;
-      const free = NAMES.filter((name) => !busy.has(name));
+      const free = this.names.filter((name) => !busy.has(name));
       const [kind, fault] = pickFault(target, random);
       const some = random.once(12) ? free.length : random.once(4) ? 2 : 1;
       // Only a leader can transfer, so all machines are asked.
       const count = kind === 'transfer' ? free.length : some;
-      const first = random.below(3);
+      const first = random.below(this.names.length);
       for (const at of free.slice(0, count).keys()) {
         const name = free[(first + at) % free.length] ?? '';
         const over = cause(kind, fault, name, random.below(900)).then(() => busy.delete(name));

@@ -35,7 +35,16 @@ export interface WayTotals {
 export interface Summary
   extends Pick<
     Round,
-    'options' | 'setup' | 'problems' | 'gaps' | 'replies' | 'leaseReads' | 'elections' | 'healMs'
+    | 'options'
+    | 'names'
+    | 'moves'
+    | 'setup'
+    | 'problems'
+    | 'gaps'
+    | 'replies'
+    | 'leaseReads'
+    | 'elections'
+    | 'healMs'
   > {
   /** The errors of the failed calls with their numbers, in words. */
   readonly errors: string;
@@ -97,6 +106,8 @@ export function summarize(round: Round, judgement: Judgement): Summary {
   const slices = slicesOf(round);
   return {
     options,
+    names: round.names,
+    moves: round.moves,
     setup,
     problems,
     gaps,
@@ -140,11 +151,12 @@ export function findingsOf(judgement: Judgement): { own: string; porcupine: stri
 
 /** Returns the command that runs a round with the same seed and options. */
 export function commandOf({ options }: Summary): string {
-  const { seed, seconds, target, harmless, starved, localReads } = options;
+  const { seed, seconds, target, harmless, starved, moves, localReads } = options;
   const flags = [
     target === 'sentinel' && '--target sentinel',
     harmless && '--harmless',
     starved && '--starved',
+    moves && '--moves',
     localReads && '--local-reads',
   ];
   return [`npm run torture -- --seed ${seed} --seconds ${seconds}`, ...flags.filter(Boolean)].join(' ');

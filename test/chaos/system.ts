@@ -1,15 +1,18 @@
 /** What the faults and a run need from the system under test. */
 import type { PeerProcess } from '../support/processes.js';
+import type { Placement } from './placement.js';
 
 /** The three machines. Each one runs a part of the system, and callers. */
 export const NAMES = ['a', 'b', 'c'];
+/** The machines of a round with moves. They are more than the copies of a shard. */
+export const SPREAD_NAMES = [...NAMES, 'd', 'e'];
 
 /** The callers use a key for this time, and then a new one. */
 export const PERIOD_MS = 1_000;
 
 /** Options of the callers on one machine; see `clients.mjs`. */
 export interface ClientOptions {
-  /** The name of the machine, and its position in {@link NAMES}. */
+  /** The name of the machine, and its position among the machines. */
   readonly peer: string;
   readonly place: number;
   /** Unique for each process. The ids of its writes start with it. */
@@ -19,6 +22,8 @@ export interface ClientOptions {
   readonly tickMs: number;
   /** Whether some reads use `store.local`, which is not linearizable. */
   readonly localReads?: boolean;
+  /** With spread data, the only hash tags that `store.local` serves in this process. */
+  readonly hold?: readonly string[] | undefined;
 }
 
 /** holdfast, or Redis with Sentinel. */
@@ -29,6 +34,8 @@ export interface System extends AsyncDisposable {
   readonly durable: boolean;
   /** The reads that followers have served under a read lease, if the system has them. A lower bound. */
   readonly leaseReads?: number;
+  /** Only with spread data. */
+  readonly placement?: Placement | undefined;
   /** The process of the callers on a machine. */
   application(name: string): PeerProcess;
   startClients(options: ClientOptions): Promise<void>;

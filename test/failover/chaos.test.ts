@@ -40,6 +40,16 @@ test.each(seeds)(
   },
 );
 
+test('shards move during the faults, and all replies stay linearizable', {
+  timeout: (seconds + 200) * 1_000,
+}, async () => {
+  const round = new Round({ seed: 5, seconds, moves: true });
+  const { violations, illegal } = await round.run();
+  expect([...round.problems, ...violations.slice(0, 10), ...illegal]).toEqual([]);
+  expect(round.moves).toBeGreaterThan(0);
+  expect(Math.min(round.replies.write, round.replies.read)).toBeGreaterThan(20);
+});
+
 test('a round without a fault does not pass', { timeout: 90_000 }, async () => {
   const round: Round = new Round({
     seed: 1,

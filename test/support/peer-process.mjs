@@ -9,6 +9,7 @@ import { Clients, nowMs } from '../chaos/clients.mjs';
 const PARTS = 64;
 /** The ids of keyspaces count up from a random number. */
 const firstId = native.keyspaceCreate();
+const emptyDigest = native.digest(firstId);
 native.keyspaceClose(firstId);
 
 let store;
@@ -65,6 +66,11 @@ const answers = {
   save: (path) => store.save(path),
   // Of the first shard, whose replica is the next keyspace of the process.
   parts: () => Array.from({ length: PARTS }, (_, part) => native.replicaDigestSlice(firstId + 1, part)),
+  // Of what is in the memory of this process, whatever its status reports. Null if that is nothing.
+  shardDigest(shard) {
+    const digest = native.digest(firstId + 1 + shard);
+    return digest === emptyDigest ? null : digest;
+  },
   failovers: () => failovers,
   disconnects: () => disconnects,
   diskEvents: () => diskEvents,
@@ -83,6 +89,7 @@ const answers = {
   },
   // The call waits for the process of the new member, which may never start.
   addMember: (name) => void store.members.add(name).catch(() => {}),
+  changeMembers: (method, ...names) => store.members[method](...names),
   follow: (url) => store.upstream.follow(url),
   latestBackup: (dir) => latestBackup(dir),
   close: () => store.close(),

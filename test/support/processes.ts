@@ -121,11 +121,17 @@ interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on
   witness?: string;
   /** Directory of the package that the peers run. Default: this one. */
   release?: string;
+  /** The names of the peers. Default: a, b and c. */
+  names?: readonly string[];
+  /** Further options of single peers, by name. */
+  own?: Readonly<Record<string, OpenOptions>>;
 }
 
-/** A cluster of three processes. */
+const NAMES = ['a', 'b', 'c'];
+
+/** A cluster of processes, by default three. */
 export class ProcessCluster implements AsyncDisposable {
-  readonly names = ['a', 'b', 'c'] as const;
+  readonly names: readonly string[];
   readonly #options: SharedOptions;
   readonly #peers: Record<string, string>;
   readonly #hosts: Hosts | undefined;
@@ -133,13 +139,14 @@ export class ProcessCluster implements AsyncDisposable {
   readonly #processes = new Map<string, PeerProcess>();
 
   private constructor(options: SharedOptions, peers: Record<string, string>, hosts: Hosts | undefined) {
+    this.names = options.names ?? NAMES;
     this.#options = options;
     this.#peers = peers;
     this.#hosts = hosts;
   }
 
   static async open(options: SharedOptions = {}, hosts?: Hosts): Promise<ProcessCluster> {
-    const peers = hosts?.peers ?? (await freePeers(['a', 'b', 'c']));
+    const peers = hosts?.peers ?? (await freePeers(options.names ?? NAMES));
     const cluster = new ProcessCluster(options, peers, hosts);
     try {
       await Promise.all(cluster.names.map((name) => cluster.start(name)));
@@ -180,12 +187,13 @@ export class ProcessCluster implements AsyncDisposable {
   async start(name: string, release = this.#options.release): Promise<void> {
     const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name), release);
     this.#processes.set(name, peer);
-    const { durable = true, witness, release: _, ...rest } = this.#options;
+    const { durable = true, witness, own, release: _, names: __, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
     const role = name === witness ? { role: 'witness' } : {};
     await peer.ask('open', {
       insecure: this.#hosts !== undefined,
       ...rest,
+      ...own?.[name],
       ...role,
       name,
       peers: this.#peers,
