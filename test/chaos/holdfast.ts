@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type PeerProcess, ProcessCluster } from '../support/processes.js';
 import type { Machines } from './machines.js';
-import { COPIES, holdOf, Placement } from './placement.js';
+import { COPIES, OWN_OPTIONS, Placement } from './placement.js';
 import type { ClientOptions, System } from './system.js';
 
 /** Keys in different shards, if there are several. */
@@ -57,8 +57,7 @@ export class Holdfast implements System {
 
   static async open(shape: Shape, machines: Machines | undefined): Promise<Holdfast> {
     const { isSpread, ...shared } = shape;
-    const own = Object.fromEntries(shape.names.map((name) => [name, { hold: holdOf(name) }]));
-    const spread = isSpread && { copies: COPIES, own };
+    const spread = isSpread && { copies: COPIES, own: OWN_OPTIONS };
     const options = { ...shared, ...spread, snapshotLogBytes: SNAPSHOT_LOG_BYTES, resp: { port: 0 } };
     const cluster = await ProcessCluster.open(options, machines);
     try {
@@ -84,7 +83,7 @@ export class Holdfast implements System {
   }
 
   startClients(options: ClientOptions): Promise<void> {
-    const hold = this.placement && holdOf(options.peer);
+    const hold = this.placement && (OWN_OPTIONS[options.peer]?.hold ?? []);
     return this.application(options.peer).ask('startClients', { ...options, hold });
   }
 

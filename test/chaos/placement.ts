@@ -15,8 +15,10 @@ const POLL_MS = 100;
 /** A change that the cluster refuses, or a store that has shut itself down. A fault explains all other errors. */
 const DEFECTS = ['ERR', 'FAULTED', 'CORRUPT'];
 
-/** Returns the option `hold` of a peer. */
-export const holdOf = (name: string): string[] => (name === HOLDER.name ? [HOLDER.tag] : []);
+/** The options that only one peer has, by its name. */
+export const OWN_OPTIONS: Readonly<Record<string, { hold: string[] }>> = {
+  [HOLDER.name]: { hold: [HOLDER.tag] },
+};
 
 /** A call of `store.members`. */
 export interface Change {
