@@ -565,6 +565,11 @@ export class ShardHost {
     if (message.type === 'heartbeat') {
       this.#readiness.heard(message);
       this.own.heardCommit(message.commit);
+      // A process that lacks the shard applies no entry of a new leader, so only a heartbeat can end its failover.
+      // The first one of a term does not count, because the observer has not seen that term yet.
+      const { holding } = this.raft;
+      if (holding.isSpread && !this.ready && message.term === this.raft.status().term)
+        this.#observer.applied(message.term, now, !holding.needsLog);
     }
     this.#observer.heard(message.term, now);
     const time = message.type === 'heartbeat' ? timeOf(message.time) : undefined;
