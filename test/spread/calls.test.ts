@@ -51,15 +51,6 @@ describe('calls to a shard that the process lacks', () => {
     expect((await guest.bytes.getdel(`${tag}big`))?.equals(value)).toBe(true);
   });
 
-  it('reports a new leader as serving, although it applies none of its entries', async () => {
-    const terms: number[] = [];
-    guest.on('failover', ({ shard, term }) => shard === 2 && terms.push(term));
-    const leader = await cluster.leader(2);
-    const before = (await leader.status()).shards[2]?.term ?? Number.NaN;
-    await leader.transfer(2);
-    await expect.poll(() => Math.max(...terms), { timeout: 30_000 }).toBeGreaterThan(before);
-  });
-
   it('counts each write once, and fails no call, while the leader changes', async () => {
     let isDone = false;
     const count = async () => {

@@ -565,11 +565,6 @@ export class ShardHost {
     if (message.type === 'heartbeat') {
       this.#readiness.heard(message);
       this.own.heardCommit(message.commit);
-      // A process that lacks the shard applies no entry of a new leader, so only a heartbeat can end its failover.
-      // The first one of a term does not count, because the observer has not seen that term yet.
-      const { holding } = this.raft;
-      if (holding.isSpread && !this.ready && message.term === this.raft.status().term)
-        this.#observer.applied(message.term, now, !holding.needsLog);
     }
     // A process that lacks the shard applies no entry that could show it that a new leader serves.
     if (this.own.isGuest) this.#observer.applied(message.term, now, false);
