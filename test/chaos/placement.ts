@@ -11,6 +11,7 @@ export const COPIES = 3;
 const HOLDER = { name: 'e', tag: '{c}', shard: 1 };
 /** A move is stuck if it is incomplete this long after the last fault. A shard has less than a megabyte. */
 const STUCK_MS = 60_000;
+const KEY_OF_SHARD_0 = '{b}placement';
 const POLL_MS = 100;
 /** A change that the cluster refuses, or a store that has shut itself down. A fault explains all other errors. */
 const DEFECTS = ['ERR', 'FAULTED', 'CORRUPT'];
@@ -101,15 +102,16 @@ export class Placement {
   /** Waits until all shards are on their members, and counts the moves. */
   settle(patience: Patience): Promise<void> {
     return persist('a move', patience, async () => {
-      const status = await this.#status(this.#nextName());
+      const name = this.#nextName();
+      // A process that was cut off can still report an earlier placement with the same members. After a write to
+      // shard 0, it has applied all earlier changes.
+      await this.#cluster.peer(name).ask('call', 'SET', KEY_OF_SHARD_0, '');
+      const status = await this.#status(name);
       const reason = this.#whyUnsettled(status);
       if (reason !== undefined) return `${status.name} reports ${reason}`;
-      // A process that is cut off can still report an earlier placement with the same members.
-      const [first] = status.shards;
-      if (!first?.leased && !first?.hasReadLease) return `${status.name} has no lease of shard 0`;
       const rows = status.shards.map(({ shard, copies = [] }) => (shard === 0 ? [] : copies));
       for (const [shard, before] of this.#rows.entries())
-        this.moves += rows[shard]?.filter((name) => !before.includes(name)).length ?? 0;
+        this.moves += rows[shard]?.filter((copy) => !before.includes(copy)).length ?? 0;
       this.#rows = rows;
       return undefined;
     });
