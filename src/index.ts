@@ -183,5 +183,6 @@ export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from
 export type { RespAddress } from './resp/server/endpoint.js';
 export type { MigrateOptions, SyncedCopies, WaitaofOptions } from './server-commands.js';
 export { openShared } from './shared-store.js';
-export { open, Store, type StoreSaveOptions, type UpgradeOptions } from './store.js';
+export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
+export { open, Store, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

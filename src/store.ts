@@ -12,12 +12,12 @@ import type { OneOrMore } from './commands/arguments.js';
 import { COMPUTATIONS } from './commands/json/computations.js';
 import { checkNames, checkPath } from './commands/options.js';
 import type { Flag } from './commands/variants.js';
-import { digestOf } from './digest.js';
 import type { Engine, StoreReads, StoreStatus } from './engine/engine.js';
 import type { StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 import { Members, untilDone } from './engine/members.js';
 import { memoryEngine } from './engine/memory-engine.js';
 import { EngineParts } from './engine/parts.js';
+import { Saves, type StoreSaveOptions, type StoreSaveResult } from './engine/saves.js';
 import { HoldfastError } from './errors.js';
 import { type CertificateStatus, EVENTS, type StoreEvents } from './events.js';
 import type { ChangeFeed, Feed, Message } from './feeds/feed.js';
@@ -33,7 +33,6 @@ import type { TlsSource } from './net/tls-files.js';
 import { unknownName } from './option-checks.js';
 import { type CheckedOptions, checkOpenOptions, type OpenOptions } from './options/open.js';
 import type { Discovery } from './options/resp.js';
-import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from './rdb/index.js';
 import type { AclSetup } from './resp/acl/setup.js';
 import type { StoreServices } from './resp/client.js';
 import type { StoreConfig } from './resp/commands/config.js';
@@ -41,9 +40,6 @@ import type { Endpoint, RespAddress } from './resp/server/endpoint.js';
 import { ServerCommands } from './server-commands.js';
 import { queueMicrotask } from './timers.js';
 import { Upstream } from './upstream/index.js';
-
-/** Options of {@link Store.save}. */
-export type StoreSaveOptions = Omit<SaveOptions, 'aux' | 'exact'>;
 
 /** Options of {@link Store.upgrade}. */
 export interface UpgradeOptions {
@@ -85,7 +81,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   readonly #parts: EngineParts;
   readonly #events: StoreEmitter;
   readonly #timeoutMs: number;
-  readonly #jobs = new Jobs();
+  readonly #saves: Saves;
   readonly #feeds: Feeds;
   readonly #startedAtMs = native.boottimeMs();
   #acl: AclSetup | undefined;
@@ -113,8 +109,13 @@ export class Store extends ServerCommands implements AsyncDisposable {
     );
     this.upstream = new Upstream(name, engine.cluster?.dir, events, () => {
       this.#checkNotFaulted();
-      return this.#parts.data('upstream');
+      return { ...this.#parts.data('upstream'), isSpread: engine.cluster?.spread !== undefined };
     });
+    this.#saves = new Saves(() => {
+      if (this.isClosed) throw closed();
+      this.#checkNotFaulted();
+      return this.#parts.data();
+    }, engine.cluster?.spread);
     const inside = { store: this, engine, events, users: () => this.#withEndpoint((resp) => resp.users) };
     this.health = health.watch(healthSourceOf(inside, () => this.#checkNotFaulted()));
     this.#engine = engine;
@@ -277,33 +278,32 @@ export class Store extends ServerCommands implements AsyncDisposable {
    * applied, which can be as old as `local.staleness()`. The file appears at `path` when it is complete and
    * synced.
    *
+   * With `copies`, the file also contains all shards, but each at its own point in time: see `consistency` in the result.
+   * This process copies the shards that it lacks one after another. It rejects with `NO_QUORUM` if one has no majority.
+   *
    * @throws TypeError or RangeError at once, if the path is no string, or for an unknown option or version.
    * @throws HoldfastError `IO`; `CLOSED`, also if the store is closed meanwhile; `ERR` for a key that the RDB
    * version cannot store; the error of a faulted store. An aborted `signal` rejects with its reason.
    * @example
    * await store.save('backup.rdb', { version: 12 }); // version 12 can store the expiry of hash fields
    */
-  save(path: string, options: StoreSaveOptions = {}): Promise<SaveResult> {
+  save(path: string, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
     checkPath(path);
-    checkNames('save', options, ['onProgress', 'signal', 'version', 'compress']);
-    const save = (watched: StoreSaveOptions) => saveFile(this.#parts.data().keyspaces, path, watched);
-    return this.#unlessClosed(() => this.#jobs.run(options, save));
+    checkNames('save', options, ['onProgress', 'signal', 'version', 'compress', 'stale']);
+    return this.#unlessClosed(() => this.#saves.save(path, options));
   }
 
   /**
    * Returns a digest of all shards in the memory of this process as 32 hex digits. Peers that have applied
-   * the same entries return the same digest. Another thread reads all keys.
+   * the same entries return the same digest. Another thread reads all keys. With `copies`, this process first
+   * copies each shard that it lacks, as for {@link save}.
    *
    * @throws HoldfastError `CLOSED`.
    * @example
    * console.log(store.name, await store.digest()); // compare the lines of all peers while no write is pending
    */
   digest(): Promise<string> {
-    return this.#unlessClosed(async () => {
-      const digests = await Promise.all(this.#parts.data().keyspaces.map((id) => digest(id)));
-      const [only = ''] = digests;
-      return digests.length === 1 ? only : digestOf(digests);
-    });
+    return this.#unlessClosed(() => this.#saves.digest());
   }
 
   /**
@@ -380,7 +380,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   #close(): Promise<void> {
     for (const source of this.#tls) source.close();
     for (const commands of [this, this.bytes]) commands[COMPUTATIONS].close(closed());
-    const others = [this.#backups?.stop(), this.#resp?.close(), this.#jobs.close(closed())];
+    const others = [this.#backups?.stop(), this.#resp?.close(), this.#saves.close(closed())];
     return this.#engine.close(Promise.all([...others, this.#feeds.close(), this.upstream.close(closed())]));
   }
 
@@ -439,6 +439,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       keyspaces: this.#parts.data().keyspaces,
       settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
       acl: this.#acl,
+      isSpread: this.#engine.cluster?.spread !== undefined,
       discovery: this.#discovery,
     });
     return use(this.#resp);
@@ -450,11 +451,9 @@ export class Store extends ServerCommands implements AsyncDisposable {
       save: async (path) => {
         // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.
         await this.dbsize().catch(() => {});
-        // More servers can load the default version, but only version 12 can store every value.
-        await this.save(path).catch((error) =>
-          error.code === 'ERR' ? this.save(path, { version: 12 }) : Promise.reject(error),
-        );
+        await this.#saves.saveInAnyVersion(path);
       },
+      ...this.#saves.services(),
       staleness: async () => this.local.staleness(),
       compactLogs: async () => {
         this.#engine.cluster?.compactLogs();

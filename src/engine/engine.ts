@@ -142,6 +142,11 @@ export interface Spread {
    * writes that were acknowledged before this call. Rejects with `NO_QUORUM` if the shard has no leader.
    */
   borrow<T>(shard: number, work: () => T | Promise<T>, signal?: AbortSignal): Promise<T>;
+  /**
+   * Keeps a shard that this process holds until `work` has ended. Needs no leader. Returns the greatest possible age of
+   * its data in milliseconds, or `undefined` without calling `work` if this process lacks the shard.
+   */
+  ifHeld(shard: number, work: () => Promise<unknown>): Promise<number | undefined>;
 }
 
 /**

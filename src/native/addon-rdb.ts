@@ -73,6 +73,8 @@ export interface NativeRdbJoinOptions {
   version: number;
   aux: readonly (readonly [string, string | Uint8Array])[];
   filter?: NativeRdbFilter;
+  /** Whether the function libraries of all files but the first are dropped. */
+  onlyFirstLibraries: boolean;
 }
 
 /** Joins several RDB files. */

@@ -9,6 +9,11 @@ export interface JoinOptions extends Watched {
   aux?: readonly (readonly [string, string])[];
   /** The keys to copy. Default: all. */
   filter?: KeyFilter;
+  /**
+   * Whether the files are temporary ones with the shards of one store. Each is then emptied when it has been read, which
+   * halves the need for disk space. Only the function libraries of the first one count. Default: false.
+   */
+  areShards?: boolean;
 }
 
 /**
@@ -20,13 +25,13 @@ export interface JoinOptions extends Watched {
  */
 export async function joinFiles(
   paths: readonly string[],
-  reports: readonly Report[],
+  reports: readonly Pick<Report, 'format' | 'version'>[],
   path: string,
   options: JoinOptions = {},
-): Promise<{ keys: number }> {
+): Promise<{ keys: number; bytes: number }> {
   const version = Math.max(...reports.map((report) => report.version));
   const format = reports[0]?.format ?? 'REDIS';
-  const { aux = [], filter } = options;
-  const toolOptions = { format, version, aux, ...(filter && { filter: nativeFilter(filter) }) };
+  const { aux = [], filter, areShards = false } = options;
+  const toolOptions = { format, version, aux, areShards, ...(filter && { filter: nativeFilter(filter) }) };
   return runWatched(toolWork({ tool: 'join', paths, path, toolOptions }), options);
 }

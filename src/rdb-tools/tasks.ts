@@ -13,6 +13,8 @@ export interface JoinToolOptions {
   aux: readonly (readonly [string, string])[];
   /** The keys to copy. Default: all. */
   filter?: NativeRdbFilter;
+  /** See `JoinOptions`. */
+  areShards: boolean;
 }
 
 /** A tool and its files. */

@@ -1,4 +1,5 @@
 /** The worker thread that runs the tools. Piscina loads this module and calls its default export for each job. */
+import { truncate } from 'node:fs/promises';
 import { HoldfastError } from '../errors.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { native } from '../native/addon.js';
@@ -13,15 +14,21 @@ import { convertFrom, diffFrom, inspectFrom, jsonFrom } from './tools.js';
 
 /** Writes the joined file in place and without a sync, so `path` must be temporary. */
 async function join({ paths, path, toolOptions }: Task & { tool: 'join' }, client: Client): Promise<unknown> {
-  const { format, ...rest } = toolOptions;
-  const joiner = new native.RdbJoin({ ...rest, isValkey: format === 'VALKEY' });
+  const { format, areShards, ...rest } = toolOptions;
+  const joiner = new native.RdbJoin({
+    ...rest,
+    isValkey: format === 'VALKEY',
+    onlyFirstLibraries: areShards,
+  });
   const out = await openPrivate(path, 'w');
   try {
     for (const part of paths) {
       await readAll(part, client, (chunk) => writeAll(out, joiner.push(chunk)));
       joiner.nextFile();
+      if (areShards) await truncate(part);
     }
     await writeAll(out, joiner.finish());
+    return { keys: joiner.keys, bytes: (await out.stat()).size };
   } catch (error) {
     // The files have different formats, so the error belongs to none of them.
     if (codeOf(error) === 'ERR') throw new HoldfastError('ERR', messageOf(error));
@@ -29,7 +36,6 @@ async function join({ paths, path, toolOptions }: Task & { tool: 'join' }, clien
   } finally {
     await out.close();
   }
-  return { keys: joiner.keys };
 }
 
 async function run(task: Task, client: Client): Promise<unknown> {

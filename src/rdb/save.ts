@@ -7,6 +7,14 @@ import type { Watched } from './watched.js';
 
 /** RDB versions that can be written. */
 export const RDB_VERSIONS: readonly number[] = [9, 10, 11, 12];
+/** The RDB version of Redis 7.0. */
+export const DEFAULT_RDB_VERSION = 10;
+
+/** Throws a RangeError for a version that cannot be written. */
+export function checkVersion(version: number | undefined): void {
+  if (version !== undefined && !RDB_VERSIONS.includes(version))
+    throw new RangeError(`version ${version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`);
+}
 
 /** Options for saving an RDB file. */
 export interface SaveOptions extends Watched {
@@ -58,10 +66,7 @@ export function saveFile(
   options: SaveOptions = {},
 ): Promise<SaveResult> {
   const { onProgress: _, signal: __, ...nativeOptions } = options;
-  if (nativeOptions.version !== undefined && !RDB_VERSIONS.includes(nativeOptions.version))
-    throw new RangeError(
-      `version ${nativeOptions.version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`,
-    );
+  checkVersion(nativeOptions.version);
   const absolutePath = resolve(path);
   const take = () => {
     const snapshot = takeSnapshot(keyspaces, nativeOptions);

@@ -3,6 +3,7 @@
 import type { EncodedExecutor } from '../commands/executor.js';
 import type { StoreStatus } from '../engine/engine.js';
 import type { MemberReply } from '../engine/member-requests.js';
+import type { SaveServices } from '../engine/saves.js';
 import type { StoreEvents } from '../events.js';
 import type { Encoded, ReplyEncoding } from '../native/addon.js';
 import type { Discovery } from '../options/resp.js';
@@ -207,7 +208,7 @@ export class Client {
  * Functions of the store. They run on the application's thread, and wait while it is busy. Arguments and results
  * are structured clones.
  */
-export interface StoreServices extends UpstreamServices {
+export interface StoreServices extends UpstreamServices, SaveServices {
   /** Saves all acknowledged writes as an RDB file. */
   save(path: string): Promise<void>;
   /** Returns the greatest possible age of this peer's data in milliseconds, or Infinity if it has not caught up. */
@@ -234,6 +235,8 @@ export interface ServerContext {
   /** The ids of the keyspaces, in the order of the shards. */
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
+  /** Whether the store has the option `copies`. */
+  readonly isSpread?: boolean | undefined;
   readonly counters: SharedCounters;
   readonly clientSettings: SharedValue<ClientSettings>;
   readonly clientLimits: ClientLimits;

@@ -115,7 +115,8 @@ export class Upstream {
    * console.log(`${store.upstream.status()?.lagBytes} bytes are not copied yet`);
    */
   status(): UpstreamStatus | undefined {
-    const stored = storedStatus(this.#access().keyspaces);
+    const { keyspaces, isSpread } = this.#access();
+    const stored = storedStatus(keyspaces, isSpread);
     if (this.#following === undefined) return stored;
     const { address, ending, link, error } = this.#following;
     const server = { host: address.host, port: address.port };

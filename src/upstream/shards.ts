@@ -24,7 +24,10 @@ const RETRY_MS = 100;
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY', 'SESSION_EXPIRED']);
 
 /** The parts of a store that following needs. */
-export type ShardAccess = Pick<LocalData, 'keyspaces' | 'writeShard'>;
+export interface ShardAccess extends Pick<LocalData, 'keyspaces' | 'writeShard'> {
+  /** Whether the store has the option `copies`. The position of shard 0 then stands for all: see `storedStatus`. */
+  readonly isSpread?: boolean;
+}
 
 /** An encoded request, and the shard that runs it. */
 export interface RoutedRequest {
@@ -35,21 +38,33 @@ export interface RoutedRequest {
 }
 
 /** Makes the store writable. Without `force`, only if its copy is complete. Returns false if it was writable. */
-export async function release({ keyspaces, writeShard }: ShardAccess, force: boolean): Promise<boolean> {
+export async function release(access: ShardAccess, force: boolean): Promise<boolean> {
+  const { keyspaces, writeShard } = access;
   const texts = (await Promise.all(keyspaces.map((_, shard) => writeShard(shard, ['HOLDFAST.FOLLOW'])))).map(
     String,
   );
   if (texts.every((text) => text === '')) return false;
   if (!force && !earliestOf(texts.map(decodePosition))?.isComplete)
     throw new HoldfastError('DIVERGED', 'the copy is incomplete; follow the server again');
-  await Promise.all(
-    texts.map((text, shard) => writeShard(shard, ['HOLDFAST.FOLLOW', force ? '*' : text, ''])),
-  ).catch((cause: unknown) => {
+  const releaseShard = (shard: number) =>
+    writeShard(shard, ['HOLDFAST.FOLLOW', force ? '*' : (texts[shard] ?? ''), '']);
+  try {
+    for (const shards of stepsOf(access)) await Promise.all(shards.map(releaseShard));
+  } catch (cause) {
     // `follow` would refuse the keys of a released shard, and suggest to replace them.
     const text = `${messageOf(cause)}; following has ended, and some shards may be writable: take over with force`;
     throw new HoldfastError(codeOf(cause) ?? 'ERR', text, { cause });
-  });
+  }
   return true;
+}
+
+/**
+ * Returns the shards in the order in which they advance. With spread data, shard 0 is the last one, because all
+ * processes report its position as that of the store.
+ */
+function stepsOf({ keyspaces, isSpread }: ShardAccess): number[][] {
+  const shards = [...keyspaces.keys()];
+  return isSpread ? [shards.slice(1), [0]] : [shards];
 }
 
 /** Writes to all shards in step. A call must end before the next one begins. */
@@ -99,9 +114,10 @@ export class ShardWriter {
     const next = this.#encode(position, false);
     const wasWritable = this.#texts.map((text) => text === '');
     try {
-      await this.#onEach((shard) =>
-        this.#move(shard, next, replace || !wasWritable[shard] ? ['REPLACE'] : []),
-      );
+      // Shard 0 is the first one here, so that no process reports a complete copy while a shard is already empty.
+      const empty = (shard: number) =>
+        this.#move(shard, next, replace || !wasWritable[shard] ? ['REPLACE'] : []);
+      for (const shards of stepsOf(this.#access).reverse()) await this.#onEach(empty, shards);
     } catch (error) {
       // A shard was written since `open`. The others must not remain read-only.
       if (codeOf(error) === 'NOT_EMPTY')
@@ -119,7 +135,7 @@ export class ShardWriter {
     isComplete: boolean,
   ): Promise<void> {
     const { positions } = this;
-    await this.#onEach((shard) => {
+    const run = (shard: number) => {
       const own = positions[shard] ?? position;
       const missing = requests
         .filter(
@@ -128,9 +144,26 @@ export class ShardWriter {
         .map(({ resp }) => resp);
       const next = this.#encode(own.offset > position.offset ? own : position, isComplete);
       return this.#move(shard, next, missing.length === 0 ? [] : ['RUN', Buffer.concat(missing)]);
-    });
+    };
+    try {
+      for (const shards of stepsOf(this.#access)) await this.#onEach(run, shards);
+    } catch (error) {
+      // The first error has the reason, so one of this further step is dropped.
+      if (this.#access.isSpread && !this.#signal.aborted) await this.#shareFailure().catch(() => {});
+      throw error;
+    }
     // A store without a log runs batches on this thread.
     await immediate();
+  }
+
+  /** A failed command marks only its own shard as incomplete. The processes that lack this shard must see that, too. */
+  async #shareFailure(): Promise<void> {
+    const read = (shard: number) => this.#access.writeShard(shard, ['HOLDFAST.FOLLOW']);
+    const texts = await Promise.all(this.#texts.map((_, shard) => read(shard)));
+    const positions = texts.map((text) => decodePosition(String(text)));
+    const [first] = positions;
+    if (first?.isComplete && positions.some((each) => each?.isComplete === false))
+      await this.#move(0, this.#encode(first, false));
   }
 
   #encode({ replicationId, offset, database }: StreamPosition, isComplete: boolean): string {
@@ -158,10 +191,10 @@ export class ShardWriter {
     }
   }
 
-  /** Waits for all shards, or for the signal. Rejects with the first error. */
-  async #onEach(work: (shard: number) => Promise<unknown>): Promise<void> {
+  /** Waits for `shards`, or for the signal. Rejects with the first error. */
+  async #onEach(work: (shard: number) => Promise<unknown>, shards = [...this.#texts.keys()]): Promise<void> {
     this.#signal.throwIfAborted();
-    const results = this.#texts.map((_, shard) => work(shard));
+    const results = shards.map((shard) => work(shard));
     await new Promise((resolve) => {
       const listener = addAbortListener(this.#signal, resolve);
       void Promise.allSettled(results).then(() => resolve(listener[Symbol.dispose]()));

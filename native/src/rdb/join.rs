@@ -21,6 +21,9 @@ pub struct JoinOptions {
     pub aux: Vec<(Vec<u8>, Vec<u8>)>,
     /// Selects the keys.
     pub filter: Filter,
+    /// Whether the function libraries of all files but the first are dropped. The shards of a store are saved one
+    /// after another, and a deployment that replaces a library meanwhile must not make the backup fail.
+    pub only_first_libraries: bool,
 }
 
 /// A sink that receives the events of each file in turn. [`Joiner::take`] returns the output.
@@ -42,6 +45,8 @@ pub struct Joiner {
     /// Module data that has to follow all keys.
     after_keys: Vec<u8>,
     keys: u64,
+    /// Number of files that have begun.
+    files: u64,
 }
 
 impl std::fmt::Debug for Joiner {
@@ -81,6 +86,7 @@ impl Joiner {
             written_aux: HashSet::new(),
             after_keys: Vec::new(),
             keys: 0,
+            files: 0,
         }
     }
 
@@ -107,7 +113,8 @@ impl Joiner {
         out
     }
 
-    fn header(&self, magic: Magic, version: u32) -> Result<(), String> {
+    fn header(&mut self, magic: Magic, version: u32) -> Result<(), String> {
+        self.files += 1;
         if magic != self.options.magic {
             return Err("files of Redis and of Valkey cannot be joined".into());
         }
@@ -127,6 +134,9 @@ impl Joiner {
 
     /// Writes a function library. A server refuses to start if two libraries have the same name.
     fn function(&mut self, source: &[u8]) -> Result<(), String> {
+        if self.options.only_first_libraries && self.files > 1 {
+            return Ok(());
+        }
         let name = format::library_name(source);
         match self.functions.get(name) {
             Some(written) if written == source => return Ok(()),

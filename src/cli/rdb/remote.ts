@@ -238,12 +238,14 @@ function renderRestore(report: RestoreReport): string {
   return lines.join('\n');
 }
 
-function renderBackup({ keys, bytes, sources, checksum, stalenessMs, durationMs }: BackupReport): string {
+function renderBackup(report: BackupReport): string {
+  const { keys, bytes, sources, checksum, consistency, stalenessMs, durationMs } = report;
   const rows = [
     ['keys', keys],
     ['bytes', bytes],
     ['checksum', checksum],
     ...(sources > 1 ? [['masters', sources]] : []),
+    ...(consistency === undefined ? [] : [['consistent', 'for each shard, not across shards']]),
     ...(stalenessMs === undefined ? [] : [['greatest age', `${(stalenessMs / 1000).toFixed(1)} s`]]),
   ];
   return `${tableOf(rows)}\nin ${(durationMs / 1000).toFixed(1)} s`;

@@ -1,5 +1,6 @@
 /** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
 import type { Spread } from '../../engine/engine.js';
+import { unlessAborted } from '../../engine/shard-visits.js';
 import { sleep } from '../../timers.js';
 import { decodeText } from './client.js';
 import type { Peer } from './peer.js';
@@ -7,7 +8,10 @@ import type { Peer } from './peer.js';
 const ASK_EVERY_MS = 20;
 
 /** Returns the part of a cluster for spread data. */
-export function spreadOf(peer: Pick<Peer, 'borrow' | 'client'>, copies: number): Spread {
+export function spreadOf(
+  peer: Pick<Peer, 'borrow' | 'client' | 'status' | 'stalenessOf'>,
+  copies: number,
+): Spread {
   return {
     copies,
     async borrow(shard, work, signal) {
@@ -17,13 +21,26 @@ export function spreadOf(peer: Pick<Peer, 'borrow' | 'client'>, copies: number):
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
         // closes. Its reply also follows all messages that the worker has sent before, so `isHeld` is not outdated.
         for (;;) {
-          await client.reads.request(['PING'], decodeText);
-          signal?.throwIfAborted();
+          // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a backup.
+          await unlessAborted(client.reads.request(['PING'], decodeText), signal);
           if (client.isHeld) break;
           await sleep(ASK_EVERY_MS);
         }
-        await client.barrier();
+        await unlessAborted(client.barrier(), signal);
         return await work();
+      } finally {
+        peer.borrow(shard, -1);
+      }
+    },
+    async ifHeld(shard, work) {
+      peer.borrow(shard, 1);
+      try {
+        // The worker handles this query after the line above, so it cannot drop the shard after its reply.
+        const isHeld = (await peer.status())[shard]?.isHeld;
+        const stalenessMs = peer.stalenessOf(shard);
+        if (!isHeld) return undefined;
+        await work();
+        return stalenessMs;
       } finally {
         peer.borrow(shard, -1);
       }

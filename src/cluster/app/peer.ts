@@ -217,6 +217,12 @@ export class Peer {
     return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
   }
 
+  /** Like {@link staleness}, for one shard that this process holds. */
+  stalenessOf(shard: ShardId): number {
+    const freshMs = this.#freshness[shard] ?? 0;
+    return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
+  }
+
   /** Bytes that wait to be sent to other peers. */
   get sendQueueBytes(): number {
     return this.#backlog.reduce((sum, bytes) => sum + bytes, 0);

@@ -2,6 +2,7 @@
 import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import type { ClientTlsOptions } from '../../options/tls.js';
+import { consistencyOf } from '../../rdb/consistency.js';
 import type { KeyFilter } from '../../rdb/index.js';
 import { fileFailure, Output } from '../../rdb/output.js';
 import { performance } from '../../timers.js';
@@ -115,8 +116,8 @@ const SILENCE_MS = 60_000;
 
 /**
  * Saves the data of a running store or of Redis as an RDB file. The file contains the state at a single point
- * in time, for a Redis Cluster one for each master. The file appears at `path` when it is complete, verified
- * and synced.
+ * in time, for a Redis Cluster one for each master, and with `copies` one for each shard. The file appears at `path`
+ * when it is complete, verified and synced.
  *
  * @param from - An address like `to` of {@link restoreRdb}. The server sends its data as to a replica (`PSYNC`). With a
  * database in the address, only that database is saved.
@@ -136,9 +137,17 @@ export async function backupRdb(
   try {
     const { report, sources, stalenessMs } = await fetched(from, output, options, timeLimits);
     await output.commit();
-    const { keys, bytes, checksum } = report;
+    const { keys, bytes, checksum, aux } = report;
     const durationMs = performance.now() - startedMs;
-    return { keys, bytes, sources, checksum, durationMs, ...(options.stale && { stalenessMs }) };
+    return {
+      keys,
+      bytes,
+      sources,
+      checksum,
+      durationMs,
+      ...consistencyOf(aux),
+      ...(options.stale && { stalenessMs }),
+    };
   } catch (error) {
     options.signal?.throwIfAborted();
     throw isOfSystem(error) ? fileFailure(error, path) : error;

@@ -1,5 +1,6 @@
 /** Takes a backup of a holdfast peer, of a Redis server, or of all masters of a Redis Cluster as a single file. */
 import { HoldfastError } from '../../errors.js';
+import { PER_SHARD_FIELD } from '../../rdb/consistency.js';
 import type { Output } from '../../rdb/output.js';
 import type { ReachOptions } from '../../redis-client/byte-source.js';
 import { type RedisAddress, redisLabel, serverAt } from '../../redis-client/redis-address.js';
@@ -39,7 +40,7 @@ export async function dumpRedis(addresses: Addresses, output: Output, options: B
   );
   connection.close();
   if (isHoldfast) {
-    // Each peer has all shards. It is not asked for its slots, which it names only with a majority.
+    // Each peer sends all shards. It is not asked for its slots, which it names only with a majority.
     const declarations = [['holdfast-backup', stale ? 'stale' : 'fresh']];
     if (version !== undefined) declarations.push(['holdfast-rdb-version', String(version)]);
     return dumpMasters(address, [], output, { ...options, declarations });
@@ -100,7 +101,13 @@ function auxOf(reports: readonly Report[]): [string, string][] {
   );
 }
 
-const KEPT_AUX: ReadonlySet<string> = new Set(['redis-ver', 'valkey-ver', 'redis-bits', 'aof-base']);
+const KEPT_AUX: ReadonlySet<string> = new Set([
+  'redis-ver',
+  'valkey-ver',
+  'redis-bits',
+  'aof-base',
+  PER_SHARD_FIELD[0],
+]);
 
 /** Throws if slots have moved during the backup. Their keys could be in two files or in none. */
 async function unchanged(

@@ -1,5 +1,6 @@
 /** The reports of restores and backups. */
 import { HoldfastError } from '../../errors.js';
+import type { Consistency } from '../../rdb/consistency.js';
 
 /** A key that could not be restored. */
 export interface RefusedKey {
@@ -49,7 +50,7 @@ export interface RestoreReport {
 }
 
 /** The result of a backup. */
-export interface BackupReport {
+export interface BackupReport extends Consistency {
   /** Number of keys in the file. */
   readonly keys: number;
   /** Size of the file. */

@@ -22,6 +22,11 @@ const POLL_MS_MAX = 100;
 /** The first major version of Valkey with expiring hash fields. Redis does not send its version. */
 const FIELD_EXPIRY_VERSION = 9;
 
+/** The stream consists of the writes that one process applies. With spread data, these are only those of some shards. */
+const NO_REPLICAS =
+  'ERR a cluster with the option copies cannot have Redis replicas, because no process applies all writes; ' +
+  'use holdfast rdb backup and holdfast rdb restore';
+
 const DECLARED = new WeakMap<Client, ReplicaOptions>();
 
 /** Parses an option of `REPLCONF`. Returns the text of an error if it is invalid. */
@@ -71,6 +76,7 @@ function replconf(argv: readonly Buffer[], client: Client): string {
 
 function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
+  if (server.isSpread && !DECLARED.get(client)?.isBackup) return encode.error(NO_REPLICAS);
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(
       `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
@@ -98,6 +104,7 @@ async function waitForReplicas(
   server: ServerContext,
   signal?: AbortSignal,
 ): Promise<string> {
+  if (server.isSpread) return encode.error(NO_REPLICAS);
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;

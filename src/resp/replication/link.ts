@@ -13,7 +13,7 @@ import * as encode from '../../resp-codec/encode.js';
 import { clearInterval, nextTurn, setInterval } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { activityId } from '../commands/statistics.js';
-import { saveSnapshotFile } from './snapshot-file.js';
+import { type SnapshotFile, saveSnapshotFile, saveSpreadFile } from './snapshot-file.js';
 
 const TICK_MS = 1_000;
 /** An idle stream gets a `PING` after this number of ticks. */
@@ -53,8 +53,8 @@ export async function catchUp(server: ServerContext): Promise<void> {
   checkCopyIsComplete(server);
 }
 
-function checkCopyIsComplete({ keyspaces }: ServerContext): void {
-  if (storedStatus(keyspaces)?.isComplete === false)
+function checkCopyIsComplete({ keyspaces, isSpread }: ServerContext): void {
+  if (storedStatus(keyspaces, isSpread)?.isComplete === false)
     throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
 }
 
@@ -120,7 +120,9 @@ export class ReplicaLink {
   async #serve(): Promise<void> {
     // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
     const { isBackup, freshness } = this.#options;
-    if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
+    // With spread data, the backup itself waits for each shard, and its error names the one that has no majority.
+    if (this.#server.isSpread) checkCopyIsComplete(this.#server);
+    else if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
     else await catchUp(this.#server);
     this.#closed.signal.throwIfAborted();
     const newId = randomBytes(20).toString('hex');
@@ -167,8 +169,7 @@ export class ReplicaLink {
     const { only } = this.#options;
     const { connection } = this.#client;
     const { signal } = this.#closed;
-    const { offset, bytes, content } =
-      only === undefined ? await saveSnapshotFile(this.#server, this.#options, signal) : this.#withoutKeys();
+    const { offset, bytes, content } = only === undefined ? await this.#save() : this.#withoutKeys();
     this.#server.counters.add('fullSyncs', 1);
     this.#phase = 'snapshot';
     this.#offset = offset;
@@ -180,6 +181,15 @@ export class ReplicaLink {
       this.#send(piece);
       await this.#drain();
     }
+  }
+
+  async #save(): Promise<SnapshotFile> {
+    const { signal } = this.#closed;
+    if (!this.#server.isSpread) return saveSnapshotFile(this.#server, this.#options, signal);
+    const stale = this.#options.freshness === 'stale';
+    const file = await saveSpreadFile(this.#server, { ...this.#options, stale }, signal);
+    this.#stalenessMs = file.stalenessMs;
+    return file;
   }
 
   #withoutKeys(): { offset: number; bytes: number; content: Buffer[] } {

@@ -1,5 +1,5 @@
 /** Snapshots for replicas. They pass through a temporary file, so that a slow replica does not delay writers. */
-import { closeSync, createReadStream, type ReadStream, rmSync } from 'node:fs';
+import { closeSync, createReadStream, openSync, type ReadStream, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { type NativeSnapshot, native } from '../../native/addon.js';
 import { openPrivateSync } from '../../private-files.js';
@@ -60,5 +60,29 @@ export async function saveSnapshotFile(
   } finally {
     signal.removeEventListener('abort', unlink);
     unlink();
+  }
+}
+
+/**
+ * Saves a cluster with spread data as a backup. The application's thread does it, so that this backup takes turns with
+ * its others. With `stale`, the result has the greatest possible age of the data.
+ */
+export async function saveSpreadFile(
+  { store, settings }: ServerContext,
+  { rdbVersion, stale }: { readonly rdbVersion?: number; readonly stale: boolean },
+  signal: AbortSignal,
+): Promise<SnapshotFile & { readonly stalenessMs: number | undefined }> {
+  const path = temporaryBackupPath(settings.get('dir') || tmpdir());
+  const abort = (): void => void store.abortBackup(path).catch(() => {});
+  signal.addEventListener('abort', abort);
+  try {
+    const options = { stale, ...(rdbVersion !== undefined && { version: rdbVersion }) };
+    const { bytes, stalenessMs } = await store.saveBackup(path, options);
+    const content = createReadStream(path, { fd: openSync(path, 'r'), highWaterMark: PIECE_BYTES });
+    return { offset: 0, bytes, content, stalenessMs };
+  } finally {
+    signal.removeEventListener('abort', abort);
+    // The call is synchronous, because this thread may end directly after its last connection.
+    rmSync(path, { force: true });
   }
 }

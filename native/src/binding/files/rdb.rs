@@ -178,6 +178,8 @@ pub struct RdbJoinOptions {
     pub aux: Vec<(String, Either<String, Uint8Array>)>,
     /// Selects keys.
     pub filter: Option<RdbFilter>,
+    /// Whether the function libraries of all files but the first are dropped.
+    pub only_first_libraries: bool,
 }
 
 /// Joins several files.
@@ -204,6 +206,7 @@ impl RdbJoin {
                 version: options.version,
                 aux: options.aux.into_iter().map(field).collect(),
                 filter: options.filter.unwrap_or_default().into(),
+                only_first_libraries: options.only_first_libraries,
             }),
         }
     }

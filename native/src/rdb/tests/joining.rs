@@ -27,6 +27,7 @@ fn joined(files: &[Vec<u8>], version: u32, filter: Filter, piece: usize) -> Resu
         version,
         aux: vec![(b"redis-ver".to_vec(), b"7.0.15".to_vec())],
         filter,
+        only_first_libraries: false,
     });
     let mut bytes = Vec::new();
     for file in files {

@@ -1,0 +1,105 @@
+/** Saves and digests of a store. Both need all shards, which a process with spread data has only in turn. */
+import { digestOf } from '../digest.js';
+import { codeOf } from '../kinds.js';
+import type { Consistency } from '../rdb/consistency.js';
+import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
+import { checkVersion } from '../rdb/save.js';
+import type { LocalData, Spread } from './engine.js';
+import { ShardVisits } from './shard-visits.js';
+
+/** Options of `Store.save`. */
+export interface StoreSaveOptions extends Omit<SaveOptions, 'aux' | 'exact'> {
+  /**
+   * Only with `copies`: saves the shards that this process holds as they are, also without a majority. They can lack the
+   * last writes. The other shards still need their leaders. Default: false.
+   */
+  stale?: boolean | undefined;
+}
+
+/** The result of `Store.save`. */
+export interface StoreSaveResult extends SaveResult, Consistency {
+  /** With `copies` and the option `stale`: the greatest possible age of a shard in milliseconds, when it was saved. */
+  readonly stalenessMs?: number;
+}
+
+/** What Redis clients need to save all shards. */
+export interface SaveServices {
+  /** Writes a backup for `PSYNC`. Without `version`, it uses the oldest usual one that can store all values. */
+  saveBackup(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
+  /** Aborts the {@link saveBackup} with this path, because its client has left. */
+  abortBackup(path: string): Promise<void>;
+}
+
+/** The running saves and digests of a store. */
+export class Saves {
+  readonly #data: () => LocalData;
+  readonly #visits: ShardVisits | undefined;
+  readonly #jobs = new Jobs();
+  /** The backups of Redis clients by their paths. A signal cannot be sent from the thread of the port. */
+  readonly #backups = new Map<string, AbortController>();
+
+  /** `data` throws if the store is faulted, or has no copy of the data. */
+  constructor(data: () => LocalData, spread: Spread | undefined) {
+    this.#data = data;
+    this.#visits = spread && new ShardVisits(spread);
+  }
+
+  /** See `Store.save`. */
+  save(path: string, { stale = false, ...options }: StoreSaveOptions): Promise<StoreSaveResult> {
+    const { keyspaces } = this.#data();
+    const visits = this.#visits;
+    checkVersion(options.version);
+    return this.#jobs.run(options, async (watched) => {
+      if (visits === undefined) return saveFile(keyspaces, path, watched);
+      const { saveInTurn } = await import('./spread-save.js');
+      return saveInTurn(visits, keyspaces, path, { ...watched, stale });
+    });
+  }
+
+  /** More servers can load the default version, but only version 12 can store every value. */
+  async saveInAnyVersion(path: string, options: StoreSaveOptions = {}): Promise<StoreSaveResult> {
+    try {
+      return await this.save(path, options);
+    } catch (error) {
+      if (codeOf(error) !== 'ERR' || options.version !== undefined) throw error;
+      return this.save(path, { ...options, version: 12 });
+    }
+  }
+
+  /** See `Store.digest`. */
+  async digest(): Promise<string> {
+    const digests = await this.#shardDigests();
+    const [only = ''] = digests;
+    return digests.length === 1 ? only : digestOf(digests);
+  }
+
+  #shardDigests(): Promise<string[]> {
+    const { keyspaces } = this.#data();
+    const visits = this.#visits;
+    if (visits === undefined) return Promise.all(keyspaces.map((id) => digest(id)));
+    return this.#jobs.run({} as SaveOptions, async ({ signal }) => {
+      const digests: string[] = [];
+      for (const [shard, id] of keyspaces.entries())
+        digests.push(await visits.borrow(shard, () => digest(id), signal));
+      return digests;
+    });
+  }
+
+  services(): SaveServices {
+    return {
+      saveBackup: (path, options) => {
+        const ending = new AbortController();
+        this.#backups.set(path, ending);
+        return this.saveInAnyVersion(path, { ...options, signal: ending.signal }).finally(() =>
+          this.#backups.delete(path),
+        );
+      },
+      abortBackup: async (path) => this.#backups.get(path)?.abort(),
+    };
+  }
+
+  /** Aborts all jobs with this reason. Resolves when they have ended, and their files are removed. */
+  close(reason: unknown): Promise<void> {
+    return this.#jobs.close(reason);
+  }
+}

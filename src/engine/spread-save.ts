@@ -1,0 +1,76 @@
+/** Saves a cluster with spread data: writes a temporary file for each shard, and joins them. */
+import { resolve } from 'node:path';
+import { native } from '../native/addon.js';
+import { consistencyOf, PER_SHARD_FIELD } from '../rdb/consistency.js';
+import { fileFailure, Output } from '../rdb/output.js';
+import { DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../rdb/save.js';
+import { joinFiles } from '../rdb-tools/join.js';
+import type { StoreSaveOptions, StoreSaveResult } from './saves.js';
+import type { ShardVisits } from './shard-visits.js';
+
+/**
+ * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
+ *
+ * @throws HoldfastError as `Store.save`; `NO_QUORUM` or `TIMEOUT` with the shard that cannot be copied.
+ */
+export async function saveInTurn(
+  visits: ShardVisits,
+  keyspaces: readonly number[],
+  path: string,
+  options: StoreSaveOptions,
+): Promise<StoreSaveResult> {
+  const { signal, onProgress, stale, version = DEFAULT_RDB_VERSION } = options;
+  const startMs = native.boottimeMs();
+  const output = await Output.for(resolve(path));
+  // These files are never committed. As temporary files of `path`, the next save removes them if this process is killed.
+  const parts: Output[] = [];
+  try {
+    let stalenessMs = 0;
+    // The join counts as much as one shard.
+    const steps = keyspaces.length + 1;
+    for (const [shard, keyspace] of keyspaces.entries()) {
+      const file = await Output.for(resolve(path));
+      parts.push(file);
+      const part = { shard, keyspace, path: file.temporary };
+      const onShard = (done: number) => onProgress?.((shard + done) / steps, 1);
+      stalenessMs = Math.max(stalenessMs, await saveShard(visits, part, { ...options, onProgress: onShard }));
+    }
+    const aux = [PER_SHARD_FIELD];
+    const formats = [{ format: 'REDIS', version }] as const;
+    const joining = { aux, areShards: true, ...(signal && { signal }) };
+    const paths = parts.map(({ temporary }) => temporary);
+    const { keys, bytes } = await joinFiles(paths, formats, output.temporary, joining).catch((error) => {
+      signal?.throwIfAborted();
+      throw fileFailure(error, path);
+    });
+    onProgress?.(1, 1);
+    signal?.throwIfAborted();
+    await output.commit();
+    const durationMs = native.boottimeMs() - startMs;
+    return { bytes, keys, durationMs, ...consistencyOf(aux), ...(stale && { stalenessMs }) };
+  } finally {
+    await Promise.all([output, ...parts].map((file) => file.discard()));
+  }
+}
+
+/** A shard, and the temporary file for its keys. */
+interface Part {
+  readonly shard: number;
+  readonly keyspace: number;
+  readonly path: string;
+}
+
+/** Writes the file of one shard. Returns the greatest possible age of its data in milliseconds. */
+async function saveShard(visits: ShardVisits, part: Part, options: StoreSaveOptions): Promise<number> {
+  const { shard, keyspace, path } = part;
+  const { onProgress, signal, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
+  const take = () => {
+    const snapshot = takeSnapshot([keyspace], { version, compress });
+    return snapshot && { snapshot, path, inPlace: true };
+  };
+  const write = () =>
+    saveSnapshot([keyspace], take, { ...(onProgress && { onProgress }), ...(signal && { signal }) });
+  const ageMs = stale ? await visits.spread.ifHeld(shard, write) : undefined;
+  if (ageMs === undefined) await visits.borrow(shard, write, signal);
+  return Math.ceil(ageMs ?? 0);
+}

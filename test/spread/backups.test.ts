@@ -1,0 +1,189 @@
+/** With spread data, every way to save or to compare the data covers all shards, from any process. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { open, type Store } from 'holdfast';
+import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
+import { Cluster, Redis } from 'ioredis';
+import { describe, expect, it, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
+import { temporaryDirectory } from '../support/cluster.js';
+import { redisVersion } from '../support/redis.js';
+import { startRedisCluster } from '../support/redis-cluster.js';
+import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
+import { nextFailure, startPrimary } from '../upstream/support.js';
+
+const LONG = { timeout: 30_000, interval: 50 };
+const SMALL = { names: ['a', 'b', 'c'], copies: 1, timeoutMs: 60_000, openTimeoutMs: 100_000, closeTimeoutMs: 100, on: { unsafeClose: () => {} } };
+const KEYS = Array.from({ length: 200 }, (_, n) => `key:${n}`);
+const hasRedis = redisVersion() !== undefined;
+const library = (reply: number) =>
+  `#!lua name=lib\nredis.register_function('reply', function() return ${reply} end)`;
+
+async function fill(store: Store): Promise<void> {
+  await Promise.all(KEYS.map((key) => store.set(key, key)));
+  await store.call('FUNCTION', 'LOAD', library(1));
+}
+
+const valuesOf = (client: { get(key: string): Promise<unknown> }) =>
+  Promise.all(KEYS.map((key) => client.get(key)));
+
+async function differences(before: string, after: string): Promise<unknown[]> {
+  const found = [];
+  for await (const difference of diffRdb(before, after)) found.push(difference);
+  return found;
+}
+
+describe('backups with spread data', { timeout: 120_000 }, () => {
+  it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread(SMALL);
+    await using guest = await openGuest(cluster);
+    await fill(guest);
+    const path = join(dir.path, 'all.rdb');
+    // A deployment replaces the library after shard 0 was saved.
+    let replacing: Promise<unknown> | undefined;
+    const onProgress = () => {
+      replacing ??= guest.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
+    };
+    const saved = await guest.save(path, { onProgress });
+    await replacing;
+    expect(saved).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
+    expect(await inspectRdb(path)).toMatchObject({
+      bytes: saved.bytes,
+      checksum: 'right',
+      aux: [['holdfast-consistency', 'per-shard']],
+    });
+    expect(readdirSync(dir.path)).toEqual(['all.rdb']);
+
+    await using other = await openSpread({ ...SMALL, names: ['x', 'y'], shards: 3 });
+    await other.store('x').load(path);
+    expect(await valuesOf(other.store('y'))).toEqual(KEYS);
+    expect(await other.store('y').call('FCALL', 'reply', 1, tagOf(2, 3))).toBe(1);
+
+    await using single = await open({ shards: 4, dir: join(dir.path, 'single'), timeoutMs: 60_000 });
+    await single.load(path);
+    await single.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
+    const digest = await single.digest();
+    expect(await Promise.all([guest.digest(), cluster.store('a').digest()])).toEqual([digest, digest]);
+    await vi.waitFor(async () => expect(await heldShards(guest)).toEqual([0]), LONG);
+  });
+
+  it('keeps a shard that moves away while it is saved, and leaves no file after an abort or close()', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a'] });
+    const a = cluster.store('a');
+    await fill(a);
+    await startSpare(cluster, 'b');
+    let isMoved = false;
+    const moving = a.members
+      .add('b')
+      .then(() => vi.waitFor(async () => expect((await heldShards(a)).length).toBeLessThan(4), LONG))
+      .finally(() => {
+        isMoved = true;
+      });
+    const path = join(dir.path, 'all.rdb');
+    for (let stale = false; !isMoved; stale = !stale)
+      expect(await a.save(path, { stale })).toMatchObject({ keys: KEYS.length });
+    await moving;
+
+    const ending = new AbortController();
+    const onProgress = (done: number) => done > 0.3 && ending.abort(new Error('enough'));
+    await expect(
+      a.save(join(dir.path, 'aborted.rdb'), { signal: ending.signal, onProgress }),
+    ).rejects.toThrow('enough');
+    const closing = expect(a.save(join(dir.path, 'closed.rdb'))).rejects.toMatchObject({ code: 'CLOSED' });
+    await cluster.stop('a');
+    expect(readdirSync(dir.path)).toEqual(['all.rdb']);
+    await closing;
+  });
+
+  it('names a shard without a majority, and saves it with stale where it is held', async () => {
+    using dir = temporaryDirectory();
+    const options = { ...SMALL, shards: 2, copies: 2, durable: true, resp: { port: 0 } };
+    await using cluster = await openSpread(options);
+    await fill(cluster.store('a'));
+    const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.copies ?? [];
+    await using guest = await openGuest(cluster, { timeoutMs: 3_000 });
+    await cluster.store(survivor).digest();
+    await cluster.stop(lost);
+    await vi.waitFor(async () => expect((await guest.status()).shards[1]?.leader).toBeUndefined(), LONG);
+    const path = join(dir.path, 'all.rdb');
+    await expect(guest.save(path, { stale: true })).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+      message: expect.stringContaining('shard 1 (on '),
+    });
+    expect(readdirSync(dir.path)).toEqual([]);
+    const report = await backupRdb(cluster.respAddress(survivor), path, { stale: true });
+    expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
+    expect(report.stalenessMs).toBeGreaterThan(0);
+  });
+
+  it('serves SAVE, scheduled backups and the command line, and refuses Redis replicas', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, durable: true, resp: { port: 0 } });
+    await fill(cluster.store('a'));
+    // Only version 12 can store this.
+    await cluster.store('a').hset(`${tagOf(3)}hash`, { field: 1 });
+    await cluster.store('a').call('HEXPIRE', `${tagOf(3)}hash`, 3_600, 'FIELDS', 1, 'field');
+    const path = join(dir.path, 'cli.rdb');
+    const { stdout } = await run(['rdb', 'backup', path, '--from', cluster.respAddress('b')]);
+    expect(stdout).toMatch(/keys\W+201\b[\s\S]*for each shard, not across shards/);
+
+    const client = new Redis(cluster.respAddress('c'));
+    try {
+      await client.save();
+      await expect(client.call('PSYNC', '?', '-1')).rejects.toThrow('cannot have Redis replicas');
+    } finally {
+      client.disconnect();
+    }
+    expect(await differences(path, join(cluster.dir('c'), 'dump.rdb'))).toEqual([]);
+    expect(readdirSync(cluster.dir('b')).filter((name) => name.includes('.rdb'))).toEqual([]);
+
+    await using guest = await openGuest(cluster, { backup: { dir: join(dir.path, 'scheduled') } });
+    await vi.waitFor(() => expect(guest.lastBackup).toBeDefined(), LONG);
+    expect(await differences(path, guest.lastBackup?.path ?? '')).toEqual([]);
+  });
+
+  it.runIf(hasRedis)('restores a backup into a Redis Cluster', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'] });
+    await using redis = await startRedisCluster();
+    await fill(cluster.store('a'));
+    const path = join(dir.path, 'all.rdb');
+    await cluster.store('b').save(path);
+    const restored = await run(['rdb', 'restore', path, '--to', `127.0.0.1:${redis.ports[0]}`]);
+    expect(restored).toMatchObject({ exitCode: 0 });
+    const client = new Cluster(redis.ports.map((port) => ({ host: '127.0.0.1', port })));
+    try {
+      expect(await valuesOf(client)).toEqual(KEYS);
+    } finally {
+      client.disconnect();
+    }
+  });
+
+  it.runIf(hasRedis)(
+    'follows a Redis server from a guest, and all processes know whether the copy is complete',
+    async () => {
+      await using primary = await startPrimary(['--databases', '20']);
+      await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'] });
+      await using guest = await openGuest(cluster);
+      const a = cluster.store('a');
+      await primary.client.mset(Object.fromEntries(KEYS.slice(0, 100).map((key) => [key, key])));
+      await guest.upstream.follow(primary.url);
+      await vi.waitFor(() => expect(a.upstream.status()).toMatchObject({ isComplete: true }), LONG);
+
+      // The command fails in a shard that the guest lacks.
+      const failure = nextFailure(guest);
+      await primary.client.pipeline().set(tagOf(2), 1).move(tagOf(2), 17).exec();
+      expect(await failure).toMatchObject({ code: 'DIVERGED' });
+      expect(guest.upstream.status()).toMatchObject({ isComplete: false });
+
+      await primary.client.multi().select(17).flushdb().select(0).exec();
+      await guest.upstream.follow(primary.url);
+      await primary.client.mset(Object.fromEntries(KEYS.slice(100).map((key) => [key, key])));
+      expect(await guest.upstream.takeOver()).toBe(true);
+      expect(await valuesOf(a)).toEqual(KEYS);
+      expect(await a.incr(tagOf(3))).toBe(1);
+    },
+  );
+});
