@@ -73,6 +73,8 @@ export const limits = {
   linkSupersededRunsMax: 16,
   /** Number of shards. Their heartbeats share a frame. */
   shardsMax: 64,
+  /** Members that keep each shard, with the option `copies`. */
+  copiesMax: 9,
   /** Log entries in an append. */
   appendEntriesMax: 65_536,
   /** Size at which a segment file of the log is closed. */

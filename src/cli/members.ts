@@ -2,7 +2,7 @@
 
 import type { PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
-import { recoverOn, untilDone } from '../engine/members.js';
+import { type RecoveredShard, type RecoverOptions, recoverOn, untilDone } from '../engine/members.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
@@ -42,13 +42,16 @@ function roleOf({ name, isMember, hasVote, isWitness }: PeerInfo, peers: readonl
 }
 
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
-export async function recoverPeerCommand(options: MembersOptions): Promise<number> {
+export async function recoverPeerCommand(options: MembersOptions & RecoverOptions): Promise<number> {
   const client = await connectAny(options, await readCredentials(options));
   try {
     const { name } = (await client.status()) as { name: string };
-    const { stalenessMs } = await recoverOn(name, (request) =>
-      complete(client, request, { ...options, timeoutMs: RECOVER_MS }),
-    );
+    const ask = (request: MemberRequest) => complete(client, request, { ...options, timeoutMs: RECOVER_MS });
+    const { stalenessMs, shards } = await recoverOn(name, ask, { emptyShards: options.emptyShards });
+    if (shards !== undefined) {
+      printRecovered(shards);
+      return 0;
+    }
     const since = Number.isFinite(stalenessMs)
       ? ` They can only be from the last ${Math.ceil(stalenessMs / 1_000)} s.`
       : '';
@@ -59,6 +62,17 @@ export async function recoverPeerCommand(options: MembersOptions): Promise<numbe
   } finally {
     await client.close();
   }
+}
+
+function printRecovered(shards: readonly RecoveredShard[]): void {
+  const rows = shards.map(({ shard, survivor, isEmpty, stalenessMs }) => {
+    const since = Number.isFinite(stalenessMs) ? ` of the last ${Math.ceil(stalenessMs / 1_000)} s` : '';
+    return [shard, survivor, isEmpty ? 'all keys' : `writes${since} that ${survivor} did not receive`];
+  });
+  printLine(tableOf(rows, { head: ['shard', 'continues on', 'lost'] }));
+  printLine(
+    'These shards accept writes again. Start the lost members, or remove them, so that each gets its copies back.',
+  );
 }
 
 /** `holdfast upgrade`: raises the cluster version. Resolves to the exit code. */

@@ -192,7 +192,7 @@ function upgrade(finish: Finish): Command {
 function recover(finish: Finish): Command {
   return withCredentials(new Command('recover'))
     .description(
-      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost',
+      'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer, also recover single shards',
     )
     .argument('[dir]', 'data directory of the surviving peer, which must be stopped')
     .option('--name <name>', 'name of the peer that owns <dir>')
@@ -202,7 +202,12 @@ function recover(finish: Finish): Command {
         'address of a surviving peer that still runs, instead of <dir>; it need not stop',
       )
         .argParser(address)
-        .conflicts(['name', 'backup', 'peers', 'shards', 'limits', 'before', 'list']),
+        .conflicts(['name', 'backup', 'peers', 'shards', 'copies', 'limits', 'before', 'list']),
+    )
+    .option(
+      '--empty-shards <list>',
+      'with --peer and the option copies: shards without any copy, which start again without their keys; written as 3,7',
+      (list: string) => list.split(',').map((shard) => wholeNumber(1, SHARDS_MAX - 1)(shard)),
     )
     .option(
       '--list <n>',
@@ -224,6 +229,11 @@ function recover(finish: Finish): Command {
       '--shards <n>',
       'with --backup: number of shards of the new cluster (default: 1)',
       wholeNumber(1, SHARDS_MAX),
+    )
+    .option(
+      '--copies <n>',
+      'with --backup: number of members that keep each shard (default: all)',
+      wholeNumber(1, limits.copiesMax),
     )
     .option(
       '--limits <list>',
@@ -250,18 +260,19 @@ function recover(finish: Finish): Command {
 /** Checks which options of `holdfast recover` belong together, and runs it. Resolves to the exit code. */
 async function runRecover(
   dir: string | undefined,
-  options: RecoverCommandOptions & { peer?: string },
+  options: RecoverCommandOptions & { peer?: string; emptyShards?: number[] },
   command: Command,
 ): Promise<number> {
-  const { backup, peer, peers, shards, limits, name } = options;
+  const { backup, peer, peers, shards, copies, limits, name } = options;
   if (peer !== undefined && dir === undefined) {
     const { recoverPeerCommand } = await import('./members.js');
     return recoverPeerCommand({ ...options, peer: [peer] });
   }
   if (dir === undefined || name === undefined)
     command.error('error: name a stopped peer by <dir> and --name, or a running one by --peer');
-  if (backup === undefined && (peers ?? shards ?? limits) !== undefined)
-    command.error('error: --peers, --shards and --limits need --backup');
+  if (backup === undefined && (peers ?? shards ?? copies ?? limits) !== undefined)
+    command.error('error: --peers, --shards, --copies and --limits need --backup');
+  if (options.emptyShards !== undefined) command.error('error: --empty-shards needs --peer');
   if ([backup, options.before, options.list].filter((given) => given !== undefined).length > 1)
     command.error('error: use only one of --backup, --before and --list');
   if (backup !== undefined && peers?.[name] === undefined)

@@ -23,6 +23,7 @@ export interface RecoverCommandOptions extends CredentialFlags {
   list?: number;
   peers?: Record<string, string>;
   shards?: number;
+  copies?: number;
   limits?: Partial<CollectionLimits>;
 }
 
@@ -68,7 +69,7 @@ async function ofBackup(
   backup: string,
   options: RecoverCommandOptions,
 ): Promise<string> {
-  const { peers = {}, shards = 1, limits = {} } = options;
+  const { peers = {}, shards = 1, limits = {}, copies } = options;
   const members = Object.entries(peers).map(([name, address]) => ({ name, address, id: 0 }));
   const dir = join(peer.dir, RECOVERY_STAGING);
   const removeStaging = () => rmSync(dir, { recursive: true, force: true });
@@ -89,7 +90,7 @@ async function ofBackup(
     printLine(`Loading ${backup}`);
     const store = await open({ name: peer.name, dir, shards, limits });
     const { keys, moduleData } = await store.load(backup).finally(() => store.close());
-    await recoverCluster({ ...peer, dir, members });
+    await recoverCluster({ ...peer, dir, members, copies });
     for (const name of storeFiles(dir)) renameSync(join(dir, name), join(peer.dir, name));
     syncDirectory(peer.dir);
     removeStaging();

@@ -2,7 +2,7 @@
 
 import type { MessagePort } from 'node:worker_threads';
 import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
-import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import type { LogEnd, MemberReply, MemberRequest } from '../engine/member-requests.js';
 import type { ShardId } from '../engine/router.js';
 import type { RespPort } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
@@ -112,6 +112,8 @@ export interface HostStatus extends RaftStatus {
   readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
+  /** With spread data: what this process could contribute to a recovery (rule H11). */
+  readonly logEnd?: LogEnd;
   /** With spread data: the names of the voters. */
   readonly copies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */

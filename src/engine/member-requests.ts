@@ -1,9 +1,17 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
 import type { Departure } from '../raft/configuration.js';
-import type { MemberId } from '../raft/types.js';
+import type { ShardRecovery } from '../raft/generation.js';
+import type { MemberId, SnapshotMark } from '../raft/types.js';
 
 /** A request to the leader of shard 0. */
-export type MemberRequest = MemberChange | LeaveRequest | RecoverRequest | UpgradeRequest | TransferRequest;
+export type MemberRequest =
+  | MemberChange
+  | LeaveRequest
+  | RecoverRequest
+  | SurveyRequest
+  | RecoverShardsRequest
+  | UpgradeRequest
+  | TransferRequest;
 
 /** Asks whether a process that closes may end now, and starts to pass its vote on (rule C12). */
 export interface LeaveRequest extends Departure {
@@ -12,9 +20,62 @@ export interface LeaveRequest extends Departure {
   readonly connected: readonly MemberId[];
 }
 
-/** Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader. */
-interface RecoverRequest {
+/**
+ * Makes the peer that receives it the only voter of a new cluster (section 2.17). It needs no leader.
+ *
+ * If the cluster has spread data and shard 0 has its majority, the request changes nothing. Its reply then contains the
+ * `plan` for a {@link RecoverShardsRequest}.
+ */
+export interface RecoverRequest {
   readonly action: 'recover';
+  /** The shards without a copy that may start again without keys. */
+  readonly emptyShards?: readonly number[] | undefined;
+}
+
+/** Asks a process what it has of each shard (rule H11). It needs no leader. */
+interface SurveyRequest {
+  readonly action: 'survey';
+}
+
+/** The requests that the receiving process handles by itself. */
+export type LeaderlessRequest = RecoverRequest | SurveyRequest;
+
+/** Records the recoveries of single shards in shard 0 (rule H11). It is done when these shards have leaders. */
+export interface RecoverShardsRequest {
+  readonly action: 'recoverShards';
+  readonly plan: readonly ShardRecovery[];
+}
+
+/** The recovery of a shard, with the greatest possible age of the survivor's data in milliseconds if it is known. */
+export interface PlannedRecovery extends ShardRecovery {
+  readonly stalenessMs?: number | undefined;
+}
+
+/** The end of the log of a shard in one process. */
+export interface LogEnd {
+  /** Whether the process has the keys, as a voter or as a follower that has caught up. */
+  readonly hasCopy: boolean;
+  readonly last: SnapshotMark;
+  /** The voters in the newest configuration of this log, and those before a change that is in progress. */
+  readonly voters: readonly MemberId[];
+  readonly outgoing: readonly MemberId[];
+}
+
+/** What a process has of one shard. */
+export interface ShardCopy extends LogEnd, Pick<PlannedRecovery, 'shard' | 'stalenessMs'> {
+  readonly term: number;
+  /** The leader if the process is connected to it, otherwise 0. */
+  readonly leader: MemberId;
+}
+
+/** The reply to a {@link SurveyRequest}. */
+export interface Survey {
+  readonly id: MemberId;
+  readonly name: string;
+  /** False for a process with `role: 'replica'`. */
+  readonly mayVote: boolean;
+  readonly connected: readonly MemberId[];
+  readonly shards: readonly ShardCopy[];
 }
 
 /** Transfers the leadership of shard 0 to the member `name`. It is done when the transfer has begun. */
@@ -50,6 +111,8 @@ export type MemberReply =
       readonly version?: number;
       readonly revision?: number;
       readonly stalenessMs?: number;
+      readonly plan?: readonly PlannedRecovery[];
+      readonly survey?: Survey;
     }
   | { readonly done: false; readonly reason: string };
 

@@ -1,5 +1,6 @@
 /** `store.members`: lists and changes the members of a cluster. */
 
+import { checkNames } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
@@ -34,6 +35,15 @@ function failureText(request: MemberRequest): string {
   return `${request.name} ${request.action === 'stop' ? 'cannot stop safely' : 'is not changed'}`;
 }
 
+/** Options of {@link Members.recover}. */
+export interface RecoverOptions {
+  /**
+   * With `copies`: the shards that have no copy left, and start again **without their keys**. A copy that returns later is
+   * discarded. Default: none, so such a shard makes the call reject.
+   */
+  emptyShards?: readonly number[] | undefined;
+}
+
 /** The result of {@link Members.recover}. */
 export interface Recovery {
   /**
@@ -41,17 +51,43 @@ export interface Recovery {
    * since the survivor was last known to be current. Infinity if it is unknown.
    */
   readonly stalenessMs: number;
+  /** With `copies`: the shards that were recovered by themselves. Missing if the whole cluster was recovered. */
+  readonly shards?: readonly RecoveredShard[];
 }
 
-/** Makes the peer `name`, which `complete` asks, the only voter of a new cluster. Resolves when it leads all shards. */
+/** A shard that continues after it has lost its majority. */
+export interface RecoveredShard {
+  readonly shard: number;
+  /** Name of the process from which the shard continues. */
+  readonly survivor: string;
+  /** Whether the shard has started again without keys. */
+  readonly isEmpty: boolean;
+  /** See {@link Recovery.stalenessMs}. */
+  readonly stalenessMs: number;
+}
+
+/**
+ * Makes the peer `name`, which `complete` asks, the only voter of a new cluster. With spread data, it may recover only
+ * single shards instead. Resolves when all of them have leaders.
+ */
 export async function recoverOn(
   name: string,
   complete: (request: MemberRequest) => ReturnType<typeof untilDone>,
+  { emptyShards }: RecoverOptions = {},
 ): Promise<Recovery> {
-  const { stalenessMs } = await complete({ action: 'recover' });
-  // The survivor is a voter already, so this request only waits until all shards have committed that.
-  await complete({ action: 'add', name });
-  return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
+  const { stalenessMs, plan } = await complete({ action: 'recover', emptyShards });
+  if (plan === undefined) {
+    // The survivor is a voter already, so this request only waits until all shards have committed that.
+    await complete({ action: 'add', name });
+    return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
+  }
+  const { plan: recorded = [] } = await complete({ action: 'recoverShards', plan });
+  const shards = recorded.map(({ shard, id, name: survivor, isEmpty }) => {
+    const planned = plan.find((one) => one.shard === shard && one.id === id);
+    return { shard, survivor, isEmpty, stalenessMs: planned?.stalenessMs ?? Number.POSITIVE_INFINITY };
+  });
+  shards.sort((a, b) => a.shard - b.shard);
+  return { stalenessMs: Math.max(...shards.map((shard) => shard.stalenessMs)), shards };
 }
 
 /**
@@ -62,7 +98,7 @@ export async function recoverOn(
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;
   readonly #change: (request: MemberChange) => Promise<void>;
-  readonly #recover: () => Promise<Recovery>;
+  readonly #recover: (options: RecoverOptions) => Promise<Recovery>;
 
   /** @internal */
   constructor(
@@ -70,7 +106,7 @@ export class Members {
     change: (request: MemberRequest) => ReturnType<typeof untilDone>,
     self: string,
   ) {
-    this.#recover = () => recoverOn(self, change);
+    this.#recover = (options) => recoverOn(self, change, options);
     this.#list = list;
     this.#change = (request) => {
       text(request.name, 'name');
@@ -142,12 +178,20 @@ export class Members {
    * **The last acknowledged writes can be lost.** If the other voters are only cut off, both sides accept writes until they
    * meet again. The writes of the other side are then lost. So an operator decides this, never a timer.
    *
-   * @throws HoldfastError `ERR` if a majority is connected, and for a witness or a replica.
+   * With `copies`, a new cluster needs a peer that holds all shards. But while a majority of all members runs, any process can
+   * call this to recover only the shards that have lost their majority. Each continues from its newest reachable copy.
+   *
+   * @throws TypeError at once, for an unknown or invalid option.
+   * @throws HoldfastError `ERR` if a majority is connected, for a witness or a replica, and with the names of missing shards.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);
    */
-  recover(): Promise<Recovery> {
-    return this.#recover();
+  recover(options: RecoverOptions = {}): Promise<Recovery> {
+    checkNames('recover', options, ['emptyShards']);
+    const { emptyShards = [] } = options;
+    if (!Array.isArray(emptyShards) || !emptyShards.every(Number.isInteger))
+      throw new TypeError('emptyShards must be an array of shard numbers');
+    return this.#recover(options);
   }
 }

@@ -2,6 +2,7 @@
  * The configuration of a Raft group: its members and their votes (rules C1 and C2). It is part of the log. A
  * configuration takes effect when its entry is appended, committed or not.
  */
+import type { ShardRecovery } from './generation.js';
 import { invariant } from './invariant.js';
 import { quorumValue } from './quorum.js';
 import type { LogIndex, MemberId } from './types.js';
@@ -73,10 +74,18 @@ export interface Configuration {
   readonly copies?: number;
   /** H4: with spread data, the names of the members that should hold each shard. Only shard 0 has this field. */
   readonly placement?: PlacementTable;
+  /** H11: the newest recovery of each shard that has had one. Only shard 0 has this field. */
+  readonly recoveries?: readonly ShardRecovery[];
 }
 
 /** A row of member names for each shard. That of shard 0 is empty, because all members hold it. */
 export type PlacementTable = readonly (readonly string[])[];
+
+/** Returns a configuration of shard 0 without the fields that the other shards do not have. */
+export function withoutTables(configuration: Configuration): Configuration {
+  const { copies: _, placement: __, recoveries: ___, ...others } = configuration;
+  return others;
+}
 
 /** Returns the number of the decision of shard 0 that a configuration contains. */
 export function revisionOf({ revision = 0 }: Configuration): number {
@@ -142,8 +151,8 @@ function equal(left: readonly MemberId[], right: readonly MemberId[]): boolean {
 
 /** Encodes a configuration as the data of a log entry. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  const { members, outgoing, version, revision, departures, copies, placement } = configuration;
-  const fields = { members, outgoing, version, revision, departures, copies, placement };
+  const { members, outgoing, version, revision, departures, copies, placement, recoveries } = configuration;
+  const fields = { members, outgoing, version, revision, departures, copies, placement, recoveries };
   return new TextEncoder().encode(JSON.stringify(fields));
 }
 

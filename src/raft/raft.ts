@@ -3,6 +3,7 @@ import { encodeConfiguration, versionOf } from './configuration.js';
 import { Core } from './core.js';
 import { Election, type VoteResult } from './election.js';
 import { Follower } from './follower.js';
+import { startOf } from './generation.js';
 import type { Holding } from './holding.js';
 import { invariant } from './invariant.js';
 import { type FollowerReply, Leadership } from './leadership.js';
@@ -152,7 +153,7 @@ export class Raft {
   recover(now: Milliseconds, configuration: Configuration): boolean {
     this.#advance(now);
     const core = this.#core;
-    if (core.installing !== undefined) return false;
+    if (core.installing !== undefined || core.holding.isDropped) return false;
     this.#becomeFollower(core.term + 1, 0);
     const data = encodeConfiguration(configuration);
     core.log.append({ index: core.log.lastIndex + 1, term: core.term, kind: 'configuration', data });
@@ -161,6 +162,19 @@ export class Raft {
     core.reportedCommit = 0;
     this.#campaign(false);
     return true;
+  }
+
+  /** H11: takes part in no generation before this one any more. */
+  endGenerations(now: Milliseconds, generation: number): void {
+    this.#advance(now);
+    const { term } = startOf(generation);
+    if (term > this.#core.term) this.#becomeFollower(term, 0);
+  }
+
+  /** H11: commits the whole log of the survivor. Its last entries may have been acknowledged without its knowledge. */
+  commitOwnLog(): void {
+    const { holding, installing, log } = this.#core;
+    if (!holding.isDropped && installing === undefined) this.#core.advanceCommit(log.lastIndex);
   }
 
   /** The newest configuration in the log, and whether it is committed. */

@@ -20,7 +20,7 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
     Object.fromEntries(indexes.map(([id, index]) => [known.nameOf(id) ?? id, index]));
   return {
     name,
-    shards: shards.map(({ matches = [], synced = [], moves: _, awaitsVoter: __, ...shard }) => ({
+    shards: shards.map(({ matches = [], synced = [], moves: _, awaitsVoter: __, logEnd: ___, ...shard }) => ({
       ...withoutInternals(shard),
       leader: known.nameOf(shard.leader),
       followers: byName(matches),

@@ -5,7 +5,13 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import type { LeaveRequest, MemberChange, MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type {
+  LeaveRequest,
+  MemberChange,
+  MemberReply,
+  MemberRequest,
+  RecoverShardsRequest,
+} from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { LinkPeer } from '../../net/link.js';
@@ -17,6 +23,7 @@ import {
   quorumOf,
   revisionOf,
   votersOf,
+  withoutTables,
   withoutVote,
   witnessOf,
 } from '../../raft/configuration.js';
@@ -28,6 +35,7 @@ import type { HostStatus, Standing } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { Moves } from '../spread/moves.js';
 import { rowOf } from '../spread/placement-table.js';
+import { withRecoveries } from '../spread/recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
 import { mayVoteFor, type RunningProcess, Succession } from './succession.js';
@@ -98,7 +106,7 @@ export class MemberChanges {
 
   /** Section 2.17: replaces the members without a majority. */
   recover(configuration: Configuration): void {
-    this.#recovered = configuration;
+    this.#recovered = this.#deps.shard === 0 ? configuration : withoutTables(configuration);
     this.tick();
   }
 
@@ -145,15 +153,27 @@ export class MemberChanges {
    *
    * @throws HoldfastError `ERR` if it can never be made.
    */
-  request(request: MemberChange | LeaveRequest): MemberReply {
+  request(request: MemberChange | LeaveRequest | RecoverShardsRequest): MemberReply {
     const { host } = this.#deps;
     const { configuration, committed } = host.raft.members;
     if (!committed || configuration.outgoing.length > 0) return waiting('another change is in progress');
+    if (request.action === 'recoverShards') return this.#recoverShards(configuration, request);
     const reply =
       request.action === 'leave'
         ? this.#leave(configuration, request)
         : this.#afterMoves(configuration, request, this.#request(configuration, request));
     return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
+  }
+
+  /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
+  #recoverShards(configuration: Configuration, { plan }: RecoverShardsRequest): MemberReply {
+    const next = withRecoveries(configuration, plan);
+    if (next === undefined) {
+      const { recoveries = [] } = configuration;
+      return { done: true, plan: recoveries.filter(({ shard }) => plan.some((one) => one.shard === shard)) };
+    }
+    this.#change(configuration, next);
+    return waiting('a majority has not stored the recovery yet');
   }
 
   /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
@@ -335,7 +355,8 @@ export class MemberChanges {
    */
   #follow(current: Configuration, decided: Configuration | undefined): void {
     if (decided === undefined || revisionOf(decided) < revisionOf(current)) return;
-    const { version: _, copies: __, placement, ...all } = decided;
+    const { placement } = decided;
+    const { version: _, ...all } = withoutTables(decided);
     const next = placement === undefined ? all : { ...all, members: this.#nextOfRow(current, decided) };
     const isDone =
       revisionOf(next) === revisionOf(current) && isDeepStrictEqual(next.members, current.members);

@@ -10,14 +10,18 @@ import { connectClient } from '../../net/status-client.js';
 import type { PeerCredentials } from '../../net/tls.js';
 import {
   type Configuration,
+  electorateOf,
   encodeConfiguration,
   type Member,
   memberIdOf,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import { newestTime } from '../entry-payload.js';
+import { firstPlacement } from '../spread/placement-table.js';
+import { missingShardsError } from '../spread/recovery-plan.js';
 import { recoveredFounding, withOnlyVoter } from './founding.js';
 import { type ListedEntry, listEntries } from './log-listing.js';
+import { storedConfiguration } from './stored-configuration.js';
 
 /** Options of {@link recoverCluster}. */
 export interface RecoverOptions extends PeerCredentials {
@@ -28,6 +32,8 @@ export interface RecoverOptions extends PeerCredentials {
   readonly timeoutMs: number;
   /** The members of the new cluster, if the directory was made of a backup. Default: the previous ones. */
   readonly members?: readonly Member[];
+  /** With `members`: the option `copies` of the new cluster. The survivor has all shards at first. */
+  readonly copies?: number | undefined;
   /**
    * For some shards, the index of a log entry that ends or blocks each peer which applies it. This entry and all later
    * ones of its shard are dropped.
@@ -71,16 +77,40 @@ export async function recoverCluster(options: RecoverOptions): Promise<readonly 
     const shards = Array.from({ length: founding.shards }, (_, shard) =>
       readEnd(dir, shard, founding, options.before?.get(shard)),
     );
+    const tables = await tablesOf(options, founding, members, id);
     // The new cluster id is stored first. After a crash in the other order, the peer would start as the only
     // voter of the previous cluster. It could then accept writes while it is connected to the previous
     // members.
-    identity.refound(recoveredFounding(founding, members), members);
-    for (const end of shards) changeMembers(dir, end, founding, { members, outgoing: [] });
+    identity.refound({ ...recoveredFounding(founding, members), ...tables }, members);
+    for (const end of shards)
+      changeMembers(dir, end, founding, { members, outgoing: [], ...(end.shard === 0 && tables) });
     identity.close(true);
     return shards;
   } finally {
     lock.release();
   }
+}
+
+/**
+ * Returns the placement table of a new cluster with spread data. Throws `ERR` unless the survivor `id` votes in all shards.
+ * Its files can also contain a shard that it has once followed without a vote, but that state can have any age.
+ */
+async function tablesOf(
+  { dir, name, copies }: RecoverOptions,
+  founding: FoundingRecord,
+  members: readonly Member[],
+  id: number,
+): Promise<Pick<Configuration, 'copies' | 'placement'>> {
+  if (copies !== undefined) return { copies, placement: firstPlacement(members, founding.shards, copies) };
+  if (founding.copies === undefined) return {};
+  const missing: number[] = [];
+  for (let shard = 1; shard < founding.shards; shard++) {
+    const configuration = await storedConfiguration(dir, shard, founding);
+    if (configuration === undefined || !electorateOf(configuration).includes(id)) missing.push(shard);
+  }
+  const { placement = founding.placement ?? [] } = (await storedConfiguration(dir, 0, founding)) ?? {};
+  if (missing.length > 0) throw missingShardsError(name, { members, outgoing: [], placement }, missing);
+  return { copies: founding.copies, placement };
 }
 
 /**

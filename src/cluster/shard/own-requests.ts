@@ -1,3 +1,4 @@
+import { generationOf } from '../../raft/generation.js';
 import type { LogIndex, Milliseconds, ReadState } from '../../raft/types.js';
 import { decodeOutcomes, type SessionId } from '../entry-payload.js';
 import { Barriers } from './barriers.js';
@@ -34,6 +35,8 @@ export class OwnRequests {
   #outcomesIndex: LogIndex = 0;
   /** When a guest has last received outcomes, or has turned to another leader. */
   #progressAtMs = 0;
+  /** H11: the generation in which the session has sent its requests. */
+  #generation = 0;
   /** The highest commit index in a heartbeat. */
   #heardCommit: LogIndex = 0;
   /** Whether this peer reaches neither a leader nor a quorum. A guest replaces it, because its log has outdated voters. */
@@ -132,6 +135,10 @@ export class OwnRequests {
   /** The leader or the connection to it changed. */
   resend(): void {
     const now = this.#deps.clock.now();
+    const generation = generationOf(this.#deps.raft.status().term);
+    // H11: the survivor may lack requests that already have their replies. It would wait for their numbers for ever.
+    if (generation > this.#generation) this.#abandoned(this.#deps.session.restart());
+    this.#generation = generation;
     if (this.#isGuest) this.#deps.session.entriesSkipped();
     this.#progressAtMs = now;
     this.#deps.session.resend();

@@ -236,6 +236,11 @@ export class Session {
     if (this.#open && !isAwaited && nowMs - this.#usedAtMs >= RENEW_AFTER_MS) this.#restart();
   }
 
+  /** Continues in a new session. Returns the requests that were sent, which get no reply. */
+  restart(): readonly Abandoned[] {
+    return this.#restart();
+  }
+
   /** Whether the session expires soon, because this process has sent nothing for `idleMs`. */
   needsTouch(nowMs: number, idleMs: number): boolean {
     const silentMs = nowMs - this.#usedAtMs;

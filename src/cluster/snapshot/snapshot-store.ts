@@ -27,7 +27,10 @@ export interface SnapshotState extends MachineState {
   readonly isDropped?: boolean;
 }
 
-const DROPPED = 'holdfast-dropped';
+/** The AUX field of a snapshot with `isDropped`. */
+export const DROPPED_FIELD = 'holdfast-dropped';
+/** The AUX field with the configuration as JSON. */
+export const MEMBERS_FIELD = 'holdfast-members';
 const SESSIONS = 'holdfast-sessions';
 /** All fields of this release. A snapshot with another `holdfast-` field has state that would be lost (rule V3). */
 const FIELDS: ReadonlySet<string> = new Set([
@@ -39,8 +42,8 @@ const FIELDS: ReadonlySet<string> = new Set([
   'holdfast-index',
   'holdfast-term',
   'holdfast-clock',
-  'holdfast-members',
-  DROPPED,
+  MEMBERS_FIELD,
+  DROPPED_FIELD,
   SESSIONS,
 ]);
 /**
@@ -139,8 +142,8 @@ export class SnapshotStore {
       ['holdfast-index', String(mark.index)],
       ['holdfast-term', String(mark.term)],
       ['holdfast-clock', JSON.stringify(state.time)],
-      ['holdfast-members', JSON.stringify(state.configuration)],
-      ...(state.isDropped ? [[DROPPED, '1'] as [string, string]] : []),
+      [MEMBERS_FIELD, JSON.stringify(state.configuration)],
+      ...(state.isDropped ? [[DROPPED_FIELD, '1'] as [string, string]] : []),
       ...sessionFields(state.sessions),
     ];
   }
@@ -198,14 +201,14 @@ export class SnapshotStore {
     const version = Number.parseInt(fields.get('holdfast-version') ?? '', 10);
     if (Number.isNaN(version)) throw new HoldfastError('CORRUPT', `${source}: holdfast-version is missing`);
     const time = JSON.parse(fields.get('holdfast-clock') ?? '{}');
-    const configuration = JSON.parse(fields.get('holdfast-members') ?? '{}');
+    const configuration = JSON.parse(fields.get(MEMBERS_FIELD) ?? '{}');
     const sessions = aux.filter(([name]) => name === SESSIONS).map(([, text]) => Buffer.from(text, 'base64'));
     return {
       version,
       time,
       configuration,
       sessions: Buffer.concat(sessions),
-      ...(fields.has(DROPPED) && { isDropped: true }),
+      ...(fields.has(DROPPED_FIELD) && { isDropped: true }),
     };
   }
 

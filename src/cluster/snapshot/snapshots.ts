@@ -129,6 +129,17 @@ export class Snapshots {
     this.#isDropUnsaved = true;
   }
 
+  /** Starts `work`, which writes a snapshot, unless another one is taken or transferred. The caller then tries again. */
+  runAlone(work: (signal: AbortSignal) => Promise<void>): void {
+    const isBusy = this.#pendingWork.size > 0 || this.#incoming !== undefined;
+    if (this.#closed || isBusy || this.#deps.clock.now() < this.#retryAtMs) return;
+    const done = work(this.#closing.signal).finally(() => {
+      this.#taking = undefined;
+    });
+    this.#taking = done.then(() => '');
+    this.#runReporting(this.#taking.then(() => {}));
+  }
+
   /** A process that no longer follows must not slow down the writes by its old position when it asks again. */
   #forgetGuests(): void {
     const { raft } = this.#deps.host;

@@ -25,6 +25,7 @@ import type { LeaderReports } from './leader-reports.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { membersOfRow, rowOf } from './placement-table.js';
+import type { SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
 const RETRY_MS = 2;
@@ -37,6 +38,7 @@ export interface SpreadShardDeps {
   readonly host: ShardHost;
   readonly machine: Replica;
   readonly snapshots: Pick<Snapshots, 'drop'>;
+  readonly survivor: Pick<SurvivorShard, 'maintain'>;
   readonly network: Network;
   readonly reports: LeaderReports;
   readonly clock: Clock;
@@ -107,7 +109,8 @@ export class SpreadShard implements ShardListener {
     const { shard, settings, host, network, snapshots, post } = this.#deps;
     if (shard === 0 || network.members === undefined) return;
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
-    host.raft.holding.isWanted = isRequired || this.#borrowers > 0;
+    const isRecovering = this.#deps.survivor.maintain();
+    host.raft.holding.isWanted = isRequired || isRecovering || this.#borrowers > 0;
     host.flush();
     this.#chooseOutcomes();
     // `open()` waits only for the shards that this process has to hold.

@@ -3,13 +3,14 @@
  * leaders of all shards report their voters, so that each process knows which peer may stop.
  */
 
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
+import { generationOf } from '../../raft/generation.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
@@ -35,8 +36,8 @@ export interface MemberServiceDeps {
   readonly leader: () => MemberId | 'self';
   /** Handles a request on the leader of shard 0. */
   readonly change: (request: MemberRequest) => MemberReply;
-  /** Makes this process the only voter of a new cluster. */
-  readonly recover: () => MemberReply;
+  /** Handles the requests of a recovery that need no leader. */
+  readonly recover: (request: LeaderlessRequest) => MemberReply | Promise<MemberReply>;
   /** Returns the known processes. */
   readonly peers: () => readonly PeerInfo[];
   /** Whether each connected process has reported {@link MemberService.isStopping}. */
@@ -63,8 +64,9 @@ export class MemberService {
   /** Requests a change from the leader. Rejects with `ERR` if it can never be made. */
   async request(request: MemberRequest): Promise<MemberReply> {
     if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
-    if (request.action === 'recover') return this.#deps.recover();
+    if (request.action === 'recover' || request.action === 'survey') return this.#deps.recover(request);
     const reply = await this.#ask(request);
+    if (reply.done && reply.plan !== undefined) return this.#areRecovered(reply);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
     // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
@@ -72,9 +74,13 @@ export class MemberService {
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {
-    const { leader, network } = this.#deps;
-    const to = leader();
-    if (to === 'self') return this.#deps.change(request);
+    const to = this.#deps.leader();
+    return to === 'self' ? this.#deps.change(request) : this.askProcess(to, request);
+  }
+
+  /** Sends a request to another process. The reply is not `done` if that process is gone or too slow. */
+  async askProcess(to: MemberId, request: MemberRequest): Promise<MemberReply> {
+    const { network } = this.#deps;
     const id = ++this.#lastId;
     const frame = encodeJson(FrameKind.memberRequest, { id, request });
     if (to === 0 || !network.send(to, 'control', frame)) return noLeader;
@@ -97,7 +103,8 @@ export class MemberService {
     const { id, request } = decodeJson(body) as { id: number; request: MemberRequest };
     let reply: unknown;
     try {
-      reply = this.#deps.leader() === 'self' ? this.#deps.change(request) : noLeader;
+      if (request.action === 'survey') reply = this.#deps.recover(request);
+      else reply = this.#deps.leader() === 'self' ? this.#deps.change(request) : noLeader;
     } catch (error) {
       reply = failureOf(error);
     }
@@ -174,6 +181,14 @@ export class MemberService {
       return report.revision < revision || voters.some((id) => !report.voters.includes(id));
     });
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
+  }
+
+  /** Returns `reply` when each shard of its plan has a leader in the new generation. */
+  #areRecovered(reply: Extract<MemberReply, { done: true }>): MemberReply {
+    const late = reply.plan?.find(
+      ({ shard, generation }) => generationOf(this.#reports.get(shard)?.term ?? 0) < generation,
+    );
+    return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);
   }
 
   /** Whether all shards use this cluster version. */

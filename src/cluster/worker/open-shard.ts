@@ -7,16 +7,19 @@ import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
+import { memberOf } from '../members/witness-members.js';
 import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
+import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
 import type { LeaderReports } from '../spread/leader-reports.js';
 import { Moves } from '../spread/moves.js';
-import { SpreadShard } from '../spread/spread-shard.js';
+import { SpreadShard, type SpreadShardDeps } from '../spread/spread-shard.js';
+import { SurvivorShard } from '../spread/survivor-shard.js';
 import { TimedRaft, timedIo } from '../timings.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
@@ -113,10 +116,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
   const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
-  const spread =
-    snapshots instanceof Snapshots && founding.copies !== undefined
-      ? new SpreadShard({ ...deps, settings, clock, host, machine, snapshots })
-      : undefined;
+  const spread = newSpread(deps, { ...parts, host, machine }, snapshots);
   return {
     host,
     snapshots,
@@ -128,6 +128,19 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
       await log.close();
     },
   };
+}
+
+/** Returns undefined without spread data. */
+function newSpread(
+  deps: ShardDeps,
+  parts: SnapshotsDeps & Pick<SpreadShardDeps, 'host' | 'machine'>,
+  snapshots: OpenedShard['snapshots'],
+): SpreadShard | undefined {
+  if (!(snapshots instanceof Snapshots) || deps.founding.copies === undefined) return undefined;
+  const { settings } = deps.setup;
+  const member = memberOf({ ...settings.self, id: deps.self, zone: settings.zone }, settings.role);
+  const survivor = new SurvivorShard({ ...parts, member, snapshots, network: deps.network });
+  return new SpreadShard({ ...deps, ...parts, settings, snapshots, survivor });
 }
 
 /** Creates the Raft core from the content of the storage. `state` is that of its snapshot, if it has one. */

@@ -31,6 +31,7 @@ import type {
 import type { ShardHost } from '../shard/shard-host.js';
 import { Snapshots } from '../snapshot/snapshots.js';
 import { LeaderReports } from '../spread/leader-reports.js';
+import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';
@@ -226,7 +227,8 @@ export class ShardWorker {
       if (to !== undefined && first.host.transfer(to.id)) return { done: true };
       return { done: false, reason: `${request.name} cannot take over now` };
     }
-    if (request.action === 'recover') throw new HoldfastError('ERR', 'only the survivor itself can recover');
+    if (request.action === 'recover' || request.action === 'survey')
+      throw new HoldfastError('ERR', 'only the survivor itself can recover');
     return request.action === 'upgrade'
       ? first.versions.upgrade(request.without)
       : first.members.request(request);
@@ -259,7 +261,7 @@ export class ShardWorker {
         synced,
         isCompacting,
         snapshots: statistics?.counts,
-        ...spread?.status(),
+        ...(spread && { ...spread.status(), logEnd: logEndOf(host) }),
         ...(moves && { moves: moves.status(host.raft.configurationAt(status.commit)) }),
       };
     });

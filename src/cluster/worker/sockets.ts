@@ -3,7 +3,7 @@
  * shards.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import type { LeaderlessRequest, MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { type HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
@@ -55,8 +55,8 @@ export interface SocketsOwner {
   members(configuration: Configuration): void;
   /** Changes the members. Called if this thread leads shard 0. */
   change(request: MemberRequest): MemberReply;
-  /** Makes this process the only voter of a new cluster. */
-  recover(): MemberReply;
+  /** Handles the requests of a recovery that need no leader. */
+  recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
   /** Returns the state of this thread's shards. */
   status(): readonly HostStatus[];
   /** Another peer has reported the shards that it leads, and its disk. */
@@ -112,7 +112,7 @@ export class Sockets implements Network {
       network: this,
       leader: () => this.#leader(),
       change: (request) => owner.change(request),
-      recover: () => owner.recover(),
+      recover: (request) => owner.recover(request),
       peers: () => this.#infos(),
       areOthersStopping: () => [...this.connected.keys()].every((peer) => this.#stopping.has(peer)),
       now: () => native.boottimeMs(),

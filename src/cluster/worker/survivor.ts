@@ -3,15 +3,16 @@
  * It does in memory what `recover.ts` does with the directory of a stopped peer. Runs on the thread with the sockets.
  */
 
-import type { MemberReply } from '../../engine/member-requests.js';
+import type { LeaderlessRequest, MemberReply, RecoverRequest, Survey } from '../../engine/member-requests.js';
 import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
-import { type Member, revisionOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
+import { missingShardsError, planRecoveries } from '../spread/recovery-plan.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
@@ -26,20 +27,57 @@ export interface Survivor {
   readonly worker: ShardWorker;
 }
 
+/** Handles a request. With spread data, single shards are recovered as long as shard 0 has its majority (rule H11). */
+export function handleRecovery(
+  survivor: Survivor,
+  request: LeaderlessRequest,
+): MemberReply | Promise<MemberReply> {
+  if (request.action === 'survey') return { done: true, survey: surveyOf(survivor) };
+  const { members } = survivor.network;
+  const first = survivor.network.statuses().find(({ shard }) => shard === 0);
+  if (members?.placement !== undefined && first?.hasMajority) return planShards(survivor, members, request);
+  if (request.emptyShards?.length)
+    throw new HoldfastError('ERR', 'emptyShards needs the option copies, and a majority of all members');
+  return recoverSurvivor(survivor);
+}
+
+/** Asks all connected processes what they have, because any of them may have the newest copy. Changes nothing. */
+async function planShards(
+  survivor: Survivor,
+  decided: Configuration,
+  { emptyShards = [] }: RecoverRequest,
+): Promise<MemberReply> {
+  const { network, membership, setup } = survivor;
+  const others = [...network.connected.values()].filter(({ id }) => membership.sharesCluster(id));
+  const replies = await Promise.all(
+    others.map(({ id }) => network.service.askProcess(id, { action: 'survey' })),
+  );
+  const surveys = [...replies.map((reply) => (reply.done ? reply.survey : undefined)), surveyOf(survivor)];
+  const silent = surveys.findIndex((survey) => survey?.shards.length !== setup.settings.shards);
+  if (silent >= 0)
+    return { done: false, reason: `${(others[silent] ?? survivor.self).name} has not reported its shards` };
+  const complete = surveys.filter((survey) => survey !== undefined);
+  return { done: true, plan: planRecoveries(decided, complete, emptyShards) };
+}
+
+function surveyOf({ self, setup, network }: Survivor): Survey {
+  const shards = network.statuses().flatMap(({ shard, term, leader, logEnd }) => {
+    if (logEnd === undefined) return [];
+    const freshMs = setup.freshness[shard] ?? 0;
+    const stalenessMs = freshMs > 0 ? Math.ceil(native.boottimeMs() - freshMs) : undefined;
+    return { ...logEnd, shard, term, leader: network.isUp(leader) ? leader : 0, stalenessMs };
+  });
+  const connected = [...network.connected.keys()];
+  return { id: self.id, name: self.name, mayVote: setup.settings.role === 'member', connected, shards };
+}
+
 /**
- * Starts the recovery. The shards then elect this process.
+ * Starts the recovery of the whole cluster. The shards then elect this process.
  *
  * @throws HoldfastError `ERR` if this process has no complete copy, or if the cluster still has a majority; `IO` if the
  * directory cannot be written. Nothing has changed then.
  */
-export function recoverSurvivor({
-  setup,
-  self,
-  identity,
-  membership,
-  network,
-  worker,
-}: Survivor): MemberReply {
+function recoverSurvivor({ setup, self, identity, membership, network, worker }: Survivor): MemberReply {
   const { founding } = membership;
   const previous = network.members;
   const shards = network.statuses();
@@ -64,12 +102,21 @@ export function recoverSurvivor({
     const text = `${self.name} is connected to a majority of the voters, so the cluster needs no recovery`;
     throw new HoldfastError('ERR', `${text}. If a peer is missing, start it`);
   }
+  const missing = shards.filter(({ isHeld }) => isHeld === false).map(({ shard }) => shard);
+  if (missing.length > 0)
+    throw missingShardsError(
+      self.name,
+      previous,
+      missing.sort((a, b) => a - b),
+    );
   const members = withOnlyVoter(previous.members, self);
   const recovered = recoveredFounding(founding, members);
   // The new cluster id is stored first. After a crash in the other order, this peer would restart as the only
   // voter of the previous cluster, beside its other members.
   identity?.refound(recovered, members);
-  const configuration = { ...previous, members, revision: revisionOf(previous) + 1 };
+  // The survivors of earlier recoveries of single shards belong to the previous cluster.
+  const { recoveries: _, ...kept } = previous;
+  const configuration = { ...kept, members, revision: revisionOf(previous) + 1 };
   const freshMs = Math.min(...setup.freshness);
   network.recovered(recovered, configuration);
   worker.recover(configuration);

@@ -24,7 +24,7 @@ import type { ConnectedPeer } from '../transport.js';
 import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
 import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
-import { recoverSurvivor } from './survivor.js';
+import { handleRecovery } from './survivor.js';
 
 /** How often a thread without sockets reports the state of its shards. */
 const STATUS_EVERY_MS = 250;
@@ -176,7 +176,8 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     membership,
     members: identity?.members ?? [],
   };
-  const recover = () => recoverSurvivor({ setup, self: known.self, identity, membership, network, worker });
+  const recover: SocketsOwner['recover'] = (request) =>
+    handleRecovery({ setup, self: known.self, identity, membership, network, worker }, request);
   const network: Sockets = new Sockets(setup, sockets, known, socketsOwner(recover));
   // A faulted store closes its connections, so that the other peers notice it at once.
   const worker: ShardWorker = new ShardWorker(setup, network, post, ({ code, message }) => {

@@ -1,0 +1,35 @@
+/** Reads the members of a shard from the directory of a stopped peer. */
+import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import { LogFile } from '../../log/log-file.js';
+import { SnapshotFiles } from '../../log/snapshot-files.js';
+import { type Configuration, decodeConfiguration } from '../../raft/configuration.js';
+import { readRdb } from '../../rdb-tools/read.js';
+import { DROPPED_FIELD, MEMBERS_FIELD } from '../snapshot/snapshot-store.js';
+import { firstConfiguration } from './founding.js';
+
+/** A value of the snapshot is not needed, so a larger one is skipped. */
+const VALUE_BYTES_MAX = 64 * 1024;
+
+/** Returns the newest configuration in the files of a shard, or undefined if the peer has dropped the shard (rule H7). */
+export async function storedConfiguration(
+  dir: string,
+  shard: number,
+  founding: FoundingRecord,
+): Promise<Configuration | undefined> {
+  const path = shardDirectory(dir, shard);
+  const { log, entries, mark } = LogFile.open(path, { shard, clusterId: founding.logId });
+  log.close();
+  const fields = mark.index === 0 ? undefined : await fieldsOf(SnapshotFiles.open(path).path(mark));
+  if (fields?.has(DROPPED_FIELD)) return undefined;
+  const entry = entries.findLast(({ kind }) => kind === 'configuration');
+  if (entry !== undefined) return decodeConfiguration(entry.data);
+  const text = fields?.get(MEMBERS_FIELD);
+  return text === undefined ? firstConfiguration(founding, shard) : JSON.parse(text);
+}
+
+/** Returns the AUX fields of an RDB file. They precede its first key. */
+async function fieldsOf(path: string): Promise<Map<string, string>> {
+  const reading = readRdb(path, { oversized: 'omit', valueBytesMax: VALUE_BYTES_MAX });
+  for await (const _ of reading) break;
+  return new Map(reading.aux);
+}

@@ -1,0 +1,99 @@
+/** Carries out the recovery of one shard that shard 0 has decided (rule H11). */
+import type { LogEnd } from '../../engine/member-requests.js';
+import { type Configuration, type Member, votersOf } from '../../raft/configuration.js';
+import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
+import type { SnapshotMark } from '../../raft/types.js';
+import type { ShardHost } from '../shard/shard-host.js';
+import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
+import type { Snapshots } from '../snapshot/snapshots.js';
+import type { Network } from '../transport.js';
+
+/** Dependencies of a {@link SurvivorShard}. */
+export interface SurvivorShardDeps
+  extends Pick<SnapshotsDeps, 'shard' | 'machine' | 'log' | 'store' | 'clock' | 'guard'> {
+  /** This process, as the only voter. */
+  readonly member: Member;
+  readonly host: ShardHost;
+  readonly snapshots: Pick<Snapshots, 'runAlone'>;
+  readonly network: Pick<Network, 'members'>;
+}
+
+/**
+ * Ends the previous generation of a shard in this process, and begins the next one if this process is the survivor. Each
+ * step depends only on the logs, so a survivor with a directory continues after a crash.
+ */
+export class SurvivorShard {
+  readonly #deps: SurvivorShardDeps;
+
+  constructor(deps: SurvivorShardDeps) {
+    this.#deps = deps;
+  }
+
+  /** Makes the next step. Returns whether this process has to keep its data for a recovery. */
+  maintain(): boolean {
+    const { shard, member, host, machine, network, clock, snapshots } = this.#deps;
+    const { raft } = host;
+    const recovery = network.members?.recoveries?.find((one) => one.shard === shard);
+    if (recovery === undefined) return false;
+    // All processes do this, not only the survivor. Otherwise the lost voters could return while the survivor is down, and
+    // serve the shard for days. At its next start, the survivor would replace all of these writes by its old copy.
+    raft.endGenerations(clock.now(), recovery.generation);
+    host.flush();
+    const { term, lastIndex } = raft.status();
+    const start = startOf(recovery.generation);
+    if (recovery.id !== member.id || generationOf(term) > recovery.generation || lastIndex >= start.index)
+      return false;
+    // The process has dropped its copy since it was chosen. The next recovery finds that, and chooses another one.
+    if (raft.holding.isDropped && !recovery.isEmpty) return false;
+    raft.commitOwnLog();
+    host.flush();
+    const hasAppliedAll = raft.holding.isDropped || machine.applied === raft.status().lastIndex;
+    if (hasAppliedAll) snapshots.runAlone((signal) => this.#begin(recovery, start, signal));
+    return true;
+  }
+
+  /** Installs the present state as the snapshot at `start`. This process is then the only voter, and elects itself. */
+  async #begin({ isEmpty }: ShardRecovery, start: SnapshotMark, signal: AbortSignal): Promise<void> {
+    const { host, machine, log, store, clock, guard } = this.#deps;
+    const { raft } = host;
+    if (raft.installSnapshot(clock.now(), start) === 'refused') return;
+    if (isEmpty) {
+      // The process may have received the first entries of the log. They would look like all of the data.
+      raft.holding.isDropped = true;
+      machine.drop();
+    }
+    const state = { ...machine.save(), configuration: this.#configuration() };
+    try {
+      // The new term must be on the disk first, because no log may end with a higher term than the stored one.
+      await log.drained();
+      if (store.isDurable) await store.save(machine.id, () => ({ mark: start, state }), signal);
+      await log.setMark(start);
+    } catch (error) {
+      guard(() => raft.snapshotAbandoned(clock.now()));
+      throw error;
+    }
+    if (signal.aborted) return;
+    guard(() => {
+      machine.restore(start, state);
+      host.snapshotLoaded(start, state);
+      log.compact(start.index);
+    });
+    await store.keepOnly(start);
+  }
+
+  /** Without a revision, the shard follows its row again at once (rule H6). */
+  #configuration(): Configuration {
+    const { version } = this.#deps.host.raft.members.configuration;
+    return { members: [this.#deps.member], outgoing: [], ...(version && { version }) };
+  }
+}
+
+/** Returns what this process could contribute to a recovery of the shard. */
+export function logEndOf({ raft, ready }: ShardHost): LogEnd {
+  const { lastIndex: index } = raft.status();
+  const { configuration } = raft.members;
+  // A process that has only begun to follow has the first entries. They would pass for the data of the shard.
+  const hasCopy = !raft.holding.isDropped && index > 0 && (raft.holding.mayVote || ready);
+  const last = { index, term: raft.termAt(index) ?? 0 };
+  return { hasCopy, last, voters: votersOf(configuration), outgoing: configuration.outgoing };
+}

@@ -1,0 +1,165 @@
+/** The ways out after a cluster with spread data has lost the majority of a shard, or of all members. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { open, type Store, type StoreStatus } from 'holdfast';
+import { describe, expect, it, vi } from 'vitest';
+import { run } from '../cli/run-cli.js';
+import { freePeers, type TestCluster, temporaryDirectory } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
+
+const LONG = { timeout: 60_000, interval: 50 };
+const PATIENT = { timeoutMs: 60_000, openTimeoutMs: 100_000 };
+const DURABLE = { ...PATIENT, names: ['a', 'b', 'c'], durable: true, closeTimeoutMs: 100 };
+const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
+/** A key of shard 1 of 2. */
+const KEY = tagOf(1, 2);
+
+const copiesOf = async (store: Store, shard = 1) =>
+  (await store.status()).shards[shard]?.copies?.toSorted() ?? [];
+
+/** Stops members, which keep their votes, and waits until the others have noticed it. */
+async function lose(cluster: TestCluster, ...names: string[]): Promise<void> {
+  await Promise.all(names.map((name) => cluster.stop(name)));
+  await vi.waitFor(async () => {
+    for (const store of cluster.stores)
+      expect((await store.status()).peers.filter(({ name, up }) => up && names.includes(name))).toEqual([]);
+  }, LONG);
+}
+
+const fill = (store: Store) => Promise.all(TAGS.map((tag) => store.set(tag, tag)));
+const valuesOf = (store: Store) => Promise.all(TAGS.map((tag) => store.get(tag)));
+
+describe('the recovery of a shard', { timeout: 180_000 }, () => {
+  it('continues from a survivor that lags, although other processes have later writes', async () => {
+    await using cluster = await openSpread({ ...DURABLE, names: ['a', 'b', 'c', 'd', 'e'], shards: 2 });
+    const [survivor = '', ...lost] = await copiesOf(cluster.store('a'));
+    const [one, two] = cluster.stores.filter(({ name }) => name !== survivor && !lost.includes(name)) as [
+      Store,
+      Store,
+    ];
+    await using holder = await openGuest(cluster, { hold: [KEY] });
+    await expect(one.members.recover()).rejects.toThrow('needs no recovery');
+    await one.set(KEY, 10);
+    await cluster.store(survivor).get(KEY);
+    await lose(cluster, survivor);
+    // The sessions of these processes, and the keys of the holder, are now ahead of the survivor.
+    for (const store of [one, two, holder]) await store.incr(KEY);
+    expect(holder.local.get(KEY)).toBe('13');
+    await lose(cluster, ...lost);
+    const opening = cluster.start(survivor);
+    for (const store of [one, two]) await store.incr(tagOf(0, 2));
+
+    const results = await Promise.allSettled([one.members.recover(), two.members.recover()]);
+    // On a slow machine, one of them can begin after the end of the other.
+    for (const result of results) {
+      if (result.status === 'rejected') expect(result.reason.message).toContain('needs no recovery');
+      else expect(result.value.shards).toMatchObject([{ shard: 1, survivor, isEmpty: false }]);
+    }
+    await opening;
+    expect([await one.incr(KEY), await two.incr(KEY), await holder.incr(KEY)]).toEqual([11, 12, 13]);
+    expect(await holder.incr(KEY)).toBe(14);
+    await vi.waitFor(() => expect(holder.local.get(KEY)).toBe('14'), LONG);
+    expect((await one.status()).shards[1]?.term).toBeLessThan(2e13);
+
+    // The lost members are a majority of the previous voters, and have the lost writes. They must not continue with them.
+    await lose(cluster, survivor);
+    const returning = lost.map((name) => cluster.start(name));
+    await one.incr(tagOf(0, 2));
+    await Promise.all([cluster.start(survivor), ...returning]);
+    for (const name of lost) expect(await cluster.store(name).get(KEY)).toBe('14');
+    await vi.waitFor(async () => expect(await copiesOf(one)).toEqual([survivor, ...lost]), LONG);
+    await lose(cluster, survivor);
+    expect(await two.incr(KEY)).toBe(15);
+  });
+
+  it('recovers several shards with one command after a process without a directory is killed', async () => {
+    await using cluster = await ProcessCluster.open({ ...PATIENT, durable: false, shards: 4, copies: 2 });
+    for (const tag of TAGS) await cluster.peer('a').ask('call', 'SET', tag, 1);
+    await cluster.peer('c').kill();
+    // The new process receives a vote in shard 0, but the shards of its rows have no majority for that.
+    const opening = cluster.start('c');
+    const { stdout } = await run(['recover', '--peer', cluster.address('a')]);
+    expect(stdout.match(/\d\W+[ab]\W+writes of the last/g)).toHaveLength(2);
+    await opening;
+    for (const tag of TAGS) expect(await cluster.peer('c').ask('call', 'INCR', tag)).toBe(2);
+    const { shards } = await cluster.peer('c').ask<StoreStatus>('status');
+    expect(shards.filter(({ isHeld }) => isHeld).map(({ copies }) => copies?.length)).toEqual([3, 2, 2]);
+  });
+
+  it('empties a shard without a copy only on request, and a backup fills it again', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...DURABLE, copies: 1 });
+    await fill(cluster.store('a'));
+    const [lost = ''] = await copiesOf(cluster.store('a'), 2);
+    const [store] = cluster.stores.filter(({ name }) => name !== lost) as [Store];
+    const backup = join(dir.path, 'all.rdb');
+    await store.save(backup);
+    // The copies that the backup has made would otherwise be survivors.
+    await vi.waitFor(async () => expect(await heldShards(store)).not.toContain(2), LONG);
+    await lose(cluster, lost);
+    await expect(store.members.recover()).rejects.toThrow(`no copy is left of shard 2 (on ${lost})`);
+    await expect(store.members.recover({ emptyShards: [1, 2] })).rejects.toThrow(
+      'shard 1 cannot be given up',
+    );
+    const { stdout } = await run(['recover', '--peer', cluster.address(store.name), '--empty-shards', '2']);
+    expect(stdout).toMatch(/2\W+\w\W+all keys/);
+    expect(await valuesOf(store)).toEqual(TAGS.with(2, null as never));
+    await store.load(backup);
+    await store.members.remove(lost);
+    expect(await valuesOf(store)).toEqual(TAGS);
+  });
+});
+
+describe('the recovery of a whole cluster with spread data', { timeout: 180_000 }, () => {
+  it('refuses a survivor that lacks a shard, running or stopped, and continues from a backup', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...DURABLE, copies: 2 });
+    const a = cluster.store('a');
+    await fill(a);
+    const held = await heldShards(a);
+    const lacked = [1, 2, 3].find((shard) => !held.includes(shard));
+    const backup = join(dir.path, 'all.rdb');
+    await a.save(backup);
+    await vi.waitFor(async () => expect(await heldShards(a)).toEqual(held), LONG);
+    await lose(cluster, 'b', 'c');
+    const reason = new RegExp(`it lacks shard ${lacked} \\(on (b, c|c, b)\\)\\.`);
+    await expect(a.members.recover()).rejects.toThrow(reason);
+    await cluster.stop('a');
+    expect((await run(['recover', cluster.dir('a'), '--name', 'a'])).stderr).toMatch(reason);
+
+    const peers = await freePeers(['x', 'y']);
+    const flags = ['--shards', '4', '--copies', '1', '--peers', `x=${peers.x},y=${peers.y}`];
+    const recovered = await run([
+      'recover',
+      join(dir.path, 'x'),
+      '--name',
+      'x',
+      '--backup',
+      backup,
+      ...flags,
+    ]);
+    expect(recovered).toMatchObject({ exitCode: 0 });
+    const options = { ...PATIENT, peers, shards: 4, copies: 1, closeTimeoutMs: 100 };
+    await using x = await open({ ...options, name: 'x', dir: join(dir.path, 'x') });
+    await using y = await open({ ...options, name: 'y', dir: join(dir.path, 'y') });
+    await vi.waitFor(async () => expect((await heldShards(x)).length).toBeLessThan(4), LONG);
+    expect(await valuesOf(y)).toEqual(TAGS);
+  });
+
+  it.each(['running', 'stopped'])('continues from a %s survivor that holds all shards', async (state) => {
+    await using cluster = await openSpread({ ...DURABLE, names: ['a', 'b'], copies: 2 });
+    await fill(cluster.store('a'));
+    await lose(cluster, 'b');
+    rmSync(cluster.dir('b'), { recursive: true });
+    if (state === 'running') expect(await cluster.store('a').members.recover()).not.toHaveProperty('shards');
+    else {
+      await cluster.stop('a');
+      expect(await run(['recover', cluster.dir('a'), '--name', 'a'])).toMatchObject({ exitCode: 0 });
+      await cluster.start('a');
+    }
+    const b = await cluster.start('b');
+    expect([await valuesOf(b), await heldShards(b)]).toEqual([TAGS, [0, 1, 2, 3]]);
+    await vi.waitFor(async () => expect((await b.status()).moves).toEqual([]), LONG);
+  });
+});
