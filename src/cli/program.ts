@@ -190,7 +190,7 @@ function upgrade(finish: Finish): Command {
 }
 
 function recover(finish: Finish): Command {
-  return withCredentials(new Command('recover'))
+  const command = withCredentials(new Command('recover'))
     .description(
       'create a new cluster from one surviving peer or from a backup, after a majority of the members is lost; with --peer, also recover single shards',
     )
@@ -218,7 +218,28 @@ function recover(finish: Finish): Command {
       '--before <entries>',
       'drop a log entry that crashes or blocks the peers, and all later entries; written as index or shard:index,...',
       entryList,
+    );
+  return withBackupOptions(command)
+    .option(
+      '--timeout-ms <n>',
+      'milliseconds to wait for each other member, to check that it is really gone',
+      wholeNumber(1, TIMEOUT_MS_MAX),
+      2_000,
     )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret',
+        'holdfast recover --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret',
+        'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
+      ),
+    )
+    .action(async (dir, options) => finish(await runRecover(dir, options, command)));
+}
+
+/** Adds the options with which `holdfast recover` makes a new cluster of a backup. */
+function withBackupOptions(command: Command): Command {
+  return command
     .option('--backup <file>', 'RDB file with the data of the new cluster; <dir> must be empty')
     .option(
       '--peers <list>',
@@ -239,22 +260,7 @@ function recover(finish: Finish): Command {
       '--limits <list>',
       'with --backup: limits of compact encodings and of scripts, as for serve (default: as in Redis)',
       parserOf(limitList),
-    )
-    .option(
-      '--timeout-ms <n>',
-      'milliseconds to wait for each other member, to check that it is really gone',
-      wholeNumber(1, TIMEOUT_MS_MAX),
-      2_000,
-    )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast recover /var/lib/holdfast --name a --secret-file /etc/holdfast/secret',
-        'holdfast recover --peer 10.0.0.1:7600 --secret-file /etc/holdfast/secret',
-        'holdfast recover data-a --name a --backup dump.rdb --peers a=10.0.0.1:7600,b=10.0.0.2:7600,c=10.0.0.3:7600',
-      ),
-    )
-    .action(async (dir, options, command) => finish(await runRecover(dir, options, command)));
+    );
 }
 
 /** Checks which options of `holdfast recover` belong together, and runs it. Resolves to the exit code. */
