@@ -450,7 +450,8 @@ export class Store extends ServerCommands implements AsyncDisposable {
     return {
       save: async (path) => {
         // After a read, this peer has all acknowledged writes. Without a majority, it saves the data that it has.
-        await this.dbsize().catch(() => {});
+        // With spread data, the save itself waits for each shard.
+        if (this.#engine.cluster?.spread === undefined) await this.dbsize().catch(() => {});
         await this.#saves.saveInAnyVersion(path);
       },
       ...this.#saves.services(),
