@@ -25,6 +25,7 @@ import type {
   NativeRdbRequests,
 } from './addon-rdb.js';
 import type { NativeReadLease } from './addon-read-lease.js';
+import type { NativeSpread } from './addon-spread.js';
 import type { NativeSubscribers } from './addon-subscriber.js';
 import type { CollectionLimits } from './collection-limits.js';
 import type { Joined } from './elements.js';
@@ -339,6 +340,7 @@ export interface Native
     NativeBacklog,
     NativeBrowse,
     NativeReadLease,
+    NativeSpread,
     NativeSubscribers {
   /** Takes a snapshot for the attached Redis replicas. Returns `null` while another snapshot exists. */
   backlogSnapshot(ids: readonly number[]): NativeSnapshot | null;
@@ -351,10 +353,10 @@ export interface Native
   keyspaceCreate(limit?: NativeMemoryLimit, collections?: CollectionLimits): number;
   /**
    * Creates a handle for a keyspace, or for the keyspaces of a store in the order of its shards. Throws
-   * `CLOSED` if one of them does not exist.
+   * `CLOSED` if one of them does not exist. With `slots`, the reads of a `ReadHandle` throw `NOT_HELD` for other keys.
    */
-  attach(ids: readonly number[], mode: HandleMode, bytes: false): NativeHandle<string>;
-  attach(ids: readonly number[], mode: HandleMode, bytes: true): NativeHandle<Buffer>;
+  attach(ids: readonly number[], mode: HandleMode, bytes: false, slots?: number[]): NativeHandle<string>;
+  attach(ids: readonly number[], mode: HandleMode, bytes: true, slots?: number[]): NativeHandle<Buffer>;
   /** Makes random commands and the order of keys repeatable. The first call must precede the first write. */
   keyspaceSeed(id: number, seed: number): void;
   /** Removes the id of a keyspace. Its memory is freed when the last handle is released or collected. */

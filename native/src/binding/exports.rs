@@ -1,9 +1,10 @@
 //! The addon's exports.
 
 use super::calls::handle::{Handle, Mode, registered};
+use super::calls::held_slots::HeldSlots;
 use super::command_table::{command_table, key_flags};
 use super::runtime::argument::{self, Accept, ArgBuffer, Requests, each_element};
-use super::runtime::env::{make, remember, text, throw};
+use super::runtime::env::{check, make, remember, text, throw};
 use super::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use super::runtime::guard::caught;
 use super::runtime::js::{array, bulk, integer, null, number, object, set, undefined};
@@ -68,7 +69,7 @@ fn in_use(env: napi_env, id: napi_value) -> Result<Arc<Registered>, Failure> {
     u32::try_from(id).ok().and_then(registry::in_use).ok_or(CLOSED)
 }
 
-fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
+fn attach(env: napi_env, [ids, mode, as_buffer, slots]: [napi_value; 4]) -> Outcome {
     let mut shards = Vec::new();
     each_element(env, ids, "ids", |id| {
         shards.push(registered(env, id)?);
@@ -87,7 +88,7 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
         _ => return Err(Failure::Type("mode must be the name of a mode of handles".into())),
     };
     let buffers = flag(env, as_buffer, "bytes")?;
-    let handle = Rc::new(Handle::new(shards, mode, buffers));
+    let handle = Rc::new(Handle::new(shards, mode, buffers, held_slots(env, slots)?));
     let functions = object(env, &[])?;
     fast_path::add_all(env, functions, &handle)?;
     fast_collections::add_all(env, functions, &handle)?;
@@ -96,6 +97,22 @@ fn attach(env: napi_env, [ids, mode, as_buffer]: [napi_value; 3]) -> Outcome {
     resp_reply::add_all(env, functions, &handle)?;
     super::calls::pipeline::add_all(env, functions, &handle)?;
     Ok(functions)
+}
+
+/// Reads the optional last argument of [`attach`].
+fn held_slots(env: napi_env, value: napi_value) -> Result<Option<HeldSlots>, Failure> {
+    let mut is_array = false;
+    // SAFETY: an argument of the running call.
+    check(unsafe { sys::napi_is_array(env, value, &mut is_array) })?;
+    if !is_array {
+        return Ok(None);
+    }
+    let mut slots = Vec::new();
+    each_element(env, value, "slots", |slot| {
+        slots.push(argument::integer(env, slot, "slot")? as u16);
+        Ok(())
+    })?;
+    Ok(Some(HeldSlots::new(slots)))
 }
 
 fn keyspace_close(env: napi_env, [id]: [napi_value; 1]) -> Outcome {

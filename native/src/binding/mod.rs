@@ -19,6 +19,7 @@ mod permissions;
 mod read_lease;
 mod replica;
 mod runtime;
+mod spread;
 mod subscriber;
 mod test_time;
 

@@ -143,10 +143,23 @@ fn merge(replies: Vec<Reply>) -> Reply {
     })
 }
 
-/// SCAN over all shards, one after the other. The low bits of the cursor contain the shard, the others the cursor in it.
+/// Returns the shard of a store's `SCAN` cursor, which is in the low bits, and the cursor for the keyspace of that shard.
+///
+/// # Errors
+/// The error of `SCAN` for an invalid cursor.
+pub fn split_cursor(text: &[u8]) -> Result<(usize, u64), Status> {
+    let cursor = scan::cursor(text)?;
+    Ok(((cursor as usize) % SHARDS_MAX, cursor >> SHARD_BITS))
+}
+
+/// The reverse of [`split_cursor`].
+pub fn join_cursor(shard: usize, position: u64) -> u64 {
+    position << SHARD_BITS | shard as u64
+}
+
+/// SCAN over all shards, one after the other.
 fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'_>) -> CommandResult {
-    let cursor = scan::cursor(argv[1])?;
-    let (shard, position) = ((cursor as usize) % SHARDS_MAX, cursor >> SHARD_BITS);
+    let (shard, position) = split_cursor(argv[1])?;
     let Some(keyspace) = shards.get(shard) else {
         return scan::reply(0, Vec::new());
     };
@@ -162,8 +175,8 @@ fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'
     };
     let next = match next {
         0 if shard + 1 == shards.len() => 0,
-        0 => shard as u64 + 1,
-        position => position << SHARD_BITS | shard as u64,
+        0 => join_cursor(shard + 1, 0),
+        position => join_cursor(shard, position),
     };
     parts[0] = Reply::bulk(itoa::Buffer::new().format(next).as_bytes());
     Ok(Reply::Array(parts))

@@ -16,7 +16,7 @@
 //! - [`blocking`]: blocked clients; [`snapshot`]: point-in-time snapshots; `staging`: loads.
 //! - `notify`: reports changed keys to the subscribers of the [`broker`], and to the [`history`].
 //! - `effects`, [`backlog`]: the command stream for Redis replicas.
-//! - `access`, `budget`, `eviction`: limited memory; `time`: the clock; `cron`: background work.
+//! - `access`, `budget`, `eviction`, `spread`: limited memory; `time`: the clock; `cron`: background work.
 
 pub mod blocking;
 pub mod browse;
@@ -35,6 +35,7 @@ mod scripts;
 mod settings;
 pub mod slot;
 pub mod snapshot;
+mod spread;
 mod statistics;
 mod strings;
 mod table;

@@ -93,7 +93,7 @@ impl Keyspace {
         Some(sum)
     }
 
-    /// The memory of all shards that counts towards the limit, or `None` if there is no limit.
+    /// The memory that counts towards [`Keyspace::budget_bytes`], or `None` if there is no limit.
     pub fn limited_bytes(&self) -> Option<usize> {
         self.budget().map(|budget| budget.used())
     }

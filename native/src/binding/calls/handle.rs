@@ -1,5 +1,6 @@
 //! Handles: functions bound to the keyspaces of a store.
 
+use super::held_slots::HeldSlots;
 use crate::binding::runtime::env::{check, make, throw};
 use crate::binding::runtime::failure::{CLOSED, FAULTED, Failure, Outcome};
 use crate::binding::runtime::guard::{Unwound, caught, release};
@@ -63,6 +64,14 @@ impl Mode {
         replica.count_read(proof);
         true
     }
+
+    /// Whether the shard has left this process since [`Mode::may_read`]. A move makes the shard not ready, and then
+    /// removes its keys. A thread that pauses before it locks a key would report that key as missing, so a read must
+    /// call this after it has the lock, and discard its result.
+    #[inline]
+    pub fn has_lost(self, shard: &Registered) -> bool {
+        self != Mode::Plain && !shard.replica.is_ready()
+    }
 }
 
 /// The keyspaces of a store, with the mode in which the functions of this handle access them. Only the thread
@@ -76,15 +85,23 @@ pub struct Handle {
     pub mode: Mode,
     /// Whether strings in replies are Buffers.
     pub as_buffer: bool,
+    /// If set, the reads of `store.local` refuse the keys of all other slots.
+    pub held_slots: Option<HeldSlots>,
 }
 
 impl Handle {
     /// A handle on these shards.
-    pub fn new(shards: Vec<Arc<Registered>>, mode: Mode, as_buffer: bool) -> Handle {
+    pub fn new(
+        shards: Vec<Arc<Registered>>,
+        mode: Mode,
+        as_buffer: bool,
+        held_slots: Option<HeldSlots>,
+    ) -> Handle {
         Handle {
             shards: RefCell::new(shards),
             mode,
             as_buffer,
+            held_slots,
         }
     }
 

@@ -234,8 +234,12 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
             break;
         }
         let start = out.len();
-        reader.consume(&request);
         execute(shard, reader.database, &request, protocol, &mut out);
+        if !request.is_for_connection() && mode.has_lost(shard) {
+            out.truncate(start);
+            break;
+        }
+        reader.consume(&request);
         let ended_ns = boottime_ns();
         record(
             call,
@@ -289,8 +293,8 @@ fn observe_for_script(call: &Call<'_, 1>) -> Outcome {
     let shards = call.handle.shards()?;
     // An invalid request needs no facts. It receives its error from the log, like any other.
     let observed = match resolve(argv, LOCAL).and_then(|spec| route(spec, argv, shards.len())) {
-        Ok(Route::One(shard)) => observe(&shards[shard].keyspace, database, argv),
-        Ok(_) => observe(&shards[0].keyspace, database, argv),
+        Ok(Route::One(shard)) => observe(&shards[shard].keyspace, &shards[0].keyspace, database, argv),
+        Ok(_) => observe(&shards[0].keyspace, &shards[0].keyspace, database, argv),
         Err(_) => Vec::new(),
     };
     match observed.is_empty() {
@@ -323,7 +327,12 @@ fn encode_pipeline(call: &Call<'_, 3>) -> Outcome {
         out.extend(0u32.to_le_bytes());
         let start = out.len();
         let observed = match request.spec.locks == Locks::OnDemand && request.spec.write {
-            true => observe(&shard.keyspace, reader.database, &request.argv),
+            true => observe(
+                &shard.keyspace,
+                &call.handle.shards()?[0].keyspace,
+                reader.database,
+                &request.argv,
+            ),
             false => Vec::new(),
         };
         let wrapped = wrap_for_client(request.spec, &request.argv, &observed).map(|(_, argv)| argv);

@@ -65,7 +65,7 @@ pub fn run(
                 "ERR Can not execute a script with write flag using *_ro command.",
             ));
         }
-        (true, Access::Write) if is_full => return Err(OUT_OF_MEMORY),
+        (true, Access::Write) if is_full => return Err(db.explain_limit(OUT_OF_MEMORY)),
         _ => {}
     }
     let may_write = access == Access::Write && !has(Flags::NO_WRITES);
@@ -336,7 +336,7 @@ impl<'d> Commands<'d, '_> {
         }
         crate::command::upstream::check_write(self.db, spec, argv)?;
         if self.is_full && spec.grows(argv) {
-            return Err(OUT_OF_MEMORY);
+            return Err(self.db.explain_limit(OUT_OF_MEMORY));
         }
         // As in Redis, `is_full` refuses only the first write. A refusal after it would leave the
         // script half done.

@@ -18,13 +18,9 @@ pub type Sections = BTreeMap<String, String>;
 
 /// Returns the sections that differ between peers. Without `statistics`, the fields that need them are omitted.
 pub fn process_sections(keyspace: &Keyspace, statistics: Option<&Statistics>) -> Sections {
-    let limit = keyspace.limit();
-    // Scripts compare `used_memory` with `maxmemory`, which applies to all shards together.
+    // Scripts compare `used_memory` with `maxmemory`. Both describe all shards together, or with spread data this one.
     let used = keyspace.limited_bytes().or(statistics.map(Statistics::memory));
-    let used = used.map_or(String::new(), |bytes| format!("used_memory:{bytes}\r\n"));
-    let (max, policy) = (limit.bytes, limit.policy.name());
-    let memory = format!("{used}maxmemory:{max}\r\nmaxmemory_policy:{policy}\r\n");
-    let mut sections = Sections::from([("Memory".into(), memory)]);
+    let mut sections = memory_section(keyspace, used);
     if let Some(statistics) = statistics {
         let databases = statistics.databases.iter().enumerate();
         let lines = databases
@@ -33,6 +29,14 @@ pub fn process_sections(keyspace: &Keyspace, statistics: Option<&Statistics>) ->
         sections.insert("Keyspace".into(), lines.collect());
     }
     sections
+}
+
+/// Returns only the section `Memory`. Without `used`, it has the limit and the policy.
+pub fn memory_section(keyspace: &Keyspace, used: Option<usize>) -> Sections {
+    let used = used.map_or(String::new(), |bytes| format!("used_memory:{bytes}\r\n"));
+    let (max, policy) = (keyspace.budget_bytes(), keyspace.limit().policy.name());
+    let memory = format!("{used}maxmemory:{max}\r\nmaxmemory_policy:{policy}\r\n");
+    Sections::from([("Memory".into(), memory)])
 }
 
 /// Runs `INFO`. `observed` replaces the [`process_sections`] of this process.

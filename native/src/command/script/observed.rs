@@ -51,6 +51,11 @@ const UNDECLARED_USAGE: Status = Status::Text(
      ARGV, in the database of its caller; pass the key, or use EVAL_RO or the flag no-writes",
 );
 
+const SPREAD_USAGE: Status = Status::Text(
+    "ERR with `copies`, the caller of a script may lack the shard and its access times, so a script that may write \
+     cannot read them; use EVAL_RO or the flag no-writes",
+);
+
 /// Facts as their kind, name and value in turn.
 #[derive(Default)]
 struct Facts(Vec<Vec<u8>>);
@@ -107,12 +112,17 @@ impl Facts {
 ///
 /// This runs on the thread of the application, also for a script that only stores the word "info". So it omits the
 /// facts for which it would have to wait until a long script has ended.
-pub fn observe(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
+///
+/// With spread data, `keyspace` is empty if this process lacks the shard. The code then comes from `first`, the
+/// keyspace of shard 0, and the facts about keys are omitted. They are also omitted if the process holds the shard,
+/// so that a script does not change its behaviour when the shard moves.
+pub fn observe(keyspace: &Keyspace, first: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u8> {
     let is_wrapped = is_option(argv[0], "HOLDFAST.AS");
     let [name, script, _, arguments @ ..] = &argv[if is_wrapped { WRAPPER_LENGTH } else { 0 }..] else {
         return Vec::new();
     };
-    let catalog = keyspace.scripts().catalog();
+    let is_spread = keyspace.is_spread();
+    let catalog = if is_spread { first } else { keyspace }.scripts().catalog();
     let of_code = match name {
         _ if is_option(name, "EVAL") => Some(Mentions::of_source(script)),
         _ if is_option(name, "EVALSHA") => catalog.script(script).map(|script| script.mentions),
@@ -125,11 +135,15 @@ pub fn observe(keyspace: &Keyspace, database: Database, argv: Args<'_>) -> Vec<u
     let mentions = of_code.unwrap_or(Mentions::ALL).with(arguments.iter().copied());
     let mut facts = Facts::default();
     facts.add_subscribers(&keyspace.listeners().broker, mentions, arguments);
-    if mentions.has(Mentions::USAGE) {
+    if mentions.has(Mentions::USAGE) && !is_spread {
         facts.add_usage(keyspace, database, arguments);
     }
     if mentions.has(Mentions::INFO) {
-        for (title, text) in info::process_sections(keyspace, keyspace.statistics_unless_busy().as_ref()) {
+        let sections = match is_spread {
+            true => info::memory_section(first, None),
+            false => info::process_sections(keyspace, keyspace.statistics_unless_busy().as_ref()),
+        };
+        for (title, text) in sections {
             facts.add(SECTION, title.as_bytes(), text);
         }
     }
@@ -283,6 +297,9 @@ impl<'a> Observed<'a> {
     /// # Errors
     /// As the command, and if the request has no access times.
     pub fn usage(&self, db: &Db<'_>, argv: Args<'_>) -> CommandResult {
+        if db.is_spread() {
+            return Err(SPREAD_USAGE);
+        }
         let is_frequency = self.number(IS_FREQUENCY, b"").ok_or(UNDECLARED_USAGE)? != 0;
         let usage = match (self.number(USAGE, argv[2]), is_frequency) {
             (None, true) => Usage::NEW_FREQUENCY,

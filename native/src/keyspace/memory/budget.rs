@@ -114,9 +114,11 @@ struct Count(AtomicIsize);
 #[derive(Debug)]
 pub struct Budget {
     limit: Mutex<MemoryLimit>,
-    /// The parts of the limit that commands read without a lock.
+    /// The limit that applies to [`Budget::used`]. Commands read it and the next field without a lock.
     bytes: AtomicUsize,
     tracks_frequency: AtomicBool,
+    /// See [`Budget::divide`]. 0 while the keyspaces share the whole limit.
+    parts: AtomicUsize,
     /// Memory use of all keyspaces that share the limit.
     total: Arc<Count>,
     own: Count,
@@ -137,6 +139,7 @@ impl Budget {
             limit: Mutex::new(limit),
             bytes: AtomicUsize::new(0),
             tracks_frequency: AtomicBool::new(false),
+            parts: AtomicUsize::new(0),
             total: Arc::default(),
             own: Count::default(),
             overdue: AtomicUsize::new(0),
@@ -159,10 +162,31 @@ impl Budget {
 
     /// Changes the limit for this keyspace. Its segments must then report their memory.
     pub(in crate::keyspace) fn set_limit(&self, limit: MemoryLimit) {
-        *self.limit.lock() = limit;
-        self.bytes.store(limit.bytes, Ordering::Relaxed);
+        let mut locked = self.limit.lock();
+        *locked = limit;
+        self.store_bytes(&locked);
         let is_lfu = matches!(limit.policy, Policy::AllKeysLfu | Policy::VolatileLfu);
         self.tracks_frequency.store(is_lfu, Ordering::Relaxed);
+    }
+
+    /// From now on, only the memory of this keyspace counts, and its limit is one of `parts` equal parts.
+    pub(in crate::keyspace) fn divide(&self, parts: usize) {
+        let locked = self.limit.lock();
+        self.parts.store(parts, Ordering::Relaxed);
+        self.store_bytes(&locked);
+    }
+
+    /// The caller holds the lock, because `CONFIG SET` and a change of the members run on different threads.
+    fn store_bytes(&self, limit: &MemoryLimit) {
+        let parts = self.parts.load(Ordering::Relaxed).max(1);
+        // Rounding down could result in 0, which means no limit.
+        self.bytes.store(limit.bytes.div_ceil(parts), Ordering::Relaxed);
+    }
+
+    /// Whether [`Budget::divide`] was called.
+    #[inline]
+    pub(in crate::keyspace) fn is_divided(&self) -> bool {
+        self.parts.load(Ordering::Relaxed) > 0
     }
 
     /// Returns the limit in bytes, or `None` if there is no limit.
@@ -186,9 +210,14 @@ impl Budget {
         (self.bytes.load(Ordering::Relaxed) / SEGMENTS / SEGMENTS).min(64 * 1024)
     }
 
-    /// Returns the memory use of all keyspaces that share the limit.
+    /// Returns the memory use of all keyspaces that share the limit. With a divided limit, that is only this one.
     pub fn used(&self) -> usize {
-        self.total.0.load(Ordering::Relaxed).max(0) as usize
+        let count = if self.is_divided() {
+            &self.own
+        } else {
+            &*self.total
+        };
+        count.0.load(Ordering::Relaxed).max(0) as usize
     }
 
     /// Whether the limit is exceeded.
@@ -202,6 +231,7 @@ impl Budget {
     /// that is called for many keys would need the limit once for each shard.
     pub(in crate::keyspace) fn room(&self, shards: usize) -> Option<usize> {
         let limit = self.bytes()?;
+        let shards = if self.is_divided() { 1 } else { shards };
         let margin = (limit / MARGIN_DIVISOR).max(MARGIN_BYTES_MIN);
         let left = limit.saturating_add(margin).saturating_sub(self.used());
         Some((left / shards).max(left.clamp(ROOM_BYTES_MIN, MARGIN_BYTES_MIN)))

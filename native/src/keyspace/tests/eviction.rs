@@ -53,6 +53,25 @@ fn every_policy_that_evicts_keeps_the_limit() {
 }
 
 #[test]
+fn a_shard_with_a_divided_limit_ignores_the_memory_of_other_shards() {
+    let small = limited(8 * MIB, Policy::AllKeysLru);
+    let large = Keyspace::new().with_budget(small.share_budget());
+    small.divide_limit(4);
+    large.divide_limit(1);
+    fill(&small, 1_000, "");
+    fill(&large, 100_000, "");
+    assert!(used(&small) + used(&large) > 8 * MIB);
+    assert_eq!(small.choose_victims(), (Vec::new(), Pressure::Fits));
+
+    fill(&small, 30_000, "");
+    assert!(used(&small).abs_diff(2 * MIB) < 64 * 1024, "{}", used(&small));
+    assert_eq!(run(&small, "HOLDFAST.CONFIG maxmemory 16mb"), Reply::OK);
+    assert_eq!((small.budget_bytes(), small.limit().bytes), (4 * MIB, 16 * MIB));
+    small.divide_limit(2);
+    assert_eq!(small.budget_bytes(), 8 * MIB);
+}
+
+#[test]
 fn without_eviction_commands_that_need_memory_are_refused() {
     let keyspace = limited(MIB, Policy::NoEviction);
     run(&keyspace, "SET counter 1");

@@ -1,0 +1,116 @@
+/**
+ * Reads of all keys in a cluster with spread data: `SCAN`, `KEYS`, `DBSIZE` and `RANDOMKEY`. The leader of each shard runs
+ * its part, and this file joins the replies as `native/src/command/route.rs` does for shards in one process. If a shard
+ * fails, the whole read fails, because the caller could not tell a part of the keys from all of them.
+ *
+ * Each function sends its requests before it first waits. So they keep their place among the reads of a Redis client.
+ */
+import { addressedArgv, type Request } from '../../commands/executor.js';
+import { HoldfastError } from '../../errors.js';
+import { native } from '../../native/addon.js';
+import * as encode from '../../resp-codec/encode.js';
+import { decodeReply, splitArray } from '../../resp-codec/reply.js';
+import type { Decode, ShardClient } from './client.js';
+
+/** The clients for reads of the shards that a request covers, in the order of the shards. */
+type Readers = readonly Pick<ShardClient, 'shard' | 'request'>[];
+
+/** Returns the reply in the encoding of the log. Rejects with a {@link Refusal} if the command has failed. */
+type Read = (request: Request, readers: Readers) => Promise<Buffer>;
+
+const FIRST_CURSOR = '0';
+const MINUS = 0x2d;
+
+/** The error reply of a shard. It stays encoded, because a Redis client receives it as it is. */
+class Refusal {
+  readonly reply: Buffer;
+
+  constructor(reply: Buffer) {
+    this.reply = reply;
+  }
+}
+
+/** The reply shares its Buffer with those of other requests, so it is copied. */
+const copyReply: Decode<Buffer> = (replies, start, end) => {
+  const reply = Buffer.from(replies.subarray(start, end));
+  if (reply[0] === MINUS) throw new Refusal(reply);
+  return reply;
+};
+
+const askAll = (request: Request, readers: Readers): Promise<Buffer[]> =>
+  Promise.all(readers.map((reader) => reader.request(addressedArgv(request), copyReply)));
+
+const countOf = (reply: Buffer): number => Number(decodeReply(reply, false));
+const sum = (counts: readonly number[]): number => counts.reduce((total, count) => total + count, 0);
+const arrayHeader = (length: number): Buffer => Buffer.from(`*${length}\r\n`);
+
+const dbsize: Read = async (request, readers) =>
+  encode.bytesOf(encode.integer(sum((await askAll(request, readers)).map(countOf))));
+
+const keys: Read = async (request, readers) => {
+  const arrays = await askAll(request, readers);
+  // Only the headers are decoded, because there can be millions of keys.
+  const parts = arrays.map((array) => {
+    const end = array.indexOf('\r\n');
+    return { length: Number(array.toString('latin1', 1, end)), items: array.subarray(end + 2) };
+  });
+  const header = arrayHeader(sum(parts.map(({ length }) => length)));
+  return Buffer.concat([header, ...parts.map(({ items }) => items)]);
+};
+
+/** Each shard draws a key. The size of a shard determines the probability that its key is the reply. */
+const randomkey: Read = async (request, readers) => {
+  const [drawn, sizes] = await Promise.all([
+    askAll(request, readers),
+    askAll({ ...request, argv: ['DBSIZE'] }, readers),
+  ]);
+  let chosen = encode.bytesOf(encode.nil(0));
+  let seen = 0;
+  for (const [at, key] of drawn.entries()) {
+    if (decodeReply(key, true) === null) continue;
+    // The key may have been deleted between the two requests.
+    const size = Math.max(1, countOf(sizes[at] ?? key));
+    seen += size;
+    if (Math.random() * seen < size) chosen = key;
+  }
+  return chosen;
+};
+
+/**
+ * One call reads one shard. All copies of a shard order its keys by the same hash, so a cursor stays valid on any process,
+ * after an election, and after a move.
+ */
+const scan: Read = async (request, readers) => {
+  const [name = '', given = '', ...options] = request.argv;
+  const position = native.splitScanCursor(typeof given === 'object' ? given : Buffer.from(String(given)));
+  if (position === null) throw new Refusal(encode.bytesOf(encode.error('ERR invalid cursor')));
+  const [reader, following] = readers.filter(({ shard }) => shard >= position.shard);
+  if (reader === undefined) return pageOf(FIRST_CURSOR, arrayHeader(0));
+  const { shard } = reader;
+  const argv = [name, shard === position.shard ? position.cursor : FIRST_CURSOR, ...options];
+  const page = await reader.request(addressedArgv({ ...request, argv }), copyReply);
+  const [next, found] = splitArray(page) as [Buffer, Buffer];
+  const cursor = String(decodeReply(next, false));
+  if (cursor !== FIRST_CURSOR) return pageOf(native.joinScanCursor({ shard, cursor }), found);
+  return pageOf(following ? native.joinScanCursor({ shard: following.shard, cursor }) : cursor, found);
+};
+
+function pageOf(cursor: string, found: Buffer): Buffer {
+  return Buffer.concat([arrayHeader(2), encode.bytesOf(encode.bulk(cursor)), found]);
+}
+
+/** By the name of the command. `test/spread/all-shards.test.ts` checks that the command table has no further ones. */
+const READS: Readonly<Record<string, Read>> = { dbsize, keys, randomkey, scan };
+
+/** Runs a read with the route `all` on the shards of `readers`. `decode` converts the joined reply. */
+export async function readAllShards<R>(request: Request, readers: Readers, decode: Decode<R>): Promise<R> {
+  const read = READS[request.command.name];
+  if (read === undefined) throw new TypeError(`the replies of ${request.command.name} cannot be joined`);
+  const reply = await read(request, readers).catch((error) => {
+    if (error instanceof Refusal) return error.reply;
+    throw error;
+  });
+  const value = decode(reply, 0, reply.length);
+  if (value instanceof HoldfastError) throw value;
+  return value;
+}
