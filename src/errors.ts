@@ -14,6 +14,8 @@ export type ErrorCode =
   | 'CLOSED'
   /** `store.leased`: this process does not lead the key's shard, or its lease has ended. */
   | 'NOT_LEASED'
+  /** `store.local` with the option `copies`: the key has no hash tag of the option `hold`, or the command reads all keys. */
+  | 'NOT_HELD'
   /** `store.local`: this peer has not caught up yet. */
   | 'NOT_READY'
   /** The store was opened with `connect` or as a witness, so this process has no copy of the data. */

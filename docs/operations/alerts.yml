@@ -74,7 +74,10 @@ groups:
           runbook: docs/operations/alerts.md#holdfastslowdisk
 
       - alert: HoldfastMemoryHigh
-        expr: holdfast_memory_bytes / ignoring (policy) (holdfast_memory_limit_bytes{policy="noeviction"} > 0) > 0.9
+        # With spread data, the limit applies to each shard.
+        expr: >-
+          (holdfast_largest_shard_bytes / ignoring (policy) holdfast_shard_limit_bytes{policy="noeviction"}
+          or holdfast_memory_bytes / ignoring (policy) (holdfast_memory_limit_bytes{policy="noeviction"} > 0)) > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:

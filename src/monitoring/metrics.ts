@@ -5,6 +5,7 @@ import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine, LocalData } from '../engine/engine.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
+import { largestShardOf } from '../engine/shard-memory.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared-counters.js';
 import { residentBytes } from '../shortage.js';
@@ -36,6 +37,11 @@ export interface KeyspaceMetrics {
   /** The limit of `memoryBytes`, or 0 if there is none. */
   readonly maxMemory: number;
   readonly maxMemoryPolicy: MaxMemoryPolicy;
+  /**
+   * With `copies` and a limit: the bytes of the largest shard in this process, and the part of `maxMemory` that each shard
+   * may use. A shard can reach its part while `memoryBytes` is far below `maxMemory`.
+   */
+  readonly largestShard?: { readonly usedBytes: number; readonly budgetBytes: number } | undefined;
   /** Number of keys removed because they expired. */
   readonly expiredKeys: number;
   /** Number of keys removed because of the limit. */
@@ -141,7 +147,7 @@ function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | u
 
 function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
   const shards = keyspaces.map((id) => ({ ...native.statistics(id), ...native.keyspaceCounters(id) }));
-  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy'>) =>
+  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy' | 'largestShard'>) =>
     shards.reduce((sum, shard) => sum + shard[name], 0);
   const { maxMemory = 0, maxMemoryPolicy = 'noeviction' } = shards[0] ?? {};
   return {
@@ -150,6 +156,7 @@ function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
     memoryBytes: total('memoryBytes'),
     maxMemory,
     maxMemoryPolicy,
+    largestShard: largestShardOf(keyspaces),
     expiredKeys: total('expiredKeys'),
     evictedKeys: total('evictedKeys'),
     hits: total('hits'),

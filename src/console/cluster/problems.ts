@@ -136,14 +136,16 @@ function* ofLog({ cluster }: StoreMetrics, events: readonly PastEvent[]): Iterab
 
 function* ofProcess({ keyspace, backup, certificates, uptimeMs }: StoreMetrics): Iterable<Problem> {
   const nowMs = native.wallMs();
-  const share = keyspace?.maxMemory ? keyspace.memoryBytes / keyspace.maxMemory : 0;
+  const shard = keyspace?.largestShard;
+  const limitBytes = shard?.budgetBytes ?? keyspace?.maxMemory;
+  const share = limitBytes ? (shard?.usedBytes ?? keyspace?.memoryBytes ?? 0) / limitBytes : 0;
   if (share > MEMORY_SHARE_MAX && keyspace?.maxMemoryPolicy === 'noeviction') {
     const detail =
       'At the limit, writes fail with OOM. Delete keys, raise the limit, or choose an eviction policy.';
     yield problem(
       'warning',
       'memory',
-      `The data uses ${Math.round(share * 100)} % of its memory limit`,
+      `${shard ? 'A shard' : 'The data'} uses ${Math.round(share * 100)} % of its memory limit`,
       detail,
     );
   }

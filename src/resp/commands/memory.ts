@@ -7,6 +7,7 @@ import { residentBytes } from '../../shortage.js';
 import type { Client, ServerContext } from '../client.js';
 import type { CommandTable } from '../command.js';
 import { withDefaults } from './info-defaults.js';
+import { largestShardOf } from '../../engine/shard-memory.js';
 import { activityId, type Field, sum } from './statistics.js';
 
 const UNITS = 'BKMGT';
@@ -41,6 +42,7 @@ function human(bytes: number): string {
 /** Returns the section `Memory`. */
 export function memoryFields(server: ServerContext): Field[] {
   const { used, peak, scripts, counters, dataset, resident, maxMemory, maxMemoryPolicy } = measure(server);
+  const shard = largestShardOf(server.keyspaces);
   const [pending, freed] = native.lazyFreeCounts();
   const total = (name: keyof KeyspaceCounters) => sum(counters.map((shard) => shard[name]));
   const buffers = Array.from(
@@ -68,6 +70,8 @@ export function memoryFields(server: ServerContext): Field[] {
     ...size('used_memory_scripts', total('scriptBytes') + total('libraryBytes')),
     ...size('maxmemory', maxMemory),
     maxmemory_policy: maxMemoryPolicy,
+    ...(shard && size('maxmemory_per_shard', shard.budgetBytes)),
+    ...(shard && size('used_memory_largest_shard', shard.usedBytes)),
     mem_fragmentation_ratio: (resident / used).toFixed(2),
     mem_fragmentation_bytes: resident - used,
     // As in a Redis without statistics of the allocator.
@@ -147,9 +151,13 @@ function doctor(_: readonly Buffer[], { protocol }: Client, server: ServerContex
   const lines = [
     `${keys} keys use ${human(used)}. The process uses ${human(resident)}, including the application.`,
   ];
+  const shard = largestShardOf(server.keyspaces);
   if (maxMemory === 0) lines.push('There is no limit. Set maxmemory to protect the application.');
   else if (used > maxMemory * ALMOST_FULL) {
     lines.push(`The limit of ${human(maxMemory)} is near or reached. The policy is ${maxMemoryPolicy}.`);
+  } else if (shard !== undefined && shard.usedBytes > shard.budgetBytes * ALMOST_FULL) {
+    const part = `${human(shard.budgetBytes)}, its part of the limit`;
+    lines.push(`A shard is near or at ${part}. The policy is ${maxMemoryPolicy}.`);
   }
   return encode.verbatim(`${lines.join('\n')}\n`, protocol);
 }

@@ -37,18 +37,15 @@ pub(in crate::binding) fn read<const N: usize, R>(
     key: &[u8],
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,
 ) -> Result<Option<R>, Failure> {
-    let shard = call.handle.shard(key)?;
     if let Some(held) = &call.handle.held_slots {
         held.check_key(key)?;
     }
+    let shard = call.handle.shard(key)?;
     if !call.handle.mode.may_read(&shard, || Some([key])) {
         return Ok(None);
     }
     let mut db = shard.keyspace.db_for(key);
     check_not_faulted(&shard.keyspace)?;
-    if call.handle.mode.has_lost(&shard) {
-        return Ok(None);
-    }
     db.announce_misses(&[key]);
     db.expect_reads(1);
     Ok(Some(op(&mut db)?))

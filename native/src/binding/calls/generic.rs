@@ -45,32 +45,32 @@ pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Res
 fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure> {
     let (database, argv) = split_database(request);
     let spec = resolve(argv, LOCAL)?;
+    if let Some(held) = &handle.held_slots {
+        held.check_request(spec, argv)?;
+    }
     if spec.write {
         handle.check_write()?;
     }
     let shards = handle.shards()?;
-    if let Some(held) = &handle.held_slots {
-        held.check_request(spec, argv)?;
-    }
-    let route = route(spec, argv, shards.len())?;
-    let used = match route {
-        Route::One(shard) => &shards[shard..=shard],
-        Route::Any if spec.all_keys(argv).is_some() => &[],
+    let readable = match route(spec, argv, shards.len())? {
+        Route::One(shard) => {
+            if !check_shards(handle, &shards[shard..=shard], || spec.all_keys(argv))? {
+                return Ok(None);
+            }
+            let reply = execute_resolved(spec, &shards[shard].keyspace, database, argv)?;
+            if !spec.write {
+                check_system(reply.engine_bytes())?;
+            }
+            return Ok(Some(reply));
+        }
         // A script without declared keys runs on shard 0, and can read the keys of that shard.
-        Route::Any => &shards[..1],
-        Route::Every => &shards[..],
+        Route::Any => spec.all_keys(argv).is_some() || check_shards(handle, &shards[..1], || None)?,
+        Route::Every => check_shards(handle, &shards, || None)?,
     };
-    if !check_shards(handle, used, || spec.all_keys(argv))? {
+    if !readable {
         return Ok(None);
     }
-    let result = match route {
-        Route::One(shard) => execute_resolved(spec, &shards[shard].keyspace, database, argv),
-        _ => execute_over(&keyspaces(&shards), request),
-    };
-    if used.iter().any(|shard| handle.mode.has_lost(shard)) {
-        return Ok(None);
-    }
-    let reply = result?;
+    let reply = execute_over(&keyspaces(&shards), request)?;
     if !spec.write {
         check_system(reply.engine_bytes())?;
     }
@@ -101,11 +101,7 @@ pub fn transaction_reply_of(
     if !check_shards(handle, &shards[shard..=shard], || all_keys(&requests))? {
         return Ok(None);
     }
-    let result = execute_transaction_over(&keyspaces(&shards), &requests);
-    if handle.mode.has_lost(&shards[shard]) {
-        return Ok(None);
-    }
-    let reply = result?;
+    let reply = execute_transaction_over(&keyspaces(&shards), &requests)?;
     if !writes {
         check_system(reply.engine_bytes())?;
     }

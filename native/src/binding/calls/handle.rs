@@ -64,14 +64,6 @@ impl Mode {
         replica.count_read(proof);
         true
     }
-
-    /// Whether the shard has left this process since [`Mode::may_read`]. A move makes the shard not ready, and then
-    /// removes its keys. A thread that pauses before it locks a key would report that key as missing, so a read must
-    /// call this after it has the lock, and discard its result.
-    #[inline]
-    pub fn has_lost(self, shard: &Registered) -> bool {
-        self != Mode::Plain && !shard.replica.is_ready()
-    }
 }
 
 /// The keyspaces of a store, with the mode in which the functions of this handle access them. Only the thread

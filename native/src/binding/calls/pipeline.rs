@@ -234,12 +234,8 @@ fn run_pipeline(call: &Call<'_, 3>) -> Outcome {
             break;
         }
         let start = out.len();
-        execute(shard, reader.database, &request, protocol, &mut out);
-        if !request.is_for_connection() && mode.has_lost(shard) {
-            out.truncate(start);
-            break;
-        }
         reader.consume(&request);
+        execute(shard, reader.database, &request, protocol, &mut out);
         let ended_ns = boottime_ns();
         record(
             call,
