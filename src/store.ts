@@ -68,6 +68,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   /**
    * Synchronous reads from the memory of this process, on any peer. The data may be as old as
    * `local.staleness()`. Throws `NOT_READY` until this peer has caught up, and `NOT_PEER` in a light client.
+   * With the option `copies`, it only reads the keys of the option `hold`, and throws `NOT_HELD` for all others.
    */
   readonly local: StoreReads;
   /**

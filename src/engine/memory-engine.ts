@@ -9,6 +9,7 @@ import { attachPlain, KeyspaceClock } from '../native/keyspace-clock.js';
 import type { CheckedOptions } from '../options/open.js';
 import { decodeArguments } from '../resp-codec/request-parser.js';
 import { type Engine, type ShardStatus, StoreReads } from './engine.js';
+import { heldSlotsOf } from './held-slots.js';
 import { loadKeys } from './load.js';
 
 /** No other release reads this data. */
@@ -26,6 +27,9 @@ export function memoryEngine(checked: CheckedOptions): Engine {
   const blockedClients = new BlockedClients(clock);
   const closed = () => new HoldfastError('CLOSED', 'the store is closed');
   const reads = () => new StoreReads(strings, buffers, closed, () => 0);
+  // All keys are here, but a test must meet the refusals of `store.local` in production.
+  const slots = heldSlotsOf(checked);
+  const held = slots && ([attachPlain(id, false, slots), attachPlain(id, true, slots)] as const);
   return {
     kind: 'memory',
     executor: (bytes) => new MemoryExecutor(bytes ? buffers : strings, blockedClients),
@@ -35,7 +39,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
         clock?.update();
         return [id];
       },
-      local: reads(),
+      local: held === undefined ? reads() : new StoreReads(...held, closed, () => 0),
       leased: reads(),
       encodedExecutor: () => memoryEncodedExecutor(clients, blockedClients),
       writeShard: async (_, argv) => answered(strings.call(argv)),
@@ -55,8 +59,7 @@ export function memoryEngine(checked: CheckedOptions): Engine {
     },
     close: async (others) => {
       blockedClients.refuse(closed());
-      strings.release();
-      buffers.release();
+      for (const handle of [strings, buffers, ...(held ?? [])]) handle.release();
       await others;
       clock?.close();
       native.keyspaceClose(id);

@@ -3,9 +3,9 @@
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
 import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine, LocalData } from '../engine/engine.js';
+import { largestShardOf } from '../engine/shard-memory.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
-import { largestShardOf } from '../engine/shard-memory.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
 import type { SharedCounters } from '../resp/shared-counters.js';
 import { residentBytes } from '../shortage.js';

@@ -99,7 +99,9 @@ function addKeyspace(keyspace: KeyspaceMetrics, add: Add): void {
   add('memory_limit_bytes', 'The memory limit, or 0.', keyspace.maxMemory, { policy });
   const { usedBytes, budgetBytes } = keyspace.largestShard ?? {};
   add('largest_shard_bytes', 'With spread data: memory of the largest shard in this process.', usedBytes);
-  add('shard_limit_bytes', 'With spread data: the part of the memory limit for each shard.', budgetBytes, { policy });
+  add('shard_limit_bytes', 'With spread data: the part of the memory limit for each shard.', budgetBytes, {
+    policy,
+  });
   add('expired_keys_total', 'Keys removed because they expired.', keyspace.expiredKeys);
   add('evicted_keys_total', 'Keys removed because of the memory limit.', keyspace.evictedKeys);
   add('keyspace_hits_total', 'Reads that found their key.', keyspace.hits);

@@ -173,11 +173,16 @@ export function untilConnected(): Promise<unknown> {
   return Promise.allSettled(connecting);
 }
 
-/** Returns a handle for a keyspace without a log. If this thread has its clock, each function reads the clock first. */
-export function attachPlain(id: number, bytes: false): NativeHandle<string>;
-export function attachPlain(id: number, bytes: true): NativeHandle<Buffer>;
-export function attachPlain(id: number, bytes: boolean): NativeHandle {
-  const handle = bytes ? native.attach([id], 'plain', true) : native.attach([id], 'plain', false);
+/**
+ * Returns a handle for a keyspace without a log. If this thread has its clock, each function reads the clock first.
+ * For `slots`, see `native.attach`.
+ */
+export function attachPlain(id: number, bytes: false, slots?: number[]): NativeHandle<string>;
+export function attachPlain(id: number, bytes: true, slots?: number[]): NativeHandle<Buffer>;
+export function attachPlain(id: number, bytes: boolean, slots?: number[]): NativeHandle {
+  const handle = bytes
+    ? native.attach([id], 'plain', true, slots)
+    : native.attach([id], 'plain', false, slots);
   const clock = followed.get(id)?.deref();
   if (clock === undefined) return handle;
   const timed = Object.entries(handle).map(([name, run]) => [

@@ -19,6 +19,8 @@ export interface MemoryOptions {
    * several times over for a while. In a store with a log (`dir` or `peers`), requests wait until enough keys
    * are evicted.
    *
+   * With `copies`, each shard has an equal part of the limit: the limit divided by the number of shards on the fullest member.
+   *
    * Redis: `maxmemory`.
    */
   maxMemory?: Size | undefined;

@@ -102,6 +102,24 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    */
   shards?: number;
   /**
+   * Spreads the data: each shard is kept on this number of members, so that further members add memory and write capacity.
+   * Needs several `shards`, and cannot be combined with a witness. Fixed at the first start of the cluster. Each shard then
+   * has its own part of `maxMemory`, and `store.local` only reads the keys of {@link hold}. A store without `peers` applies
+   * the same rules, so that tests can use the options of production. Default: each peer has all data.
+   */
+  copies?: number | undefined;
+  /**
+   * With `copies`: the name of the rack or availability zone of this member. The copies of a shard are placed in different
+   * zones where possible. Without `copies`, it has no effect. Default: none.
+   */
+  zone?: string | undefined;
+  /**
+   * With `copies`: hash tags such as `'{config}'`. This process keeps the shards of these tags in its memory, and
+   * `store.local` reads the keys that contain one of them. For other keys it throws `NOT_HELD`. Each process can have its
+   * own list. Without `copies`, it has no effect, because `store.local` reads all keys. Default: none.
+   */
+  hold?: readonly string[] | undefined;
+  /**
    * When a write is synced to disk: before it is acknowledged (`'always'`), or within a second
    * (`'everysec'`). Needs `dir`. Default: `'always'`.
    */
@@ -218,7 +236,10 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   checkWitness(values, peers);
   const self = checkSelf(values, peers);
   const listen = values.listen ?? (self.address === '' ? undefined : self.address);
-  const replicated = values.peers !== undefined || values.dir !== undefined;
+  const isClustered = values.peers !== undefined || values.dir !== undefined;
+  checkCopies(values, isClustered);
+  // Only a store with a log has shards. A test with the options of production gets one in memory, and so the same refusals.
+  const replicated = isClustered || (values.copies !== undefined && values.shards > 1);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
   if (values.clock !== undefined && replicated) {
@@ -263,6 +284,26 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
     throw new TypeError(`every process that reaches ${listen} could act as a peer; ${choices}`);
   }
   return tls;
+}
+
+/** Refuses the options with which spread data cannot work. `isClustered`: whether `peers` or `dir` is set. */
+function checkCopies({ copies, shards, role, clock }: Values, isClustered: boolean): void {
+  if (copies === undefined) return;
+  if (role === 'witness') {
+    const reason =
+      'a witness votes in every shard, but with copies only the members that hold a shard vote in it';
+    throw new TypeError(
+      `copies cannot be combined with role: 'witness': ${reason}. Run it as a member instead`,
+    );
+  }
+  if (isClustered && shards === 1)
+    throw new TypeError(
+      'copies needs several shards, such as shards: 16, because every peer holds the first shard',
+    );
+  if (!isClustered && shards > 1 && clock !== undefined)
+    throw new TypeError(
+      'clock cannot be combined with shards, which need a log; omit shards, and keep copies and hold',
+    );
 }
 
 function checkWitness(values: Values, peers: readonly LinkPeer[]): void {

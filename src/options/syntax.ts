@@ -127,6 +127,22 @@ export const peerList: Syntax<Readonly<Record<string, string>>> = {
   },
 };
 
+/** Whether the whole text is a hash tag, such as `{config}`. */
+export function isHashTag(text: string): boolean {
+  return /^\{[^}]+\}$/.test(text);
+}
+
+/** `{config},{flags}`. A comma inside of braces belongs to the tag. An empty text is an empty list. */
+export const hashTagList: Syntax<readonly string[]> = {
+  placeholder: '{tag},...',
+  parse(text) {
+    const tags = text.trim() === '' ? [] : text.trim().split(/(?<=\})\s*,\s*/);
+    const invalid = tags.find((tag) => !isHashTag(tag));
+    if (invalid === undefined) return tags;
+    throw new TypeError(`${JSON.stringify(invalid)} is not a hash tag in braces, such as {config}.`);
+  },
+};
+
 /** Collection limits with their Redis names: `hash-max-listpack-entries=512,...`. */
 export const limitList: Syntax<CollectionLimits> = {
   placeholder: 'name=n,...',

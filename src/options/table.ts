@@ -334,6 +334,30 @@ export const OPTIONS = {
     flag: '--shards',
     help: 'number of shards, each with its own log and leader; fixed at the first start of the cluster',
   },
+  copies: {
+    kind: kind.integer(1, limits.shardsMax),
+    defaultText: 'each peer has all data',
+    stores: DATA,
+    flag: '--copies',
+    help: 'number of members that hold each shard, so that more members hold more data; fixed at the first start of the cluster',
+    details:
+      'Needs `shards`. Each shard then has its [own part of `maxMemory`](../guides/memory.md#spread-data)',
+  },
+  zone: {
+    kind: kind.asciiName,
+    defaultText: 'none',
+    stores: DATA,
+    flag: '--zone',
+    help: 'with `copies`: the rack or availability zone of this member; the copies of a shard are kept in different zones',
+  },
+  hold: {
+    kind: kind.hashTags,
+    defaultText: 'none',
+    stores: DATA,
+    flag: '--hold',
+    help: 'with `copies`: hash tags such as `{config}`, the shards of which this process keeps in its memory',
+    details: '`store.local` reads [only keys with these tags](../guides/reads.md#spread-data)',
+  },
   fsync: {
     kind: kind.choice('mode', ['always', 'everysec']),
     default: 'always',

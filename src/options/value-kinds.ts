@@ -230,6 +230,22 @@ export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
 /** `redis://` addresses. `parseRedisAddress` checks them, because their meaning depends on the option `tls`. */
 export const redisAddresses = oneOrMore('`redis://` address', checks.text);
 
+/** Hash tags with their braces. A key or a bare word is refused, because its slot is not that of the keys meant. */
+export const hashTags: Kind<readonly string[]> = {
+  description: 'list of `{tag}`',
+  syntax: syntax.hashTagList,
+  check(value, name) {
+    if (!Array.isArray(value))
+      throw new TypeError(`${name} must be an array of hash tags, such as ['{config}']`);
+    return Array.from(value, (tag: unknown, at) => {
+      if (typeof tag === 'string' && syntax.isHashTag(tag)) return tag;
+      throw new TypeError(
+        `${name}[${at}] must be a hash tag with its braces, such as '{config}' for the key '{config}:limits'`,
+      );
+    });
+  },
+};
+
 /** Users with rules of `ACL SETUSER`. `resp/acl/setup.ts` checks the rules. */
 export const userRules: Kind<Readonly<Record<string, string>>> = {
   description: 'name to rules',

@@ -2,6 +2,7 @@
 import { checkNames } from '../commands/options.js';
 import type { KeyspaceOptions } from '../keyspace.js';
 import { text, trueOrFalse, whole } from '../option-checks.js';
+import type { OpenOptions } from '../options/open.js';
 import { namesFor } from '../options/rows.js';
 import { OPTIONS, RESP_OPTIONS } from '../options/table.js';
 import { setupWith } from '../resp/acl/setup.js';
@@ -9,7 +10,9 @@ import { type TestData, writesOf } from './data.js';
 import { patternOf, type TestAddress } from './network/addresses.js';
 
 /** Options of {@link testRedis}. Those of a `Keyspace`, such as `maxMemory`, apply too. Unknown options throw. */
-export interface TestRedisOptions extends Omit<KeyspaceOptions, 'clock'> {
+export interface TestRedisOptions
+  extends Omit<KeyspaceOptions, 'clock'>,
+    Pick<OpenOptions, 'copies' | 'hold'> {
   /** The keys at the start, and after each `reset()`. Default: none. */
   data?: TestData | undefined;
   /**
@@ -58,6 +61,8 @@ const OWN_NAMES = [
   'cluster',
   'sentinel',
   'seed',
+  'copies',
+  'hold',
 ];
 const NAMES = [...OWN_NAMES, ...namesFor(OPTIONS, 'keyspace').filter((name) => name !== 'clock')];
 

@@ -1,5 +1,6 @@
 /** `MEMORY` and the section `Memory` of `INFO`. The store runs `MEMORY USAGE`. */
 import { totalmem } from 'node:os';
+import { largestShardOf } from '../../engine/shard-memory.js';
 import { native } from '../../native/addon.js';
 import type { KeyspaceCounters } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -7,7 +8,6 @@ import { residentBytes } from '../../shortage.js';
 import type { Client, ServerContext } from '../client.js';
 import type { CommandTable } from '../command.js';
 import { withDefaults } from './info-defaults.js';
-import { largestShardOf } from '../../engine/shard-memory.js';
 import { activityId, type Field, sum } from './statistics.js';
 
 const UNITS = 'BKMGT';
