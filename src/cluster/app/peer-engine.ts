@@ -14,6 +14,7 @@ import {
   type StoreStatus,
   type Why,
 } from '../../engine/engine.js';
+import { heldSlotsOf } from '../../engine/held-slots.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import { refusalOf } from '../../engine/refusals.js';
@@ -227,8 +228,9 @@ export class PeerEngine implements Engine, Cluster {
   }
 
   #reads(mode: HandleMode, why: Why, staleness: () => number): StoreReads {
-    const strings = this.#held('application', native.attach(this.#peer.replicas, mode, false));
-    const buffers = this.#held('application', native.attach(this.#peer.replicas, mode, true));
+    const slots = mode === 'local' ? heldSlotsOf(this.#options) : undefined;
+    const strings = this.#held('application', native.attach(this.#peer.replicas, mode, false, slots));
+    const buffers = this.#held('application', native.attach(this.#peer.replicas, mode, true, slots));
     return new StoreReads(strings, buffers, why, staleness);
   }
 

@@ -1,0 +1,97 @@
+/** The options of spread data, and what `store.local` refuses with them in the tests of an application. */
+import { HoldfastError, type OpenOptions, open, optionsFromEnv, type Store } from 'holdfast';
+import { TestClock, testRedis } from 'holdfast/testing';
+import { describe, expect, test } from 'vitest';
+import { NO_READS } from '../../dist/native/read-handle.js';
+import { failure } from '../api/suite/subject.js';
+
+const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2', c: '127.0.0.1:3' };
+
+test.each<[OpenOptions, string]>([
+  [{ name: 'a', peers, shards: 4, copies: 2, role: 'witness' }, "copies cannot be combined with role: 'witness'"],
+  [{ name: 'a', peers, copies: 2 }, 'copies needs several shards'],
+  [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],
+  [{ shards: 4 }, 'shards need peers or dir'],
+  [{ copies: 0 }, 'copies must be'],
+  [{ hold: '{config}' as never }, 'hold must be an array of hash tags'],
+  [{ hold: ['config'] }, 'hold[0] must be a hash tag'],
+  [{ hold: ['{a}', '{config}:limits'] }, 'hold[1] must be a hash tag'],
+  [{ hold: ['{}'] }, 'hold[0] must be a hash tag'],
+  [{ zone: '' }, 'zone must'],
+  [{ connect: '127.0.0.1:1', hold: ['{a}'] }, 'hold'],
+  [{ redis: 'redis://127.0.0.1:1', copies: 3 }, 'copies'],
+])('open() refuses the combination %#', async (options, reason) => {
+  await expect(open(options)).rejects.toThrow(reason);
+});
+
+test('the variables set copies, zone and hold', () => {
+  const env = { HOLDFAST_COPIES: '3', HOLDFAST_ZONE: 'eu-west-1a', HOLDFAST_HOLD: '{config}, {a,b}' };
+  expect(optionsFromEnv({}, env)).toEqual({ copies: 3, zone: 'eu-west-1a', hold: ['{config}', '{a,b}'] });
+  expect(optionsFromEnv({}, { HOLDFAST_HOLD: '' })).toEqual({ hold: [] });
+  expect(() => optionsFromEnv({}, { HOLDFAST_HOLD: '{a},b' })).toThrow('HOLDFAST_HOLD');
+});
+
+test('without copies, hold and zone have no effect', async () => {
+  await using store = await open({ hold: ['{config}'], zone: 'a' });
+  await store.set('k', 'v');
+  expect([store.local.get('k'), store.local.keys('*')]).toEqual(['v', ['k']]);
+});
+
+const SPREAD = { copies: 3, hold: ['{config}', '{flags}'] };
+
+describe.each<[string, () => Promise<Store>]>([
+  ['a store in memory', () => open(SPREAD)],
+  ['a store with shards but without peers', () => open({ ...SPREAD, shards: 2 })],
+  ['the client of testRedis', async () => (await testRedis(SPREAD)).client],
+])('store.local of %s', (_, openStore) => {
+  test('reads the keys of hold', async () => {
+    await using store = await openStore();
+    await store.mset({ '{config}:a': '1', 'b:{config}': '2' });
+    await store.rpush('{flags}', ['2', '1']);
+    const { local } = store;
+    expect(local.get('{config}:a')).toBe('1');
+    expect(local.bytes.mget(['{config}:a', 'b:{config}'])).toEqual([Buffer.from('1'), Buffer.from('2')]);
+    expect(local.call('SORT_RO', '{flags}', 'BY', '{flags}:*')).toEqual(['1', '2']);
+    expect(local.call('EVAL_RO', 'return redis.call("GET", KEYS[1])', 1, '{config}:a')).toBe('1');
+    expect(local.call('PING')).toBe('PONG');
+    expect(local.staleness()).toBeLessThan(Number.POSITIVE_INFINITY);
+  });
+
+  test('refuses all other keys, and reads of all keys', async () => {
+    await using store = await openStore();
+    await store.set('cart', 'v');
+    const { local } = store;
+    expect((await failure(() => local.get('cart'))).message).toMatch(/'cart' has no hash tag of the option `hold`/);
+    const reads = [
+      () => local.bytes.get('cart'),
+      () => local.mget(['{config}:a', 'cart']),
+      () => local.zrange('cart', 0, -1, { rev: true, withScores: true }),
+      () => local.keys('{config}*'),
+      () => local.dbsize(),
+      () => local.randomkey(),
+      () => [...local.scanIterator()],
+      () => local.call('OBJECT', 'ENCODING', 'cart'),
+      () => local.call('SORT_RO', '{flags}', 'BY', '*'),
+      () => local.call('EVAL_RO', 'return redis.call("GET", "cart")', 0),
+    ];
+    for (const read of reads) expect((await failure(read)).code, String(read)).toBe('NOT_HELD');
+    expect(await store.get('cart')).toBe('v');
+    expect(store.leased.get('cart')).toBe('v');
+  });
+});
+
+test('each native function for reads refuses a key outside of hold', async () => {
+  await using store = await open(SPREAD);
+  const { HANDLE } = await import('../../dist/commands/api/fast-path.js');
+  const handle = (store.local as never)[HANDLE] as Record<string, (...args: unknown[]) => unknown>;
+  for (const name of Object.keys(NO_READS)) {
+    const args = name === 'call' ? ['GET', 'cart'] : /range/.test(name) ? ['cart', 0, -1] : ['cart', 'field'];
+    expect(() => handle[name]?.(...args), name).toThrow(HoldfastError);
+    expect(() => handle[name]?.(...args), name).toThrow('NOT_HELD');
+  }
+});
+
+test('a store with shards but without peers refuses keys of several shards', async () => {
+  await using store = await open({ ...SPREAD, shards: 2 });
+  expect((await failure(() => store.mget(['a', 'b']))).code).toBe('CROSSSLOT');
+});
