@@ -118,7 +118,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
    * `store.local` reads the keys that contain one of them. For other keys it throws `NOT_HELD`. Each process can have its
    * own list. Without `copies`, it has no effect, because `store.local` reads all keys. Default: none.
    */
-  hold?: readonly string[] | undefined;
+  hold?: string | readonly string[] | undefined;
   /**
    * When a write is synced to disk: before it is acknowledged (`'always'`), or within a second
    * (`'everysec'`). Needs `dir`. Default: `'always'`.

@@ -232,15 +232,13 @@ export const redisAddresses = oneOrMore('`redis://` address', checks.text);
 
 /** Hash tags with their braces. A key or a bare word is refused, because its slot is not that of the keys meant. */
 export const hashTags: Kind<readonly string[]> = {
-  description: 'list of `{tag}`',
+  description: '`{tag}`, or a list',
   syntax: syntax.hashTagList,
   check(value, name) {
-    if (!Array.isArray(value))
-      throw new TypeError(`${name} must be an array of hash tags, such as ['{config}']`);
-    return Array.from(value, (tag: unknown, at) => {
+    return [value].flat().map((tag: unknown) => {
       if (typeof tag === 'string' && syntax.isHashTag(tag)) return tag;
       throw new TypeError(
-        `${name}[${at}] must be a hash tag with its braces, such as '{config}' for the key '{config}:limits'`,
+        `${name} must contain hash tags with their braces, such as '{config}' for the key '{config}:limits'`,
       );
     });
   },

@@ -8,15 +8,17 @@ import { failure } from '../api/suite/subject.js';
 const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2', c: '127.0.0.1:3' };
 
 test.each<[OpenOptions, string]>([
-  [{ name: 'a', peers, shards: 4, copies: 2, role: 'witness' }, "copies cannot be combined with role: 'witness'"],
+  [
+    { name: 'a', peers, shards: 4, copies: 2, role: 'witness' },
+    "copies cannot be combined with role: 'witness'",
+  ],
   [{ name: 'a', peers, copies: 2 }, 'copies needs several shards'],
   [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],
   [{ shards: 4 }, 'shards need peers or dir'],
   [{ copies: 0 }, 'copies must be'],
-  [{ hold: '{config}' as never }, 'hold must be an array of hash tags'],
-  [{ hold: ['config'] }, 'hold[0] must be a hash tag'],
-  [{ hold: ['{a}', '{config}:limits'] }, 'hold[1] must be a hash tag'],
-  [{ hold: ['{}'] }, 'hold[0] must be a hash tag'],
+  [{ hold: 'config' }, 'hold must contain hash tags'],
+  [{ hold: ['{a}', '{config}:limits'] }, 'hold must contain hash tags'],
+  [{ hold: ['{}'] }, 'hold must contain hash tags'],
   [{ zone: '' }, 'zone must'],
   [{ connect: '127.0.0.1:1', hold: ['{a}'] }, 'hold'],
   [{ redis: 'redis://127.0.0.1:1', copies: 3 }, 'copies'],
@@ -61,7 +63,9 @@ describe.each<[string, () => Promise<Store>]>([
     await using store = await openStore();
     await store.set('cart', 'v');
     const { local } = store;
-    expect((await failure(() => local.get('cart'))).message).toMatch(/'cart' has no hash tag of the option `hold`/);
+    expect((await failure(() => local.get('cart'))).message).toMatch(
+      /'cart' has no hash tag of the option `hold`/,
+    );
     const reads = [
       () => local.bytes.get('cart'),
       () => local.mget(['{config}:a', 'cart']),

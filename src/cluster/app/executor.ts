@@ -26,6 +26,7 @@ import {
   type ReplyValue,
 } from '../../native/addon.js';
 import { withSameTouch } from '../../native/no-touch.js';
+import { readAllShards } from './all-shards.js';
 import { type Decode, decodeBytes, decodeText, type ShardClient } from './client.js';
 import { spreadScripts } from './script-spreader.js';
 
@@ -46,6 +47,8 @@ export interface ExecutorDeps {
   /** Reads without a lease. */
   readonly afterBarrier: NativeHandle<Bulk>;
   readonly blockedClients: BlockedClients;
+  /** Whether this process may lack shards. The leader then executes the reads that no lease allows here (rule H2). */
+  readonly isSpread?: boolean;
 }
 
 /** A request or a transaction. `R` is the type of its reply. */
@@ -54,6 +57,8 @@ interface Operation<R> {
   readonly route: Route;
   /** Sends the requests through the log of a shard. */
   send(client: ShardClient): Promise<R>;
+  /** Converts a reply in the encoding of the log. */
+  readonly decode: Decode<R>;
   /** Runs `requests` on the memory of this process. Returns `undefined` if it may not be read now. */
   read(handle: NativeHandle<Bulk>, requests: readonly Request[]): R | undefined;
 }
@@ -62,6 +67,7 @@ interface Operation<R> {
 function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
   const { requests, route } = operation;
   const writes = requests.some(({ command }) => command.write);
+  if (deps.isSpread && route === 'all' && !writes) return readSpread(deps, operation, strategy);
   if (writes || strategy === 'log') {
     if (deps.clients.length > 1) spreadScripts(deps.clients, requests, route);
     const replies = clientsOf(deps, route, requests[0]?.shards).map((client) => operation.send(client));
@@ -71,7 +77,21 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
     return replies.length === 1 ? first : afterAllShards(replies).then(() => first);
   }
   const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
-  return reply ?? readAfterBarrier(deps, operation);
+  if (reply !== undefined) return reply;
+  const [client] = deps.isSpread ? clientsOf(deps, route) : [];
+  return client === undefined ? readAfterBarrier(deps, operation) : operation.send(client.reads);
+}
+
+/** Runs a read of all keys with spread data. The memory of this process suffices only if it has a lease for each shard. */
+function readSpread<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrategy): R | Promise<R> {
+  const { requests, decode } = operation;
+  // A transaction never has the route `all`.
+  const request = requests[0] as Request;
+  const mayBeLocal = strategy === 'quickest' && request.shards === undefined;
+  const reply = mayBeLocal ? operation.read(deps.linearizable, requests) : undefined;
+  if (reply !== undefined) return reply;
+  const clients = clientsOf(deps, 'all', request.shards);
+  return readAllShards(request, strategy === 'log' ? clients : clients.map(({ reads }) => reads), decode);
 }
 
 /**
@@ -164,6 +184,7 @@ export class ReplicatedExecutor implements Executor {
         requests: [request],
         route: routeOf(argv, command, this.#deps.clients.length),
         send: (client) => client.request(logArgv(this.#deps, request), this.#decode, attempt),
+        decode: this.#decode,
         read: (handle, [own = request]) => handle.call(own.argv),
       };
       const reply = run(this.#deps, operation, 'quickest');
@@ -183,6 +204,7 @@ export class ReplicatedExecutor implements Executor {
           requests.map((request) => logArgv(this.#deps, request)),
           this.#decode,
         ),
+      decode: this.#decode,
       read: (handle, own) => handle.transaction(own.map(addressedArgv)),
     };
     const replies = await run(this.#deps, operation, 'quickest');
@@ -235,10 +257,12 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
 
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded> {
     const { argv, command, attempt } = request;
+    const decode = encodeReplyAs(encoding);
     const operation: Operation<Encoded> = {
       requests: [request],
       route: routeOf(argv, command, this.#deps.clients.length),
-      send: (client) => client.request(logArgv(this.#deps, request), encodeReplyAs(encoding), attempt),
+      send: (client) => client.request(logArgv(this.#deps, request), decode, attempt),
+      decode,
       read: (handle, [own = request]) => handle.callEncoded(addressedArgv(own), encoding),
     };
     return run(this.#deps, operation, strategy);
@@ -249,14 +273,16 @@ export class ReplicatedEncodedExecutor implements EncodedExecutor {
     encoding: ReplyEncoding,
     strategy: ReadStrategy,
   ): Encoded | Promise<Encoded> {
+    const decode = encodeReplyAs(encoding);
     const operation: Operation<Encoded> = {
       requests,
       route: routeOfAll(requests, this.#deps.clients.length),
       send: (client) =>
         client.transaction(
           requests.map((request) => logArgv(this.#deps, request)),
-          encodeReplyAs(encoding),
+          decode,
         ),
+      decode,
       read: (handle, own) => handle.transactionEncoded(own.map(addressedArgv), encoding),
     };
     return run(this.#deps, operation, strategy);

@@ -5,6 +5,7 @@
 
 import { availableParallelism } from 'node:os';
 import { MessageChannel, type MessagePort, type Transferable, Worker } from 'node:worker_threads';
+import { heldSlotsOf } from '../../engine/held-slots.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
 import type { ShardId } from '../../engine/router.js';
 import { shardOfSlot } from '../../engine/router.js';
@@ -75,6 +76,8 @@ export class Peer {
   readonly #deps: PeerDeps;
   readonly #workers: Worker[] = [];
   readonly #freshness: Float64Array;
+  /** The shards that this process holds for its whole life. */
+  readonly #localShards: readonly ShardId[];
   readonly #backlog: Int32Array;
   readonly #leaders: MemberId[];
   readonly #notReady: Set<ShardId>;
@@ -105,6 +108,8 @@ export class Peer {
     this.#options = options;
     this.#deps = deps;
     this.#freshness = new Float64Array(new SharedArrayBuffer(8 * shardCount));
+    const held = heldSlotsOf(options)?.map((slot) => shardOfSlot(slot, shardCount));
+    this.#localShards = held === undefined ? shards : [0, ...held];
     this.timings = shards.map(newTimings);
     this.#backlog = backlogBytes();
     this.#leaders = shards.map(() => 0);
@@ -211,9 +216,10 @@ export class Peer {
 
   /**
    * Returns the greatest possible age of this process's memory in milliseconds, or Infinity if it is unknown.
+   * With spread data, only the shards count that `store.local` can read, and shard 0.
    */
   staleness(): number {
-    const freshMs = Math.min(...this.#freshness);
+    const freshMs = Math.min(...this.#localShards.map((shard) => this.#freshness[shard] ?? 0));
     return freshMs === 0 ? Number.POSITIVE_INFINITY : Math.max(0, native.boottimeMs() - freshMs);
   }
 
@@ -260,6 +266,11 @@ export class Peer {
   /** Reports the port for Redis clients to the other peers. */
   announceResp(resp: RespPort | undefined): void {
     this.#workers[0]?.postMessage({ type: 'resp', resp } satisfies ToWorker);
+  }
+
+  /** Begins or ends to follow a shard for a caller. See `Spread.borrow`. */
+  borrow(shard: ShardId, change: 1 | -1): void {
+    if (this.#ended === undefined) this.#post({ type: 'borrow', shard, change });
   }
 
   /** Starts a snapshot of each shard. */
@@ -392,6 +403,9 @@ export class Peer {
       case 'ready':
         this.#notReady.delete(message.shard);
         if (this.isReady) this.#ready.resolve();
+        break;
+      case 'holds':
+        this.client(message.shard).isHeld = message.isHeld;
         break;
       case 'event':
         this.#event(message.event);

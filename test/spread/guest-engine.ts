@@ -1,0 +1,17 @@
+/** A guest without its `Store`, for tests that need its executors. */
+import { PeerEngine } from '../../dist/cluster/app/peer-engine.js';
+import { StoreEmitter } from '../../dist/monitoring/emitter.js';
+import { checkOpenOptions } from '../../dist/options/open.js';
+import type { TestCluster } from '../support/cluster.js';
+
+/** Starts a process that lacks all shards but shard 0, as `open` does. */
+export async function openGuestEngine(
+  cluster: TestCluster,
+): Promise<{ engine: PeerEngine } & AsyncDisposable> {
+  const options = checkOpenOptions({ ...cluster.options('guest'), role: 'replica' });
+  const engine = new PeerEngine(options, new StoreEmitter('guest', options), {
+    timeoutMs: options.openTimeoutMs,
+  });
+  await engine.start();
+  return { engine, [Symbol.asyncDispose]: () => engine.close(Promise.resolve()) };
+}
