@@ -28,6 +28,12 @@ export async function readsAllKeys(connection: Connection): Promise<boolean> {
   return !isDenial(reply);
 }
 
+function closedBy(signal: AbortSignal, connection: Connection): Connection {
+  if (signal.aborted) connection.close();
+  else signal.addEventListener('abort', () => connection.close());
+  return connection;
+}
+
 /** Opens connections as the user of a console, and looks up what this user may see. It keeps no state of the store. */
 export class Access {
   readonly #health: Health;
@@ -60,14 +66,18 @@ export class Access {
   }
 
   /** Opens a connection, which the caller must close. */
-  async open(signal: AbortSignal): Promise<Connection> {
+  open(signal: AbortSignal): Promise<Connection> {
+    return this.#openAs(this.#user, signal);
+  }
+
+  async #openAs(user: ConsoleOptions['user'], signal: AbortSignal): Promise<Connection> {
     const { store, engine } = this.opened();
     const connection = new Connection(await store.connectClient(), engine.kind === 'redis' ? undefined : 0);
     const close = () => connection.close();
     signal.addEventListener('abort', close);
     try {
       signal.throwIfAborted();
-      if (this.#user !== undefined) await connection.call('AUTH', this.#user.username, this.#user.password);
+      if (user !== undefined) await connection.call('AUTH', user.username, user.password);
       return connection;
     } catch (error) {
       close();
@@ -79,10 +89,12 @@ export class Access {
 
   /** Opens a connection that ends with a request. The signal of a request is also aborted after its reply. */
   async connect(signal: AbortSignal): Promise<Connection> {
-    const connection = await this.open(signal);
-    if (signal.aborted) connection.close();
-    else signal.addEventListener('abort', () => connection.close());
-    return connection;
+    return closedBy(signal, await this.open(signal));
+  }
+
+  /** As {@link connect}, but with all permissions of this process. The caller must check those of the user itself. */
+  async connectTrusted(signal: AbortSignal): Promise<Connection> {
+    return closedBy(signal, await this.#openAs(undefined, signal));
   }
 
   /** Returns a function that returns whether the user may subscribe to a channel. */

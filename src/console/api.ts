@@ -7,9 +7,11 @@ import { channels, liveCommands, liveMessages, slowLog } from './activity.js';
 import { Watcher } from './cluster/watcher.js';
 import { badRequest, type Input } from './input.js';
 import { edit } from './keys/edits.js';
+import { KeyRules } from './keys/key-rules.js';
 import { LocalSource } from './keys/local-source.js';
 import { RemoteSource } from './keys/remote-source.js';
 import type { KeySource } from './keys/source.js';
+import { SpreadSource } from './keys/spread-source.js';
 import { tree } from './keys/tree.js';
 import { element, keyDetails, valuePage } from './keys/values.js';
 import type { ConsoleOptions } from './options.js';
@@ -66,10 +68,12 @@ export class Api {
 
   async #source(signal: AbortSignal): Promise<KeySource> {
     const permissions = await this.#access.permissions();
-    const { data } = this.#access.opened().engine;
+    const { data, cluster } = this.#access.opened().engine;
     if (permissions === undefined || data === undefined)
       return new RemoteSource(await this.#access.connect(signal));
-    return new LocalSource(data.keyspaces, permissions, this.#username);
+    const rules = new KeyRules(permissions, this.#username);
+    if (cluster?.spread === undefined) return new LocalSource(data.keyspaces, rules);
+    return new SpreadSource(await this.#access.connectTrusted(signal), rules);
   }
 
   async *#tree(input: Input, signal: AbortSignal) {

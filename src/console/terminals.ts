@@ -14,7 +14,7 @@ import type { Access } from './access.js';
 import { excerptOf } from './bytes.js';
 import { type Connection, isDenial } from './connection.js';
 import type { Input } from './input.js';
-import { heavyReadRefusal, remoteReadRefusal } from './keys/heavy-reads.js';
+import { heavyReadRefusal, remoteReadRefusal, spreadReadRefusal } from './keys/heavy-reads.js';
 import type { CommandLine, Reply } from './protocol.js';
 import { refusalOf, scopeOf } from './read-only.js';
 
@@ -137,7 +137,7 @@ export class Terminals {
       ...(hasPassword && { hasPassword }),
     });
     const permissions = await this.#access.permissions();
-    const allowed = words instanceof HoldfastError ? words : await this.#askStore(words, db, signal);
+    const allowed = words instanceof HoldfastError ? words : await this.#askStore(words, name, db, signal);
     // No `await` may follow before the terminal is taken, because it could lose its transaction meanwhile.
     const argv = allowed instanceof HoldfastError ? allowed : this.#check(allowed, name, db, permissions);
     if (argv instanceof HoldfastError) return yield { ...lineOf(argv, this.#idle.get(name)), db };
@@ -160,17 +160,40 @@ export class Terminals {
   }
 
   /** Returns the request, or an error reply if it would show the user foreign data, or stall another process. */
-  async #askStore(argv: Buffer[], db: number, signal: AbortSignal): Promise<Buffer[] | HoldfastError> {
+  async #askStore(
+    argv: Buffer[],
+    name: string,
+    db: number,
+    signal: AbortSignal,
+  ): Promise<Buffer[] | HoldfastError> {
     const scope = scopeOf(argv);
     try {
       if (scope !== undefined) await this.#access.requireAll(scope, signal);
-      if (this.#access.opened().engine.data !== undefined) return argv;
-      const refusal = await remoteReadRefusal(argv, db, () => this.#access.connect(signal));
+      const refusal = await this.#estimateElsewhere(argv, name, db, signal);
       return refusal === undefined ? argv : refuse(refusal);
     } catch (error) {
       if (isDenial(error)) return error as HoldfastError;
       throw error;
     }
+  }
+
+  /** Estimates a read of keys that other processes have. `#check` does it if this process has all keys. */
+  async #estimateElsewhere(
+    argv: Buffer[],
+    name: string,
+    db: number,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { data, cluster } = this.#access.opened().engine;
+    if (data === undefined) return remoteReadRefusal(argv, db, () => this.#access.connect(signal));
+    // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
+    if (cluster?.spread === undefined || (await this.#access.permissions())?.denialOf(argv)) return undefined;
+    const connect = () => this.#access.connectTrusted(signal);
+    for (const one of (this.#idle.get(name)?.databasesFor(db) ?? [db]).filter(isDatabase)) {
+      const refusal = await spreadReadRefusal(argv, one, data.keyspaces, connect);
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
   }
 
   /** Returns the request, or the error reply with which the console refuses it. */
@@ -180,14 +203,14 @@ export class Terminals {
     db: number,
     permissions: Permissions | undefined,
   ): Buffer[] | HoldfastError {
-    const { data } = this.#access.opened().engine;
+    const { data, cluster } = this.#access.opened().engine;
     const terminal = this.#idle.get(name);
     if (terminal?.connection.isClosed) this.#take(name);
     if (!this.#idle.has(name) && this.#transactional.delete(name)) return refuse(LOST);
     if (terminal?.isInTransaction && STREAMS.includes(nameOf(argv[0])))
       return refuse('ERR Command not allowed inside a transaction');
     // For a request that the ACL denies, the estimate would reveal the size of a foreign key.
-    const isEstimated = data !== undefined && permissions?.denialOf(argv) === undefined;
+    const isEstimated = data !== undefined && !cluster?.spread && permissions?.denialOf(argv) === undefined;
     const databases = (terminal?.databasesFor(db) ?? [db]).filter(isDatabase);
     const refusal =
       refusalOf(argv, this.#isWritable) ??

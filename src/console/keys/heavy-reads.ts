@@ -8,13 +8,16 @@
  * So the work is estimated first, from the sizes of the keys. A command that is not known to read only a part counts as
  * reading its whole value. The estimate assumes that the elements of a value have similar sizes.
  */
-import { native } from '../../native/addon.js';
+import { HoldfastError } from '../../errors.js';
+import { type Argument, native } from '../../native/addon.js';
 import type { ValuePart } from '../../native/addon-browse.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import { descriptionOf, keysOf, nameOf } from '../../resp/command.js';
 import type { Description } from '../../resp/reference/catalog.js';
 import { type Connection, REPLY_BYTES_MAX } from '../connection.js';
+import type { KeyType } from '../protocol.js';
 import { NO_ROWS, partOf } from './local-source.js';
+import { READS } from './source.js';
 
 /** The number of keys that a command may visit. */
 const KEYS_MAX = 10_000;
@@ -37,6 +40,9 @@ const RANDOM = /^[hsz]rand/;
 /** Commands without the flag `fast` that read at most a few elements. */
 const SHORT = /^(lindex|geo(dist|hash|pos)|memory\|usage|object\|.*|xinfo\|(groups|consumers))$/;
 
+/** What the estimate needs to know about a key. */
+type ValueSize = Pick<ValuePart, 'typeName' | 'length' | 'memory'>;
+
 /** Returns the greatest number that is `distance` words after `token`, because an option can be repeated. */
 function optionOf(argv: readonly Buffer[], token: string, distance: number): number | undefined {
   const numbers = argv.flatMap((word, at) =>
@@ -52,7 +58,7 @@ function optionOf(argv: readonly Buffer[], token: string, distance: number): num
 function elementsOf(
   { name, flags }: Description,
   argv: readonly Buffer[],
-  { typeName, length }: ValuePart,
+  { typeName, length }: ValueSize,
 ): number {
   const [first = 1, second = 0] = argv.slice(2, 4).map((word) => Number(String(word)) || 0);
   // Only a negative count repeats elements.
@@ -99,32 +105,105 @@ export async function remoteReadRefusal(
   return typeof size === 'number' && size > KEYS_MAX ? WALK_REFUSAL : undefined;
 }
 
-/** Returns the text of an error reply if a request reads too much of `keyspaces`. Writes are never refused. */
-export function heavyReadRefusal(
+/** Returns the description of a command that can be refused. Writes never are. */
+function readCommandOf(argv: readonly Buffer[]): Description | undefined {
+  const command = descriptionOf(argv);
+  return command?.flags.includes('write') || command?.categories.includes('@scripting') ? undefined : command;
+}
+
+/** Returns the refusals that do not depend on the keys. */
+function refusalOfWords(
+  { name }: Description,
   argv: readonly Buffer[],
-  db: number,
   keyspaces: readonly number[],
 ): string | undefined {
-  const command = descriptionOf(argv);
-  if (command === undefined || command.flags.includes('write') || command.categories.includes('@scripting'))
-    return undefined;
-  const { name } = command;
   if (argv.length > WORDS_MAX) return refusal(`Use at most ${WORDS_MAX} words`);
   const topic = CHANNEL_LISTS[name];
   if (topic !== undefined && native.subscribedNames(keyspaces[0] ?? 0, topic) > LISTED_CHANNELS_MAX)
     return refusal('Ask for single channels with PUBSUB NUMSUB');
-  const keyCount = () => keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
-  if (walksManyKeys(argv) && keyCount() > KEYS_MAX) return WALK_REFUSAL;
   // `GET pattern` can return any key for each element.
   if (name === 'sort_ro' && argv.slice(2).some((word) => nameOf(word) === 'GET')) return refusal('Omit GET');
-  const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
-  const bytesOf = (value: ValuePart) =>
+  return undefined;
+}
+
+function refusalOfValues(
+  command: Description,
+  argv: readonly Buffer[],
+  values: readonly ValueSize[],
+): string | undefined {
+  const bytesOf = (value: ValueSize) =>
     (value.memory * elementsOf(command, argv, value)) / Math.max(1, value.length);
   const bytes =
-    name === 'lcs'
+    command.name === 'lcs'
       ? values.reduce((product, { length }) => product * (length + 1), 1)
       : values.reduce((sum, value) => sum + bytesOf(value), 0);
   return bytes > REPLY_BYTES_MAX
     ? refusal('Open the key on the keys screen, or ask for a small range or COUNT')
     : undefined;
+}
+
+/** Returns the text of an error reply if a request reads too much of `keyspaces`, which must contain all keys. */
+export function heavyReadRefusal(
+  argv: readonly Buffer[],
+  db: number,
+  keyspaces: readonly number[],
+): string | undefined {
+  const command = readCommandOf(argv);
+  if (command === undefined) return undefined;
+  const refused = refusalOfWords(command, argv, keyspaces);
+  if (refused !== undefined) return refused;
+  const keyCount = () => keyspaces.reduce((sum, id) => sum + (native.databaseSizes(id)[db]?.[0] ?? 0), 0);
+  if (walksManyKeys(argv) && keyCount() > KEYS_MAX) return WALK_REFUSAL;
+  const values = keysOf(argv, command).flatMap((key) => partOf(keyspaces, { db, name: key }, NO_ROWS) ?? []);
+  return refusalOfValues(command, argv, values);
+}
+
+/** Rejects with the first error reply, because a size that is unknown must not count as 0. */
+async function repliesOf(connection: Connection, requests: readonly (readonly Argument[])[]) {
+  const replies = await connection.pipeline(requests);
+  const failure = replies.find((reply) => reply instanceof HoldfastError && reply.code !== 'WRONGTYPE');
+  if (failure !== undefined) throw failure;
+  return replies;
+}
+
+async function valueSizesOf(connection: Connection, names: readonly Buffer[]): Promise<ValueSize[]> {
+  const types = await repliesOf(
+    connection,
+    names.map((name) => ['TYPE', name]),
+  );
+  const keys = names
+    .map((name, at) => ({ name, typeName: String(types[at]) as KeyType | 'none' }))
+    .flatMap(({ name, typeName }) => (typeName === 'none' ? [] : { name, typeName }));
+  const sizes = await repliesOf(
+    connection,
+    keys.flatMap(({ name, typeName }) => [
+      ['MEMORY', 'USAGE', name],
+      [READS[typeName].length, name],
+    ]),
+  );
+  return keys.map(({ typeName }, at) => ({
+    typeName,
+    memory: Number(sizes[2 * at]) || 0,
+    length: Number(sizes[2 * at + 1]) || 0,
+  }));
+}
+
+/**
+ * As {@link heavyReadRefusal}, with spread data. This process has only some of the keys, so it asks their shards for the
+ * sizes. A heavy read of a shard that it lacks would stall the leader of that shard.
+ */
+export async function spreadReadRefusal(
+  argv: readonly Buffer[],
+  db: number,
+  keyspaces: readonly number[],
+  connect: () => Promise<Connection>,
+): Promise<string | undefined> {
+  const command = readCommandOf(argv);
+  if (command === undefined) return undefined;
+  const refused = refusalOfWords(command, argv, keyspaces) ?? (await remoteReadRefusal(argv, db, connect));
+  const names = keysOf(argv, command);
+  if (refused !== undefined || names.length === 0) return refused;
+  const connection = await connect();
+  await connection.select(db);
+  return refusalOfValues(command, argv, await valueSizesOf(connection, names));
 }

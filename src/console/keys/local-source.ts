@@ -1,22 +1,17 @@
 /** Reads keys from the memory of this process. That needs no majority, so the data can be as old as that of `store.local`. */
 import { shardOfSlot } from '../../engine/router.js';
-import { HoldfastError } from '../../errors.js';
 import { stopwatchMs } from '../../histogram.js';
-import { limits } from '../../limits.js';
 import { native } from '../../native/addon.js';
 import type { KeyBatch, KeyQuery, ValuePart, ValueWindow } from '../../native/addon-browse.js';
-import { describeDenial } from '../../resp/acl/gate.js';
-import type { Permissions } from '../../resp/acl/permissions.js';
 import { nextTurn } from '../../timers.js';
-import { badRequest } from '../input.js';
 import { type Database, KEY_TYPES, type KeyType } from '../protocol.js';
+import type { KeyRules } from './key-rules.js';
 import {
   type Key,
   type KeySource,
   missingKey,
   NAME_BYTES_MAX,
   PAGE_ROWS,
-  READS,
   type Rows,
   type RowWindow,
   type Selection,
@@ -73,31 +68,25 @@ export function partOf(
   );
 }
 
-/** The keys in this process. Its reads bypass the commands, so it asks the ACL about a command with the same result. */
+/** The keys in this process, if it holds all shards. */
 export class LocalSource implements KeySource {
   readonly #keyspaces: readonly number[];
-  readonly #permissions: Permissions;
-  readonly #username: string;
+  readonly #rules: KeyRules;
 
-  constructor(keyspaces: readonly number[], permissions: Permissions, username: string) {
+  constructor(keyspaces: readonly number[], rules: KeyRules) {
     this.#keyspaces = keyspaces;
-    this.#permissions = permissions;
-    this.#username = username;
+    this.#rules = rules;
   }
 
   async databases(): Promise<Database[]> {
     const shards = this.#keyspaces.map((id) => native.databaseSizes(id));
-    const isCounted = this.#permissions.readablePatterns.includes('*');
-    return (shards[0] ?? []).flatMap((_, db) => {
-      const keys = shards.reduce((sum, sizes) => sum + (sizes[db]?.[0] ?? 0), 0);
-      if (db !== 0 && (keys === 0 || this.#denialOf('SELECT', String(db)))) return [];
-      return isCounted ? { db, keys } : { db };
-    });
+    const keysOf = (db: number) => shards.reduce((sum, sizes) => sum + (sizes[db]?.[0] ?? 0), 0);
+    return this.#rules.databasesOf((shards[0] ?? []).map((_, db) => keysOf(db)));
   }
 
   async *scan({ db, prefix, pattern, type }: Selection, visit: Visit): AsyncIterable<number> {
-    this.#require(db, 'SCAN', '0');
-    const allowed = this.#permissions.readablePatterns;
+    this.#rules.requireScan(db);
+    const allowed = this.#rules.permissions.readablePatterns;
     const query: KeyQuery = {
       database: db,
       prefix,
@@ -144,23 +133,11 @@ export class LocalSource implements KeySource {
     return { rows, next: following.rows[0]?.cells[0]?.[0].toString() };
   }
 
-  #read({ db, name }: Key, window: ValueWindow): ValuePart {
-    // The second check needs the type. Without the first one, `NOT_FOUND` would reveal which foreign keys exist.
-    this.#require(db, 'TYPE', name);
-    const part = partOf(this.#keyspaces, { db, name }, window);
+  #read(key: Key, window: ValueWindow): ValuePart {
+    this.#rules.requireKey(key);
+    const part = partOf(this.#keyspaces, key, window);
     if (part === null) throw missingKey();
-    const [command, ...rest] = READS[part.typeName as KeyType].content;
-    this.#require(db, command, name, ...rest);
+    this.#rules.requireContent(key, part.typeName as KeyType);
     return part;
-  }
-
-  #denialOf(...argv: readonly (string | Buffer)[]) {
-    return this.#permissions.denialOf(argv.map((word) => Buffer.from(word)));
-  }
-
-  #require(db: number, ...argv: readonly (string | Buffer)[]): void {
-    const denial = (db !== 0 && this.#denialOf('SELECT', String(db))) || this.#denialOf(...argv);
-    if (denial) throw new HoldfastError('NOPERM', `NOPERM ${describeDenial(denial, this.#username)}`);
-    if (db >= limits.databases) throw badRequest(`db must be below ${limits.databases}`);
   }
 }

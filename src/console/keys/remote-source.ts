@@ -21,9 +21,12 @@ import {
 
 const SCAN_COUNT = 250;
 /** Commands return whole elements, so a page can be much larger than what is shown of it. */
-const PAGE_BYTES_MAX = 16 * 1024 * 1024;
+export const PAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** The id of a stream entry and 32 fields, as in the memory of a peer. */
 const CELLS_MAX = 65;
+
+/** Returns the names of the keys that the user may read. */
+export type NameFilter = (names: readonly Buffer[]) => Promise<readonly Buffer[]>;
 
 /** The cells of each element, and the cursor of the next page. */
 type Page = readonly [rows: readonly ReplyValue[][], next: string | undefined];
@@ -64,7 +67,7 @@ export class RemoteSource implements KeySource {
   async *scan({ db, prefix, pattern, type }: Selection, visit: Visit): AsyncIterable<number> {
     const connection = this.#connection;
     await connection.select(db);
-    const isRestricted = !(await readsAllKeys(connection));
+    const readable = await this.readableFilter();
     const [size] = await connection.pipeline([['DBSIZE']]);
     const options = [
       'MATCH',
@@ -76,10 +79,10 @@ export class RemoteSource implements KeySource {
     let [cursor, passed] = ['0', 0];
     do {
       const [next, found] = itemsOf(await connection.call('SCAN', cursor, ...options));
-      let names = itemsOf(found)
+      const inFolder = itemsOf(found)
         .map(bufferOf)
         .filter((name) => prefix.equals(name.subarray(0, prefix.length)));
-      if (isRestricted) names = await this.#readable(names);
+      const names = await readable(inFolder);
       const sizes = await connection.pipeline(names.map((name) => ['MEMORY', 'USAGE', name]));
       for (const [at, name] of names.entries())
         visit(name.toString('latin1', 0, NAME_BYTES_MAX), name.length, numberOf(sizes[at]), undefined, -1);
@@ -90,9 +93,12 @@ export class RemoteSource implements KeySource {
   }
 
   /** `SCAN` also returns the names of keys that the user may not read. */
-  async #readable(names: readonly Buffer[]): Promise<Buffer[]> {
-    const replies = await this.#connection.pipeline(names.map((name) => ['GETRANGE', name, 0, 0]));
-    return names.filter((_, at) => !isDenial(replies[at]));
+  protected async readableFilter(): Promise<NameFilter> {
+    if (await readsAllKeys(this.#connection)) return async (names) => names;
+    return async (names) => {
+      const replies = await this.#connection.pipeline(names.map((name) => ['GETRANGE', name, 0, 0]));
+      return names.filter((_, at) => !isDenial(replies[at]));
+    };
   }
 
   async describe(names: readonly Buffer[]): Promise<Omit<KeyFacts, 'bytes'>[]> {

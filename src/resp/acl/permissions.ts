@@ -73,6 +73,7 @@ export class Permissions {
   readonly #selectors: readonly Selector[];
   #forClients: Buffer | undefined;
   #forScripts: Buffer | undefined;
+  #forKeys: Buffer | undefined;
 
   /** Returns the permissions of a user. They are cached, because a change replaces the whole user. */
   static of(user: User): Permissions {
@@ -119,6 +120,15 @@ export class Permissions {
       /^[^*?[\\]*\*$/.test(pattern) &&
       prefix.toString('latin1', 0, pattern.length - 1) === pattern.slice(0, -1);
     return this.#selectors.some(({ keys }) => keys.some(covers));
+  }
+
+  /** Whether one of {@link readablePatterns} matches `key`, whichever commands the user may run. */
+  readsKey(key: Buffer): boolean {
+    this.#forKeys ??= encodeSelectors(
+      this.#selectors.map((selector) => ({ ...selector, commands: ['+@all'] })),
+      COMMAND_LIST,
+    );
+    return !native.denialOf(this.#forKeys, [Buffer.from('get'), key]);
   }
 
   /** The glob patterns of the keys that the user may read, with one character for each byte. */

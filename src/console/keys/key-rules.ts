@@ -1,0 +1,55 @@
+/** What the user of a console may see on the keys screen. */
+import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import { describeDenial } from '../../resp/acl/gate.js';
+import type { Permissions } from '../../resp/acl/permissions.js';
+import { badRequest } from '../input.js';
+import type { Database, KeyType } from '../protocol.js';
+import { type Key, READS } from './source.js';
+
+/** For sources that do not read as the user. They ask the ACL about a command with the same result. */
+export class KeyRules {
+  readonly permissions: Permissions;
+  readonly #username: string;
+
+  constructor(permissions: Permissions, username: string) {
+    this.permissions = permissions;
+    this.#username = username;
+  }
+
+  get readsAllKeys(): boolean {
+    return this.permissions.readablePatterns.includes('*');
+  }
+
+  /** Returns the databases that the user may select. `sizes` has the number of keys in each database. */
+  databasesOf(sizes: readonly number[]): Database[] {
+    return sizes.flatMap((keys, db) => {
+      if (db !== 0 && (keys === 0 || this.#denialOf('SELECT', String(db)))) return [];
+      return this.readsAllKeys ? { db, keys } : { db };
+    });
+  }
+
+  requireScan(db: number): void {
+    this.#require(db, 'SCAN', '0');
+  }
+
+  /** Call it before the key is looked up. Otherwise `NOT_FOUND` would reveal which foreign keys exist. */
+  requireKey({ db, name }: Key): void {
+    this.#require(db, 'TYPE', name);
+  }
+
+  requireContent({ db, name }: Key, type: KeyType): void {
+    const [command, ...rest] = READS[type].content;
+    this.#require(db, command, name, ...rest);
+  }
+
+  #denialOf(...argv: readonly (string | Buffer)[]) {
+    return this.permissions.denialOf(argv.map((word) => Buffer.from(word)));
+  }
+
+  #require(db: number, ...argv: readonly (string | Buffer)[]): void {
+    const denial = (db !== 0 && this.#denialOf('SELECT', String(db))) || this.#denialOf(...argv);
+    if (denial) throw new HoldfastError('NOPERM', `NOPERM ${describeDenial(denial, this.#username)}`);
+    if (db >= limits.databases) throw badRequest(`db must be below ${limits.databases}`);
+  }
+}

@@ -1,0 +1,70 @@
+/** Reads the keys of a cluster with spread data. The memory of this process has only a part of them, so it sends commands. */
+import { HoldfastError } from '../../errors.js';
+import { limits } from '../../limits.js';
+import type { Connection } from '../connection.js';
+import type { Database, KeyType } from '../protocol.js';
+import type { KeyRules } from './key-rules.js';
+import { type NameFilter, PAGE_BYTES_MAX, RemoteSource } from './remote-source.js';
+import {
+  type Key,
+  type KeySource,
+  PAGE_ROWS,
+  type Rows,
+  type RowWindow,
+  type Selection,
+  type Visit,
+} from './source.js';
+
+/**
+ * The connection has all permissions, and `rules` restricts the user. So the user sees the same keys as in a cluster with
+ * full copies, and the ACL log gets no entry for each foreign key.
+ */
+export class SpreadSource extends RemoteSource {
+  readonly #connection: Connection;
+  readonly #rules: KeyRules;
+
+  constructor(connection: Connection, rules: KeyRules) {
+    super(connection);
+    this.#connection = connection;
+    this.#rules = rules;
+  }
+
+  /** `INFO keyspace` counts only the keys of this process, but `DBSIZE` asks all shards. */
+  override async databases(): Promise<Database[]> {
+    const sizes: number[] = [];
+    for (let db = 0; db < limits.databases; db++) {
+      await this.#connection.select(db);
+      sizes.push(Number(await this.#connection.call('DBSIZE')));
+    }
+    return this.#rules.databasesOf(sizes);
+  }
+
+  override async *scan(selection: Selection, visit: Visit): AsyncIterable<number> {
+    this.#rules.requireScan(selection.db);
+    yield* super.scan(selection, visit);
+  }
+
+  protected override async readableFilter(): Promise<NameFilter> {
+    const { readsAllKeys, permissions } = this.#rules;
+    return async (names) => (readsAllKeys ? names : names.filter((name) => permissions.readsKey(name)));
+  }
+
+  override async details(key: Key): ReturnType<KeySource['details']> {
+    this.#rules.requireKey(key);
+    const details = await super.details(key);
+    this.#rules.requireContent(key, details.type as KeyType);
+    return details;
+  }
+
+  /** The limit of a reply applies only after a peer has built it. That would stall its shard, so the size is estimated first. */
+  override async rows(key: Key, type: KeyType, window: RowWindow): Promise<Rows> {
+    const { bytes, length } = await this.details(key);
+    this.#rules.requireContent(key, type);
+    if (type !== 'string' && bytes * Math.min(1, PAGE_ROWS / length) > PAGE_BYTES_MAX)
+      throw new HoldfastError(
+        'TOO_LARGE',
+        `a page of this key would have more than ${PAGE_BYTES_MAX / 2 ** 20} MiB; read single elements with a Redis client`,
+      );
+    return super.rows(key, type, window);
+  }
+}

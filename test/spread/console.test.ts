@@ -1,0 +1,53 @@
+/** The keys screen and the command line of a console in a process that lacks the shards. */
+import type { Store } from 'holdfast';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { consoleOf } from '../console/support.js';
+import { openGuest, openSpread, tagOf } from '../support/spread.js';
+
+const [HELD, LACKED] = [tagOf(0, 2), tagOf(1, 2)];
+const user = { username: 'clerk', password: 'the-password' };
+let guest: Store;
+
+beforeAll(async () => {
+  const cluster = await openSpread({ names: ['a'], shards: 2, copies: 1, timeoutMs: 60_000 });
+  const users = { clerk: `on >${user.password} +@all -get ~cart:*` };
+  guest = await openGuest(cluster, { resp: { port: 0, users } });
+  for (const tag of [HELD, LACKED]) await guest.hset(`cart:${tag}`, { sku: '7' });
+  await guest.rpush(`big:${LACKED}`, Array(17).fill('x'.repeat(2 ** 20)));
+  return async () => {
+    await guest.close();
+    await cluster[Symbol.asyncDispose]();
+  };
+}, 120_000);
+
+describe('a console with spread data', { timeout: 120_000 }, () => {
+  it('counts, lists and shows the keys of all shards', async () => {
+    const client = await consoleOf(guest);
+    expect(await client.call('databases')).toEqual({ databases: [{ db: 0, keys: 3 }] });
+    const folders = [
+      { prefix: 'big:', count: 1 },
+      { prefix: 'cart:', count: 2 },
+    ];
+    expect(await client.folder()).toMatchObject({ count: 3, folders });
+    const rows = [{ cells: [{ data: 'sku' }, { data: '7' }] }];
+    expect(await client.call('value', { db: 0, key: `cart:${LACKED}` })).toMatchObject({ rows });
+  });
+
+  it('refuses heavy reads of a shard that it lacks', async () => {
+    const client = await consoleOf(guest);
+    expect(await client.run(`LRANGE big:${LACKED} 0 -1`)).toMatch(/^TOO_LARGE the command has not run/);
+    expect(await client.run(`LLEN big:${LACKED}`)).toBe('17');
+    const page = client.call('value', { db: 0, key: `big:${LACKED}` });
+    await expect(page).rejects.toThrow('a page of this key would have more than 16 MiB');
+  });
+
+  it('shows a restricted user only its own keys', async () => {
+    const client = await consoleOf(guest, { user });
+    expect(await client.call('databases')).toEqual({ databases: [{ db: 0 }] });
+    expect(await client.folder()).toMatchObject({ count: 2, folders: [{ prefix: 'cart:' }] });
+    for (const key of [`big:${LACKED}`, 'missing'])
+      for (const call of ['key', 'value'] as const)
+        await expect(client.call(call, { db: 0, key })).rejects.toMatchObject({ code: 'NOPERM' });
+    expect(await client.run(`LRANGE big:${LACKED} 0 -1`)).toMatch(/^NOPERM/);
+  });
+});
