@@ -73,9 +73,35 @@ export interface StoreEvents {
   ];
   /**
    * A shard has had no leader for 2 s or three election timeouts (`lost: true`), or all shards have leaders again.
-   * `missing`: the members that are not connected.
+   * `missing`: the members that are not connected. With `copies`, only shard 0 counts, in which all members vote.
    */
   quorum: [{ readonly lost: boolean; readonly missing: readonly PeerStatus[] }];
+  /**
+   * With `copies`: another shard than 0 has had no leader for the same time (`lost: true`), or has one again. Only the
+   * calls that need this shard fail, and the process stays ready. `members`: the names of the members that hold the
+   * shard. `missing`: those of them that are not connected.
+   */
+  shardQuorum: [
+    {
+      readonly shard: number;
+      readonly lost: boolean;
+      readonly members: readonly string[];
+      readonly missing: readonly PeerStatus[];
+    },
+  ];
+  /**
+   * With `copies`: the move of a shard has started or ended. The member `to` gains a copy, and `from` loses one. Either
+   * is `undefined` if the number of copies changes. `left` is the number of moves that follow.
+   */
+  move: [
+    {
+      readonly shard: number;
+      readonly from: string | undefined;
+      readonly to: string | undefined;
+      readonly state: 'started' | 'finished' | 'cancelled';
+      readonly left: number;
+    },
+  ];
   /**
    * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
    * Emitted every 5 s until the store is open.
@@ -174,6 +200,8 @@ export const EVENTS = [
   'role',
   'failover',
   'quorum',
+  'shardQuorum',
+  'move',
   'waiting',
   'voters',
   'unsafeClose',

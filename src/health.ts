@@ -8,6 +8,7 @@ import { object, trueOrFalse, unknownNames } from './option-checks.js';
  * - `'opening'`: `open()` has not resolved yet, or the option `isStarted` returns false.
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a deployment may stop the next one.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
+ *   With `copies`, only shard 0 counts: see {@link Health.unavailableShards}.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
  * - `'closing'`: `close()` was called or has finished, or `open()` was aborted by its signal.
  * - `'faulted'`: the store has failed, or `open()` has rejected.
@@ -53,6 +54,7 @@ export interface HealthSource {
   fault(): unknown;
   isClosed(): boolean;
   hasQuorum(): boolean;
+  unavailableShards(): readonly number[];
   metricsText(): Promise<string>;
 }
 
@@ -109,6 +111,17 @@ export class Health {
   /** Whether a load balancer should send requests to this process. */
   get isReady(): boolean {
     return this.state === 'ready';
+  }
+
+  /**
+   * With `copies`: the numbers of the shards that have lost their majority, as in the event `shardQuorum`. Calls for their
+   * keys fail on every process, so another process would serve a request no better, and this one stays ready.
+   *
+   * @example
+   * const isComplete = store.health.isReady && store.health.unavailableShards.length === 0;
+   */
+  get unavailableShards(): readonly number[] {
+    return this.#source?.unavailableShards() ?? [];
   }
 
   /**
@@ -178,6 +191,8 @@ export class Health {
         return [500, `${messageOf(error)}\n`];
       }
     }
+    const shards = path === '/readyz' && this.isReady ? this.unavailableShards : [];
+    if (shards.length > 0) return [200, `ok, but unavailable shards: ${shards.join(', ')}\n`];
     if (path === '/healthz' ? this.isLive : this.isReady) return [200, 'ok\n'];
     // The message of a fault contains paths and addresses, and the port may be public. So the body has only its code.
     const code = codeOf(this.#source?.fault() ?? this.#openError);

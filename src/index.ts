@@ -147,10 +147,19 @@ export type {
   Sync,
   Variant,
 } from './commands/variants.js';
-export type { ClusterMetrics, ShardMetrics, SnapshotCounts, VersionStatus } from './engine/cluster-status.js';
+export type {
+  ClusterMetrics,
+  MoveStatus,
+  ShardData,
+  ShardMetrics,
+  SnapshotCounts,
+  SpreadMetrics,
+  VersionStatus,
+} from './engine/cluster-status.js';
 export { type ShardStatus, StoreReads, type StoreStatus } from './engine/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 export type { Members, Recovery } from './engine/members.js';
+export type { MoveProgress } from './engine/moves.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
 export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';

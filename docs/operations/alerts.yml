@@ -19,6 +19,15 @@ groups:
           summary: Peer {{ $labels.peer }} is not connected to a working majority, so its calls fail.
           runbook: docs/operations/alerts.md#holdfastnoquorum
 
+      - alert: HoldfastShardUnavailable
+        # Only with the option copies. All peers stay ready, so no other alert is critical.
+        expr: min by (job, shard) (holdfast_shard_available and on (job, peer) holdfast_quorum == 1) == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Shard {{ $labels.shard }} has no majority, so the calls for its keys fail.
+          runbook: docs/operations/alerts.md#holdfastshardunavailable
+
       - alert: HoldfastFaulted
         expr: holdfast_faulted == 1
         labels: { severity: critical }
@@ -41,6 +50,22 @@ groups:
         annotations:
           summary: Member {{ $labels.remote }} is not connected to all other peers.
           runbook: docs/operations/alerts.md#holdfastmemberdown
+
+      - alert: HoldfastTooFewCopies
+        expr: max by (job, shard) (holdfast_shard_copies) < on (job) group_left max by (job) (holdfast_copies)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Shard {{ $labels.shard }} has only {{ $value }} running copies.
+          runbook: docs/operations/alerts.md#holdfasttoofewcopies
+
+      - alert: HoldfastMovesStuck
+        expr: max by (job) (holdfast_moves_left > 0 and changes(holdfast_moves_left[30m]) == 0)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: No move of a shard has finished for 30 minutes, and {{ $value }} are left.
+          runbook: docs/operations/alerts.md#holdfastmovesstuck
 
       - alert: HoldfastFrequentElections
         expr: max by (job, shard) (increase(holdfast_shard_elections_total[15m])) > 5

@@ -6,7 +6,9 @@ import { recoverOn, untilDone } from '../engine/members.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
+import { type EndSignal, Interrupted, onInterrupt } from './interrupt.js';
 import { printLine, warn } from './output.js';
+import { printable } from './printable.js';
 import { tableOf } from './table.js';
 
 /** Options of `holdfast members`. */
@@ -17,6 +19,8 @@ export interface MembersOptions extends CredentialFlags {
 
 /** How long the survivor may take to lead all shards. `--timeout-ms` of `recover` only limits connections. */
 const RECOVER_MS = 60_000;
+/** The shortest time between two lines about the same move. */
+const PROGRESS_EVERY_MS = 2_000;
 
 /** Connects to the first peer that replies. */
 async function connectAny(
@@ -34,11 +38,24 @@ async function connectAny(
   throw errors[0];
 }
 
-function roleOf({ name, isMember, hasVote, isWitness }: PeerInfo, peers: readonly PeerInfo[]): string {
+function roleOf(
+  { name, isMember, hasVote, isWitness, isLeaving }: PeerInfo,
+  peers: readonly PeerInfo[],
+): string {
   const kind = isWitness ? 'witness' : 'member';
+  if (isLeaving) return `leaving ${kind}`;
   if (hasVote) return kind;
   if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return `next ${kind}`;
   return isMember || isWitness ? `${kind} without a vote` : 'replica';
+}
+
+function membersTable(peers: readonly PeerInfo[]): string {
+  const hasZones = peers.some(({ zone }) => zone !== undefined);
+  const rows = peers.map((peer) => [
+    ...[peer.name, peer.address, roleOf(peer, peers), peer.up ? 'up' : 'down'],
+    ...(hasZones ? [printable(peer.zone ?? '')] : []),
+  ]);
+  return tableOf(rows, { head: ['name', 'address', 'role', 'state', ...(hasZones ? ['zone'] : [])] });
 }
 
 /** `holdfast recover --peer`: makes a running peer the only voter of a new cluster. Resolves to the exit code. */
@@ -78,6 +95,37 @@ function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: M
   return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
 }
 
+/** The change is in the log when its moves begin. A user that presses Ctrl-C then may believe that this cancels it. */
+function leaveMoves(signal: EndSignal): never {
+  warn('the moves continue without this command; `holdfast status` shows their progress');
+  process.exit(new Interrupted(signal).exitCode);
+}
+
+/** Makes a change of the members, and prints the progress if it moves shards. */
+async function change(
+  client: StatusClient,
+  request: MemberRequest,
+  { timeoutMs }: MembersOptions,
+): Promise<void> {
+  let shown:
+    | { readonly left: number | undefined; readonly reason: string; readonly atMs: number }
+    | undefined;
+  let listening: { stop(): void } | undefined;
+  const ask = async (members: MemberRequest): Promise<MemberReply> => {
+    const reply = (await client.status({ members })) as MemberReply;
+    if (reply.done || reply.moves === undefined) return reply;
+    if (reply.moves.left !== undefined) listening ??= onInterrupt(leaveMoves);
+    const now = { left: reply.moves.left, reason: reply.reason, atMs: performance.now() };
+    const isDue = now.reason !== shown?.reason && now.atMs - (shown?.atMs ?? 0) >= PROGRESS_EVERY_MS;
+    if (isDue || now.left !== shown?.left) {
+      shown = now;
+      warn(now.reason);
+    }
+    return reply;
+  };
+  await untilDone(request, ask, timeoutMs).finally(() => listening?.stop());
+}
+
 async function peersOf(client: StatusClient): Promise<readonly PeerInfo[]> {
   return ((await client.status()) as { peers: readonly PeerInfo[] }).peers;
 }
@@ -96,11 +144,9 @@ export async function membersCommand(
   const client = await connectAny(options, await readCredentials(options));
   try {
     if (request?.action === 'remove') await warnUnlessMember(client, request.name);
-    if (request !== undefined) await complete(client, request, options);
+    if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
-    const peers = await peersOf(client);
-    const rows = peers.map((peer) => [peer.name, peer.address, roleOf(peer, peers), peer.up ? 'up' : 'down']);
-    printLine(tableOf(rows, { head: ['name', 'address', 'role', 'state'] }));
+    printLine(membersTable(await peersOf(client)));
     return 0;
   } finally {
     await client.close();

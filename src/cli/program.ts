@@ -138,7 +138,7 @@ function members(finish: Finish): Command {
       )
       .option(
         '--timeout-ms <n>',
-        'milliseconds to wait until the request is complete',
+        'milliseconds to wait until the request is complete, or until moves of shards advance',
         wholeNumber(1, TIMEOUT_MS_MAX),
         60_000,
       );

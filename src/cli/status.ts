@@ -1,6 +1,7 @@
 import type { VersionStatus } from '../engine/cluster-status.js';
 import type { MemberReply } from '../engine/member-requests.js';
 import { untilDone } from '../engine/members.js';
+import { progressText } from '../engine/moves.js';
 import { HoldfastError } from '../errors.js';
 import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../monitoring/status-picture.js';
 import { connectClient } from '../net/status-client.js';
@@ -66,18 +67,47 @@ function versionLine({ current, available, blockedBy, rollbackUntilMs }: Version
   return [...parts, ...blockedBy.map(({ name, reason }) => `${name} ${reason}`)].join('; ');
 }
 
-function render({ shards, peers, version }: ClusterPicture): string {
-  const links = peers.map(({ name, address, up, reason }) => {
-    return [name ?? '?', address, up ? 'up' : `down: ${printable(reason ?? 'no answer')}`];
+function peersTable({ shards, peers, spread }: ClusterPicture): string {
+  const rows = peers.map(({ name, address, up, reason }) => {
+    const row = [name ?? '?', address, up ? 'up' : `down: ${printable(reason ?? 'no answer')}`];
+    if (spread === undefined) return row;
+    const { zone = '', isLeaving = false } = spread.members.find((member) => member.name === name) ?? {};
+    const count = shards.filter(({ copies }) => copies?.includes(name ?? '')).length;
+    return [...row, printable(zone), isLeaving ? `${count}, leaving` : count];
   });
-  const replicas = shards.flatMap(({ shard, leader, term, replicas }) =>
-    replicas.map(({ peer, role, commit, applied, lag }) => {
-      return [shard, leader ?? 'none', term, peer, role, commit, applied, lag];
-    }),
-  );
+  return tableOf(rows, { head: ['peer', 'address', 'state', ...(spread ? ['zone', 'shards'] : [])] });
+}
+
+function shardsTable({ shards }: ClusterPicture): string {
+  const rows = shards.flatMap(({ shard, leader, term, replicas, copies = [] }) => {
+    const start = [shard, leader ?? 'none', term];
+    const silent = copies.filter((name) => replicas.every(({ peer }) => peer !== name));
+    return [
+      ...replicas.map(({ peer, role, commit, applied, lag }) => [...start, peer, role, commit, applied, lag]),
+      ...silent.map((name) => [...start, name, 'no reply', '', '', '']),
+    ];
+  });
+  return tableOf(rows, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] });
+}
+
+function spreadLines({ copies, moves, warnings }: NonNullable<ClusterPicture['spread']>): string[] {
+  const rows = moves.map((move) => {
+    const state = move.isRunning ? ['running', progressText(move) ?? []].flat().join(': ') : 'planned';
+    return [move.shard, move.from ?? '', move.to ?? '', state];
+  });
   return [
-    tableOf(links, { head: ['peer', 'address', 'state'] }),
-    tableOf(replicas, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] }),
+    ...(moves.length === 0 ? [] : [tableOf(rows, { head: ['shard', 'from', 'to', 'move'] })]),
+    `copies of each shard: ${copies}; moves left: ${moves.length}`,
+    ...warnings.map(({ title, detail }) => printable(`warning: ${title}. ${detail}`)),
+  ];
+}
+
+function render(picture: ClusterPicture): string {
+  const { spread, version } = picture;
+  return [
+    peersTable(picture),
+    shardsTable(picture),
+    ...(spread === undefined ? [] : spreadLines(spread)),
     ...(version === undefined ? [] : [versionLine(version)]),
   ].join('\n');
 }

@@ -3,8 +3,9 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { MoveStatus, SnapshotCounts, VersionStatus } from '../engine/cluster-status.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
+import type { MoveProgress } from '../engine/moves.js';
 import type { ShardId } from '../engine/router.js';
-import type { RespPort } from '../events.js';
+import type { RespPort, StoreEvents } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
 import type { TlsMaterial } from '../net/tls.js';
@@ -120,12 +121,23 @@ export interface HostStatus extends RaftStatus {
   readonly awaitsVoter?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. */
   readonly moves?: readonly MoveStatus[];
+  /** With spread data, in shard 0: the option `copies`. */
+  readonly copiesWanted?: number | undefined;
+  /** With spread data, on the leader: the followers without a vote, which may receive one. */
+  readonly copying?: readonly Copying[] | undefined;
+}
+
+/** How far a follower without a vote has come. */
+export interface Copying extends MoveProgress {
+  readonly id: MemberId;
+  /** The number of the transfer that sends it a snapshot now. */
+  readonly transfer?: number;
 }
 
 /** The voters and the version of a shard, as its leader reports them. */
 export type ShardReport = Pick<
   HostStatus,
-  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision' | 'copies' | 'usedBytes'
+  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision' | 'copies' | 'usedBytes' | 'copying'
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
 };
@@ -177,6 +189,7 @@ export type HostEvent =
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
+  | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }
   | { readonly event: 'repair'; readonly path: string }

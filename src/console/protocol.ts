@@ -274,6 +274,19 @@ export interface ClusterView {
     readonly blockedBy: readonly { readonly name: string; readonly reason: string }[];
     readonly rollbackUntilMs?: number;
   };
+  /** With spread data: the option `copies`, and the running and the planned moves. */
+  readonly spread?: { readonly copies: number; readonly moves: readonly MoveRow[] };
+}
+
+export interface MoveRow {
+  readonly shard: number;
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
+  readonly isRunning: boolean;
+  /** What a running move is doing. */
+  readonly progress?: string | undefined;
+  /** The sent part of its snapshot, from 0 to 1. */
+  readonly share?: number | undefined;
 }
 
 export interface Problem {
@@ -294,6 +307,9 @@ export interface PeerView {
   readonly kind: 'member' | 'witness' | 'replica';
   readonly hasVote: boolean;
   readonly isUp: boolean;
+  readonly zone?: string;
+  /** Set for a member that is removed when its shards have moved. */
+  readonly isLeaving?: true;
   /** Why it is not up. */
   readonly error?: string;
   /** Its address for Redis clients. */
@@ -310,7 +326,9 @@ export interface ShardRow {
   readonly shard: number;
   readonly leader?: string;
   readonly term: number;
-  /** The peers that have replied. `lag` is the number of committed entries that the peer has not applied. */
+  /** With spread data: the names of the voters. */
+  readonly copies?: readonly string[];
+  /** The peers that have replied and hold the shard. `lag` is the number of committed entries that the peer has not applied. */
   readonly replicas: readonly {
     readonly peer: string;
     readonly role: string;

@@ -3,6 +3,7 @@ import type { PeerStatus } from '../events.js';
 import type { Histogram } from '../histogram.js';
 import type { ReadCounts } from '../native/addon-read-lease.js';
 import type { ShardStatus } from './engine.js';
+import type { MoveProgress } from './moves.js';
 
 /** The cluster version as one peer sees it. See docs/operations/upgrades.md. */
 export interface VersionStatus {
@@ -17,7 +18,7 @@ export interface VersionStatus {
 }
 
 /** The change of one copy of a shard, in a cluster with `copies`. */
-export interface MoveStatus {
+export interface MoveStatus extends MoveProgress {
   readonly shard: number;
   /** The member that gives up its copy. Missing if the shard gains a copy. */
   readonly from?: string | undefined;
@@ -47,12 +48,37 @@ export interface ShardMetrics extends ShardStatus {
   readonly reads: ReadCounts;
   /** On the leader: the number of log entries that each follower lacks, by name. Otherwise empty. */
   readonly lag: Readonly<Record<string, number>>;
+  /** With `copies`, for a shard that this process holds. */
+  readonly data?: ShardData | undefined;
+}
+
+/** The size of one shard. It is the same in each process that holds the shard, so a sum must count each shard once. */
+export interface ShardData {
+  /** Number of keys, including expired keys that are not yet removed. */
+  readonly keys: number;
+  /** Bytes of keys, values and their tables. */
+  readonly memoryBytes: number;
+}
+
+/** The metrics of a cluster with spread data. */
+export interface SpreadMetrics {
+  /** The option `copies`. */
+  readonly copies: number;
+  /** The running and the planned moves. Missing if the threads of the shards do not reply. */
+  readonly moves: readonly MoveStatus[] | undefined;
+  /** The shards for which the event `shardQuorum` has reported a loss. */
+  readonly unavailableShards: readonly number[];
 }
 
 /** The metrics of the log and of the cluster. */
 export interface ClusterMetrics {
-  /** False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. */
+  /**
+   * False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. With `copies`,
+   * only shard 0 counts.
+   */
   readonly hasQuorum: boolean;
+  /** Missing without `copies`. */
+  readonly spread?: SpreadMetrics | undefined;
   /** Whether the disk has no space for the log. */
   readonly isDiskFull: boolean;
   /** All members and the connected replicas. */

@@ -84,6 +84,8 @@ export interface StoreStatus {
   readonly peers: readonly PeerStatus[];
   /** The cluster version, and the peers that prevent a higher one. */
   readonly version: VersionStatus;
+  /** The option `copies`, if the cluster has it. */
+  readonly copies?: number | undefined;
   /** With `copies`: the moves that run, followed by those that are planned. */
   readonly moves?: readonly MoveStatus[];
 }
@@ -196,8 +198,10 @@ export interface Cluster {
   readonly dir: string | undefined;
   /** Set if each shard is kept on only some of the members. */
   readonly spread?: Spread | undefined;
-  /** Whether this peer is connected to a working majority. */
+  /** Whether this peer is connected to a working majority. With spread data, only shard 0 counts. */
   readonly hasQuorum: boolean;
+  /** With spread data: the other shards that have lost their majority. */
+  readonly unavailableShards: readonly number[];
   /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */
   readonly shardPorts: readonly MessagePort[];
   /** The address that this process announces. Empty if it accepts no connections. */

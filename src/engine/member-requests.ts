@@ -1,6 +1,7 @@
 /** What `store.members` and the command line can ask of a cluster, and the replies. */
 import type { Departure } from '../raft/configuration.js';
 import type { MemberId } from '../raft/types.js';
+import type { PendingMoves } from './moves.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest = MemberChange | LeaveRequest | RecoverRequest | UpgradeRequest | TransferRequest;
@@ -42,7 +43,7 @@ export type MemberChange =
 /**
  * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
  * `revision`: the change is complete when all shards have this revision of the members. `stalenessMs`: the greatest
- * possible age of the data with which a recovery continues.
+ * possible age of the data with which a recovery continues. `moves`: set while the change waits for moves of shards.
  */
 export type MemberReply =
   | {
@@ -51,7 +52,7 @@ export type MemberReply =
       readonly revision?: number;
       readonly stalenessMs?: number;
     }
-  | { readonly done: false; readonly reason: string };
+  | { readonly done: false; readonly reason: string; readonly moves?: PendingMoves };
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

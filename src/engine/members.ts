@@ -4,26 +4,36 @@ import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
-import { sleep, timeoutSignal } from '../timers.js';
+import { performance, sleep } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
+import { MoveWatch } from './moves.js';
 
 const ASK_EVERY_MS = 100;
 
 /**
  * Repeats a request until it is complete. Rejects with `TIMEOUT` and the last reason after `timeoutMs`, and
- * with `ERR` if the change can never be made.
+ * with `ERR` if the change can never be made. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
+ * starts again whenever the moves of shards advance.
  */
 export async function untilDone(
   request: MemberRequest,
   ask: (request: MemberRequest) => Promise<MemberReply>,
   timeoutMs: number,
 ): Promise<Extract<MemberReply, { done: true }>> {
-  const expired = timeoutSignal(timeoutMs);
+  const watch = new MoveWatch();
+  let sinceMs = performance.now();
+  let hasMoves = false;
   for (;;) {
     const reply = await ask(request);
     if (reply.done) return reply;
-    if (expired.aborted)
-      throw new HoldfastError('TIMEOUT', `${failureText(request)} after ${timeoutMs} ms: ${reply.reason}`);
+    hasMoves ||= reply.moves?.left !== undefined;
+    if (reply.moves !== undefined && watch.advances(reply.moves)) sinceMs = performance.now();
+    else if (performance.now() - sinceMs >= timeoutMs) {
+      const text = hasMoves
+        ? `the moves of shards have not advanced for ${timeoutMs} ms: ${reply.reason}. They continue when the cause is corrected`
+        : `${failureText(request)} after ${timeoutMs} ms: ${reply.reason}`;
+      throw new HoldfastError('TIMEOUT', text);
+    }
     await sleep(ASK_EVERY_MS);
   }
 }
@@ -58,6 +68,9 @@ export async function recoverOn(
  * The members of a cluster. A member is a name with a vote. Every process can call these methods, and the leader
  * makes the changes. Each method resolves when the change is complete in all shards. If it is not after
  * `timeoutMs` (see {@link open}), it rejects with `TIMEOUT` and the reason, and can be called again.
+ *
+ * With `copies`, a change is complete when all of its shards have moved, which can take minutes. Then `timeoutMs` limits
+ * only the time without progress. The event `move` and {@link Store.status} show the progress.
  */
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;

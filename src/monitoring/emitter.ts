@@ -57,8 +57,8 @@ export class StoreEmitter extends EventEmitter<StoreEvents> {
 }
 
 function levelOf({ event, detail }: EventMessage): keyof Logger {
-  if (event === 'fault' || (event === 'quorum' && detail.lost) || (event === 'disk' && detail.full))
-    return 'error';
+  if (event === 'fault' || (event === 'disk' && detail.full)) return 'error';
+  if ((event === 'quorum' || event === 'shardQuorum') && detail.lost) return 'error';
   if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
     return 'warn';
   if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';

@@ -26,7 +26,7 @@ export interface CommandMetrics {
   readonly latency: Histogram;
 }
 
-/** The data in the memory of this process. */
+/** The data in the memory of this process. With `copies`, these are only the shards that it holds. */
 export interface KeyspaceMetrics {
   /** Number of keys, including expired keys that are not yet removed. */
   readonly keys: number;

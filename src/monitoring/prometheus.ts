@@ -88,14 +88,14 @@ function addStore(store: StoreMetrics, add: Add): void {
     });
   if (keyspace !== undefined) addKeyspace(keyspace, add);
   if (clients !== undefined) addClients(clients, add);
-  if (cluster !== undefined) addCluster(cluster, add);
+  if (cluster !== undefined) addCluster(cluster, store.name, add);
 }
 
 function addKeyspace(keyspace: KeyspaceMetrics, add: Add): void {
   const policy = keyspace.maxMemoryPolicy;
-  add('keys', 'Keys in memory.', keyspace.keys);
-  add('expiring_keys', 'Keys with an expiry.', keyspace.expires);
-  add('memory_bytes', 'Memory of keys, values and their tables.', keyspace.memoryBytes);
+  add('keys', 'Keys in the memory of this process.', keyspace.keys);
+  add('expiring_keys', 'Keys of this process with an expiry.', keyspace.expires);
+  add('memory_bytes', 'Memory of keys, values and their tables in this process.', keyspace.memoryBytes);
   add('memory_limit_bytes', 'The memory limit, or 0.', keyspace.maxMemory, { policy });
   const { usedBytes, budgetBytes } = keyspace.largestShard ?? {};
   add('largest_shard_bytes', 'With spread data: memory of the largest shard in this process.', usedBytes);
@@ -117,7 +117,7 @@ function addClients(clients: ClientMetrics, add: Add): void {
   add('client_sent_bytes_total', 'Bytes sent to clients.', clients.sentBytes);
 }
 
-function addCluster(cluster: ClusterMetrics, add: Add): void {
+function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
   add('quorum', 'Whether this peer is connected to a working majority.', cluster.hasQuorum);
   add(
     'disk_full',
@@ -139,21 +139,46 @@ function addCluster(cluster: ClusterMetrics, add: Add): void {
     const voter = isWitness ? 'witness' : 'member';
     add('peer_up', 'Whether another peer is connected.', up, { remote, role: isMember ? voter : 'replica' });
   }
-  for (const shard of cluster.shards)
-    addShard(shard, (name, help, value, labels) => add(name, help, value, { shard: shard.shard, ...labels }));
+  add('copies', 'The number of members that should hold each shard.', cluster.spread?.copies);
+  add('moves_left', 'Running and planned moves of shards.', cluster.spread?.moves?.length);
+  for (const shard of cluster.shards) {
+    const addOfShard: Add = (name, help, value, labels) =>
+      add(name, help, value, { shard: shard.shard, ...labels });
+    addShard(shard, addOfShard);
+    // The log of a lacked shard is empty, so its indexes would look like a lag.
+    if (shard.isHeld !== false || shard.copies?.includes(self)) addLog(shard, addOfShard);
+    if (cluster.spread !== undefined) addPlacement(shard, cluster, addOfShard);
+  }
 }
 
-function addShard(shard: ShardMetrics, add: Add): void {
+function addPlacement(
+  { shard, isHeld, copies = [], data }: ShardMetrics,
+  cluster: ClusterMetrics,
+  add: Add,
+): void {
+  const isAvailable = shard === 0 ? cluster.hasQuorum : !cluster.spread?.unavailableShards.includes(shard);
+  const connected = cluster.peers.filter(({ name, hasVote, up }) => hasVote && up && copies.includes(name));
+  add('shard_held', 'Whether this process has the keys of the shard.', isHeld);
+  add('shard_available', 'Whether the members of the shard have a majority.', isAvailable);
+  add('shard_copies', 'Voters of the shard that are connected to this peer.', connected.length);
+  add('shard_keys', 'Keys of a shard that this process holds.', data?.keys);
+  add('shard_memory_bytes', 'Memory of a shard that this process holds.', data?.memoryBytes);
+}
+
+function addLog(shard: ShardMetrics, add: Add): void {
   const { lastIndex, commit, applied } = shard;
-  add('shard_leader', 'Whether this peer leads the shard.', shard.role === 'leader');
   add('shard_ready', 'Whether this peer has caught up since its start.', shard.ready);
-  add('shard_term', 'The current Raft term.', shard.term);
-  add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
   add('shard_applied_index', 'Index of the last applied log entry.', applied);
   add('shard_uncommitted_entries', 'Log entries that wait for a majority.', lastIndex - commit);
   add('shard_unapplied_entries', 'Committed log entries that wait to be applied.', commit - applied);
   add('shard_log_bytes', 'Size of the log after the last snapshot.', shard.logBytes);
   add('shard_read_lease', 'Whether this follower holds a read lease.', shard.hasReadLease);
+}
+
+function addShard(shard: ShardMetrics, add: Add): void {
+  add('shard_leader', 'Whether this peer leads the shard.', shard.role === 'leader');
+  add('shard_term', 'The current Raft term.', shard.term);
+  add('shard_elections_total', 'Elections with a winner, including transfers.', shard.elections);
   const { leaderLease, readLease, barrier } = shard.reads;
   for (const [by, reads] of Object.entries({ leader_lease: leaderLease, read_lease: readLease, barrier }))
     add('shard_reads_total', 'Linearizable reads. Only those after a barrier have used the network.', reads, {

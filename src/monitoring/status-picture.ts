@@ -2,6 +2,7 @@
 import type { VersionStatus } from '../engine/cluster-status.js';
 import type { StoreStatus } from '../engine/engine.js';
 import { HoldfastError } from '../errors.js';
+import { type PlacementWarning, placementWarnings, type SpreadView } from './placement-warnings.js';
 
 /** The state of a shard on a peer. */
 export interface ShardView {
@@ -11,6 +12,10 @@ export interface ShardView {
   term: number;
   commit: number;
   applied: number;
+  /** With spread data: whether the peer holds the shard and has caught up. */
+  isHeld?: boolean | undefined;
+  /** With spread data: the names of the voters. */
+  copies?: readonly string[] | undefined;
 }
 
 /** The status that a peer has returned. */
@@ -26,6 +31,8 @@ export interface PeerStatus {
   appliedVersion?: number | undefined;
   /** Only from the leader of shard 0, which decides about it. */
   version?: VersionStatus | undefined;
+  /** Missing without spread data. */
+  spread?: SpreadView | undefined;
 }
 
 /** The result of a request to a peer. */
@@ -41,11 +48,18 @@ export interface ClusterPicture {
     shard: number;
     leader: string | undefined;
     term: number;
-    /** `lag`: number of entries between the replica and the highest known commit index. */
+    /** With spread data: the names of the voters, also of those that have not replied. */
+    copies?: readonly string[];
+    /**
+     * The peers that have replied, without those that lack the shard. `lag`: number of entries between the replica and the
+     * highest known commit index.
+     */
     replicas: { peer: string; role: string; commit: number; applied: number; lag: number }[];
   }[];
   peers: { name: string | undefined; address: string; up: boolean; reason: string | undefined }[];
   version: VersionStatus | undefined;
+  /** Missing without spread data. */
+  spread?: SpreadView & { warnings: PlacementWarning[] };
 }
 
 /** A leader that was silent for this time counts as lost. An election takes less. */
@@ -54,6 +68,8 @@ const LEADER_SILENT_MS_MAX = 2_000;
 type Json = Record<string, unknown>;
 
 const isObject = (value: unknown): value is Json => typeof value === 'object' && value !== null;
+const textOrNone = (value: unknown) => (typeof value === 'string' ? value : undefined);
+const numberOrNone = (value: unknown) => (typeof value === 'number' ? value : undefined);
 
 /** Checks a status that was received from a peer. */
 export function parseAnswer(address: string, value: unknown): PeerStatus {
@@ -99,6 +115,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     name: text(value, 'name'),
     address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
     version: parseVersion(list(value, 'shards')[0]),
+    spread: parseSpread(list(value, 'shards')[0], list(value, 'peers')),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
       role: value.isWitness === true ? 'witness' : text(shard, 'role'),
@@ -106,6 +123,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
       term: whole(shard, 'term'),
       commit: whole(shard, 'commit'),
       applied: whole(shard, 'applied'),
+      ...parseHolding(shard),
     })),
     // Replicas may accept no connections.
     peers: peers.filter(({ address }) => address !== '').map(({ name, address }) => ({ name, address })),
@@ -113,20 +131,59 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
 }
 
 /** Converts the result of `Store.status` to the form in which other peers reply. */
-export function ownAnswer({ name, shards, peers, version }: StoreStatus, isWitness: boolean): PeerStatus {
+export function ownAnswer(status: StoreStatus, isWitness: boolean): PeerStatus {
+  const { name, shards, peers, version, moves = [] } = status;
   return {
     name,
     version,
+    spread:
+      status.copies === undefined ? undefined : { copies: status.copies, members: membersOf(peers), moves },
     links: peers,
     appliedVersion: shards[0]?.version,
     peers: peers.filter(({ address }) => address !== ''),
-    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied }) => ({
+    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied, isHeld, copies }) => ({
       shard,
       role: isWitness ? 'witness' : role,
       leader: silentMs > LEADER_SILENT_MS_MAX ? undefined : leader,
       term,
       commit,
       applied,
+      isHeld,
+      copies,
+    })),
+  };
+}
+
+function membersOf(
+  peers: readonly { [Field in 'name' | 'isMember' | 'zone' | 'isLeaving']?: unknown }[],
+): SpreadView['members'] {
+  return peers
+    .filter(({ isMember }) => isMember === true)
+    .map(({ name, zone, isLeaving }) => ({
+      name: String(name),
+      zone: textOrNone(zone),
+      isLeaving: isLeaving === true,
+    }));
+}
+
+function parseHolding({ isHeld, copies }: Json): Pick<ShardView, 'isHeld' | 'copies'> {
+  if (typeof isHeld !== 'boolean') return {};
+  return { isHeld, copies: Array.isArray(copies) ? copies.map(String) : undefined };
+}
+
+function parseSpread({ copiesWanted, moves }: Json = {}, peers: readonly Json[]): SpreadView | undefined {
+  if (typeof copiesWanted !== 'number' || !Array.isArray(moves)) return undefined;
+  return {
+    copies: copiesWanted,
+    members: membersOf(peers),
+    moves: moves.filter(isObject).map((move) => ({
+      shard: Number(move.shard),
+      from: textOrNone(move.from),
+      to: textOrNone(move.to),
+      isRunning: move.isRunning === true,
+      sentBytes: numberOrNone(move.sentBytes),
+      totalBytes: numberOrNone(move.totalBytes),
+      lag: numberOrNone(move.lag),
     })),
   };
 }
@@ -146,21 +203,33 @@ function parseVersion({ shard, role, version }: Json = {}): VersionStatus | unde
 /** Combines the replies. If they differ, the highest term counts. */
 export function pictureOf(answers: readonly Answer[]): ClusterPicture {
   const shards = shardsOf(answers);
-  const version = answers.find(({ status }) => status?.version && status.name === shards[0]?.leader)?.status
-    ?.version;
-  return { shards, peers: peersOf(answers), version };
+  const statuses = answers.flatMap(({ status }) => status ?? []);
+  const ofLeader = statuses.filter(({ name }) => name === shards[0]?.leader);
+  const version = ofLeader.find((status) => status.version)?.version;
+  const picture = { shards, peers: peersOf(answers), version };
+  const spread = [...ofLeader, ...statuses].find((status) => status.spread)?.spread;
+  if (spread === undefined) return picture;
+  // A member that this command cannot reach may still serve the others.
+  const isUp = (name: string) =>
+    statuses.some((status) => status.name === name || status.links?.some((to) => to.name === name && to.up));
+  return { ...picture, spread: { ...spread, warnings: placementWarnings(spread, shards, isUp) } };
 }
 
 function shardsOf(answers: readonly Answer[]): ClusterPicture['shards'] {
   const byShard = new Map<number, ClusterPicture['shards'][number]>();
   for (const { status } of answers) {
-    for (const { shard, role, leader, term, commit, applied } of status?.shards ?? []) {
+    for (const { shard, role, leader, term, commit, applied, isHeld, copies } of status?.shards ?? []) {
       const seen = byShard.get(shard) ?? { shard, leader: undefined, term: 0, replicas: [] };
       byShard.set(shard, seen);
       // Within a term, a peer that knows the leader takes precedence over one that knows none.
       if (term > seen.term || (term === seen.term && leader !== undefined))
         Object.assign(seen, { leader, term });
-      seen.replicas.push({ peer: status?.name ?? '', role, commit, applied, lag: 0 });
+      const peer = status?.name ?? '';
+      if (copies !== undefined && (seen.copies === undefined || (role === 'leader' && term === seen.term)))
+        seen.copies = copies;
+      // The indexes of a lacked shard mean nothing. A voter that still catches up does lag.
+      if (isHeld !== false || copies?.includes(peer))
+        seen.replicas.push({ peer, role, commit, applied, lag: 0 });
     }
   }
   for (const { replicas } of byShard.values()) {

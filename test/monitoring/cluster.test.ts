@@ -57,7 +57,7 @@ test('a quorum is lost once for all shards, and not by a short election', async 
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const changes: boolean[] = [];
-  const watch = new QuorumWatch(2, TIMERS, (lost) => changes.push(lost));
+  const watch = new QuorumWatch(2, TIMERS, { onChange: (lost) => changes.push(lost) });
   const pass = async (ms: number, ...leaders: boolean[]) => {
     for (const [shard, hasLeader] of leaders.entries()) watch.leaderChanged(shard, hasLeader);
     vi.advanceTimersByTime(ms);
@@ -78,6 +78,29 @@ test('a quorum is lost once for all shards, and not by a short election', async 
   expect([changes, vi.getTimerCount()]).toEqual([[true, false], 0]);
 });
 
+test('with spread data, a lost shard is reported by itself, unless the process is cut off', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const changes: string[] = [];
+  const watch = new QuorumWatch(3, TIMERS, {
+    onChange: (lost) => changes.push(`all ${lost ? 'lost' : 'back'}`),
+    onShardChange: (shard, lost) => changes.push(`${shard} ${lost ? 'lost' : 'back'}`),
+  });
+  const pass = async (ms: number, leaders: Record<number, boolean> = {}) => {
+    for (const [shard, hasLeader] of Object.entries(leaders)) watch.leaderChanged(Number(shard), hasLeader);
+    vi.advanceTimersByTime(ms);
+    await nextTurn();
+    return changes.splice(0);
+  };
+  expect(await pass(9_000, { 0: true, 1: true })).toEqual([]);
+  watch.opened();
+  expect([await pass(2_000), watch.hasQuorum, watch.lostShards]).toEqual([['2 lost'], true, [2]]);
+  expect(await pass(0, { 2: true })).toEqual(['2 back']);
+  expect(await pass(2_000, { 0: false, 1: false, 2: false })).toEqual(['all lost']);
+  expect(await pass(1_999, { 0: true })).toEqual(['all back']);
+  expect(await pass(1, { 1: true })).toEqual(['2 lost']);
+});
+
 describe('the text for Prometheus', () => {
   const promtool = (args: string[], input = '') => spawnSync('promtool', args, { input, encoding: 'utf8' });
   const read = (file: string) => readFileSync(`${ROOT}docs/operations/${file}`, 'utf8');
@@ -95,7 +118,8 @@ describe('the text for Prometheus', () => {
     await using saved = await open({ backup: { dir: dir.path } });
     await new Promise((resolve) => saved.on('backup', resolve));
     await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
-    const stores = [...cluster.stores, single, saved, client];
+    await using spread = await open({ name: 'spread', shards: 2, copies: 1, maxMemory: '64mb' });
+    const stores = [...cluster.stores, single, saved, client, spread];
     await Promise.allSettled(stores.map((store) => store.incr('n')));
     text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));
   }, LONG.timeout);
@@ -168,6 +192,44 @@ describe('the text for Prometheus', () => {
       { input_series: series(1), promql_expr_test: expecting(1) },
       { input_series: series(0), promql_expr_test: expecting(3) },
     ]);
+  });
+
+  withPromtool('lets the alerts find the problems of spread data', LONG, () => {
+    const series = (name: string, labels: string, values: string) => ({
+      series: `holdfast_${name}{job="a",${labels}}`,
+      values,
+    });
+    const input_series = ['a', 'b'].flatMap((name) => {
+      const peer = `peer="${name}"`;
+      // `b` is cut off, so it reaches no copy of any shard.
+      const of = (a: number) => `${name === 'a' ? a : 0}x200`;
+      return [
+        ...[
+          series('quorum', peer, of(1)),
+          series('copies', peer, '3x200'),
+          series('moves_left', peer, of(2)),
+        ],
+        ...[
+          series('shard_available', `${peer},shard="1"`, of(1)),
+          series('shard_copies', `${peer},shard="1"`, of(3)),
+        ],
+        ...[
+          series('shard_available', `${peer},shard="2"`, of(0)),
+          series('shard_copies', `${peer},shard="2"`, of(1)),
+        ],
+      ];
+    });
+    const firing = (alert: string, labels: string, value: number) => ({
+      expr: new RegExp(`alert: ${alert}\n.*?expr: (.*?)\n`, 's').exec(read('alerts.yml'))?.[1],
+      eval_time: '40m',
+      exp_samples: [{ labels, value }],
+    });
+    const promql_expr_test = [
+      firing('HoldfastShardUnavailable', '{job="a",shard="2"}', 0),
+      firing('HoldfastTooFewCopies', '{job="a",shard="2"}', 1),
+      firing('HoldfastMovesStuck', '{job="a"}', 2),
+    ];
+    checkQueries([{ input_series, promql_expr_test }]);
   });
 
   withPromtool('and the alert rules pass promtool', LONG, () => {

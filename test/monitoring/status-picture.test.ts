@@ -68,6 +68,51 @@ describe('picture of the cluster', () => {
   });
 });
 
+describe('picture of spread data', () => {
+  /** `zones` has a letter for each of the members a to e. Only `a` replies, and it is connected to `up`. */
+  function pictureWith(rows: string[], { zones = 'vwxyz', up = 'abcde', copies = 3 } = {}) {
+    const members = [...'abcde'].map((name, at) => ({ name, zone: zones[at], isLeaving: false }));
+    const shards = rows.map((row, at) => {
+      const [applied, isHeld] = row.includes('a') ? [90, true] : [0, false];
+      return {
+        shard: at + 1,
+        role: 'follower',
+        leader: 'b',
+        term: 4,
+        commit: 90,
+        applied,
+        isHeld,
+        copies: [...row],
+      };
+    });
+    const links = members.map(({ name }) => ({ name, address: '', up: up.includes(name) }));
+    const spread = { copies, members, moves: [] };
+    return pictureOf([{ address: '', status: { name: 'a', peers: [], links, shards, spread } }]);
+  }
+  const titles = (...given: Parameters<typeof pictureWith>) =>
+    pictureWith(...given).spread?.warnings.map(({ title }) => title);
+
+  it('does not take a lacked shard for one that lags', () => {
+    expect(pictureWith(['abc', 'bcd']).shards).toMatchObject([
+      { copies: [...'abc'], replicas: [{ peer: 'a', lag: 0 }] },
+      { copies: [...'bcd'], replicas: [] },
+    ]);
+  });
+
+  it('warns about missing copies', () => {
+    expect(titles(['abc', 'bcd'])).toEqual([]);
+    expect(titles(['abc', 'bcd', 'abd', 'ab'], { up: 'abde' })).toEqual([
+      'shards 1, 2 have 2 of 3 copies, without c',
+      'shard 4 has 2 of 3 copies',
+    ]);
+  });
+
+  it('warns about a zone without which a shard has no majority', () => {
+    expect(titles(['abc', 'ace'], { zones: 'xxyyz' })).toEqual(['shard 1 has 2 of 3 copies in zone x']);
+    expect(titles(['abcde'], { zones: 'xxyyz', copies: 5 })).toEqual([]);
+  });
+});
+
 describe('the status of a peer', () => {
   const sent = {
     name: 'a',

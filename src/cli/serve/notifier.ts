@@ -13,6 +13,7 @@ import { eventText, type Log } from './event-log.js';
 const NOTIFIED: readonly string[] = [
   'failover',
   'quorum',
+  'shardQuorum',
   'fault',
   'disk',
   'repair',

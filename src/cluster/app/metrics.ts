@@ -1,6 +1,6 @@
 /** The metrics of a store with a log. */
 
-import type { ClusterMetrics, ShardMetrics } from '../../engine/cluster-status.js';
+import type { ClusterMetrics, ShardData, ShardMetrics, SpreadMetrics } from '../../engine/cluster-status.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
 import type { ShardId } from '../../engine/router.js';
 import { addDuration, histogramOf, newDurations } from '../../histogram.js';
@@ -49,7 +49,9 @@ export class PeerMetrics {
    * Returns the metrics. It never rejects: if the workers fail or do not reply, the metrics of the shards are
    * missing.
    */
-  async read(): Promise<Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs'>> {
+  async read(): Promise<
+    Omit<ClusterMetrics, 'hasQuorum' | 'stalenessMs' | 'spread'> & Pick<SpreadMetrics, 'moves'>
+  > {
     this.#query ??= this.#ask();
     const status = await this.#query;
     const { peers, timings, syncDurations, sendQueueBytes } = this.#peer;
@@ -59,6 +61,7 @@ export class PeerMetrics {
       peers: peers.map(peerStatusOf),
       shards: status?.shards.map((shard) => this.#shardMetrics(shard)) ?? [],
       version: status?.version,
+      moves: status?.moves,
       sendQueueBytes,
       commit: total('commit'),
       fsync: histogramOf(syncDurations),
@@ -88,7 +91,18 @@ export class PeerMetrics {
       elections: this.#elections.get(shard)?.count ?? 0,
       reads: this.#readsOf(shard),
       lag: Object.fromEntries(stored.map(([name, index]) => [name, lastIndex - index])),
+      ...(status.isHeld && { data: this.#dataOf(shard) }),
     };
+  }
+
+  #dataOf(shard: ShardId): ShardData | undefined {
+    try {
+      const { keys, memoryBytes } = native.statistics(this.#peer.replicas[shard] ?? 0);
+      return { keys, memoryBytes };
+    } catch {
+      // The store was closed after its workers had replied.
+      return undefined;
+    }
   }
 
   #readsOf(shard: ShardId): ReadCounts {

@@ -4,6 +4,16 @@ import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { PeerInfo } from '../protocol.js';
 
+/** A shard that a process must hold before it is open. */
+export interface AwaitedShard {
+  readonly shard: number;
+  readonly hasLeader: boolean;
+  /** Whether the process has caught up, and waits only for its vote. */
+  readonly hasData: boolean;
+  /** The names of its members. */
+  readonly copies: readonly string[];
+}
+
 /** What a process knows while it opens. */
 export interface Opening {
   readonly name: string;
@@ -11,10 +21,12 @@ export interface Opening {
   readonly id: MemberId;
   /** The members and the running processes, including this one. */
   readonly peers: readonly PeerInfo[];
-  /** Whether all shards have a leader. */
+  /** Whether all shards have a leader. With spread data, only shard 0 counts. */
   readonly hasLeaders: boolean;
   /** Whether it has caught up in all shards. */
   readonly hasData: boolean;
+  /** With spread data: the shards for which it waits. */
+  readonly awaited?: readonly AwaitedShard[];
   readonly hasDirectory: boolean;
   /** The last refusal of a connection, in either direction. */
   readonly refusal: { readonly name: string | undefined; readonly message: string } | undefined;
@@ -23,6 +35,8 @@ export interface Opening {
 }
 
 const GUIDE = 'see "Start a new cluster" in docs/operations/failures.md';
+/** The advice for a shard of a cluster with spread data that has lost most of its copies. */
+export const RECOVER_A_SHARD = 'see "Recover a shard" in docs/operations/failures.md';
 
 /** Returns the members without any connected process of that name. */
 export function missingMembers(peers: readonly PeerInfo[]): PeerInfo[] {
@@ -52,7 +66,7 @@ export function reasonOfWaiting(opening: Opening): string {
 }
 
 function diagnose(opening: Opening): [reason: string, step: string] {
-  const { peers, hasLeaders, hasData } = opening;
+  const { peers, hasLeaders, hasData, awaited = [] } = opening;
   const voters = peers.filter(({ hasVote }) => hasVote);
   if (voters.length === 0) return diagnoseFounding(opening);
   const needed = majority(voters.length);
@@ -61,10 +75,30 @@ function diagnose(opening: Opening): [reason: string, step: string] {
   const step = 'if the peers are only slow, raise openTimeoutMs. `holdfast status` shows their progress';
   if (!hasLeaders)
     return ['a majority of the voters is connected, but not all shards have a leader yet', step];
+  const leaderless = awaited.filter(({ hasLeader }) => !hasLeader);
+  if (leaderless.length > 0) return diagnoseShards(leaderless, peers);
+  const copied = awaited.filter((one) => !one.hasData).map(({ shard }) => `shard ${shard}`);
+  if (copied.length > 0) return [`this peer still copies ${copied.join(', ')}`, step];
   return [
     hasData ? 'this peer has the data, but its vote is not committed yet' : 'this peer still copies the data',
     step,
   ];
+}
+
+/** The cluster has spread data and works, but shards that this process holds have no majority. */
+function diagnoseShards(
+  shards: readonly AwaitedShard[],
+  peers: readonly PeerInfo[],
+): [reason: string, step: string] {
+  const states = shards.map(({ shard, copies }) => `shard ${shard} has no leader among ${copies.join(', ')}`);
+  const missing = missingMembers(peers).filter(({ name }) =>
+    shards.some(({ copies }) => copies.includes(name)),
+  );
+  const step =
+    missing.length === 0
+      ? 'if this lasts, most of these members may have started again without their data. Then'
+      : `start ${namesOf(missing)} with the previous data. If that is lost,`;
+  return [`this peer needs shards without a majority: ${states.join('; ')}`, `${step} ${RECOVER_A_SHARD}`];
 }
 
 /** No connected process knows the voters of a cluster. */

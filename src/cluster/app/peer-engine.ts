@@ -31,7 +31,7 @@ import { spreadOf } from './borrow.js';
 import { decodeText } from './client.js';
 import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
 import { PeerMetrics } from './metrics.js';
-import { missingMembers, reasonOfWaiting } from './open-reason.js';
+import { type AwaitedShard, missingMembers, reasonOfWaiting } from './open-reason.js';
 import { Peer } from './peer.js';
 import { QuorumWatch } from './quorum-watch.js';
 import { peerStatusOf, storeStatusOf } from './store-status.js';
@@ -40,6 +40,8 @@ import { peerStatusOf, storeStatusOf } from './store-status.js';
 const WAITING_EVERY_MS = 5_000;
 /** How long a process that is opening must be without the voters of its cluster before it starts again. */
 const ORPHANED_MS = 2_000;
+/** With spread data: how often `open()` notes the shards for which it waits. */
+const AWAITED_EVERY_MS = 500;
 
 /** A store with a log. This process is a peer of the cluster. */
 export class PeerEngine implements Engine, Cluster {
@@ -68,6 +70,8 @@ export class PeerEngine implements Engine, Cluster {
   readonly #attempt: Attempt;
   #refusal: StoreEvents['refused'][0] | undefined;
   #isOpen = false;
+  /** With spread data: the shards for which `open()` has waited at the last look. */
+  #awaited: readonly AwaitedShard[] = [];
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
     this.#options = options;
@@ -75,9 +79,11 @@ export class PeerEngine implements Engine, Cluster {
     this.#events = events;
     this.#attempt = attempt;
     this.kind = options.role;
-    this.#quorum = new QuorumWatch(options.shards, options.timers, (isLost) =>
-      this.#deliver('quorum', { lost: isLost, missing: this.#missing }),
-    );
+    this.#quorum = new QuorumWatch(options.shards, options.timers, {
+      onChange: (lost) => this.#deliver('quorum', { lost, missing: this.#missing }),
+      onShardChange:
+        options.copies === undefined ? undefined : (shard, lost) => void this.#reportShard(shard, lost),
+    });
     this.#peer = new Peer({
       options,
       lostData: attempt.lost !== undefined,
@@ -167,17 +173,42 @@ export class PeerEngine implements Engine, Cluster {
       if (wasOrphaned && this.#isOrphaned) fail(new OrphanedError());
       wasOrphaned = this.#isOrphaned;
     }, ORPHANED_MS);
+    const surveyor = this.spread && setInterval(() => void this.#noteAwaited(), AWAITED_EVERY_MS);
     const aborted = () => fail(signal?.reason);
     signal?.addEventListener('abort', aborted);
     try {
       await Promise.race([this.#peer.start(), failed]);
     } finally {
       clearTimeout(timer);
-      for (const interval of [reporter, watcher]) clearInterval(interval);
+      for (const interval of [reporter, watcher, surveyor]) clearInterval(interval);
       // The signal may live much longer than this call, and its listener would keep the store in memory.
       signal?.removeEventListener('abort', aborted);
     }
     this.#isOpen = true;
+    this.#quorum.opened();
+  }
+
+  /** The reason of waiting must be known at once, even if a worker hangs. So the workers are asked in advance. */
+  async #noteAwaited(): Promise<void> {
+    const shards = await this.#peer.status().catch(() => []);
+    this.#awaited = shards
+      .filter(({ standing, ready }) => standing === 'joining' || !ready)
+      .map(({ shard, leader, ready, copies = [] }) => ({
+        shard,
+        hasLeader: leader !== 0,
+        hasData: ready,
+        copies,
+      }));
+  }
+
+  /** Only the workers know the members of a shard. They reply in order, so the events keep theirs. */
+  async #reportShard(shard: number, lost: boolean): Promise<void> {
+    const shards = await this.#peer.status().catch(() => undefined);
+    // The store is faulted or closed.
+    if (shards === undefined) return;
+    const members = shards.find((status) => status.shard === shard)?.copies ?? [];
+    const missing = this.#missing.filter(({ name }) => members.includes(name));
+    this.#deliver('shardQuorum', { shard, lost, members, missing });
   }
 
   async status(): Promise<StoreStatus> {
@@ -196,10 +227,20 @@ export class PeerEngine implements Engine, Cluster {
     return this.#quorum.hasQuorum;
   }
 
+  get unavailableShards(): readonly number[] {
+    return this.#quorum.lostShards;
+  }
+
   async metrics(): Promise<ClusterMetrics> {
-    const metrics = await this.#metrics.read();
+    const { moves, ...metrics } = await this.#metrics.read();
+    const { hasQuorum, unavailableShards, spread } = this;
     const ageMs = this.data?.local.staleness();
-    return { hasQuorum: this.hasQuorum, stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined, ...metrics };
+    return {
+      hasQuorum,
+      stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined,
+      ...metrics,
+      ...(spread && { spread: { copies: spread.copies, moves, unavailableShards } }),
+    };
   }
 
   announceResp(resp: RespPort | undefined): void {
@@ -281,6 +322,7 @@ export class PeerEngine implements Engine, Cluster {
       peers: this.#known,
       hasLeaders: this.hasQuorum,
       hasData: this.#peer.isReady,
+      awaited: this.#awaited,
       hasDirectory: this.dir !== undefined,
       refusal: this.#refusal,
       lost: this.#attempt.lost,
@@ -289,7 +331,8 @@ export class PeerEngine implements Engine, Cluster {
 
   #notJoined(): HoldfastError {
     const text = `${this.reasonOfWaiting()} (open() has waited for ${this.#options.openTimeoutMs} ms)`;
-    return new HoldfastError(this.hasQuorum ? 'TIMEOUT' : 'NO_QUORUM', text);
+    const hasLeaders = this.hasQuorum && this.#awaited.every(({ hasLeader }) => hasLeader);
+    return new HoldfastError(hasLeaders ? 'TIMEOUT' : 'NO_QUORUM', text);
   }
 
   /** An application without a listener or a logger gets a warning of the process, because `close()` never rejects. */
@@ -338,6 +381,9 @@ export class PeerEngine implements Engine, Cluster {
         break;
       case 'voters':
         this.#deliver('voters', withoutTag(event));
+        break;
+      case 'move':
+        this.#deliver('move', withoutTag(event));
         break;
       case 'refused':
         this.#refusal = { ...event, message: `${event.code}: ${event.message}` };

@@ -20,7 +20,7 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
     Object.fromEntries(indexes.map(([id, index]) => [known.nameOf(id) ?? id, index]));
   return {
     name,
-    shards: shards.map(({ matches = [], synced = [], moves: _, awaitsVoter: __, ...shard }) => ({
+    shards: shards.map(({ matches = [], synced = [], ...shard }) => ({
       ...withoutInternals(shard),
       leader: known.nameOf(shard.leader),
       followers: byName(matches),
@@ -29,14 +29,15 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
     })),
     peers: known.peers.map(peerStatusOf),
     version,
-    ...(shards[0]?.moves && { moves: shards[0].moves }),
+    ...(shards[0]?.moves && { copies: shards[0].copiesWanted, moves: shards[0].moves }),
   };
 }
 
 function withoutInternals(status: HostStatus) {
   const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
     status;
-  return fields;
+  const { moves, copiesWanted, copying, awaitsVoter, ...ofShard } = fields;
+  return ofShard;
 }
 
 /** Returns the public fields of a process. */

@@ -161,9 +161,13 @@ export class MemberChanges {
   /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
   #afterMoves(configuration: Configuration, request: MemberChange, reply: MemberReply): MemberReply {
     const name = request.action === 'replace' ? request.by : request.name;
-    const isAvailable = this.#isAvailable(configuration);
-    const reason = reply.done ? this.#deps.moves?.reasonToWait(configuration, name, isAvailable) : undefined;
-    return reason === undefined ? reply : waiting(reason);
+    const { moves } = this.#deps;
+    if (moves === undefined) return reply;
+    if (reply.done)
+      return moves.replyWhileMoving(configuration, name, this.#isAvailable(configuration)) ?? reply;
+    return reply.moves === undefined
+      ? moves.replyWhileJoining(reply.reason, this.#processOf(name)?.id)
+      : reply;
   }
 
   /** H5: marks a member, after which its shards move away and {@link Moves} removes it. */
@@ -177,12 +181,12 @@ export class MemberChanges {
     const reply =
       this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
     if (!reply.done) return reply;
-    const reason = this.#deps.moves?.reasonToWait(
+    const moving = this.#deps.moves?.replyWhileMoving(
       configuration,
       member.name,
       this.#isAvailable(configuration),
     );
-    return waiting(reason ?? `${member.name} has no shard left, and is being removed`);
+    return moving ?? waiting(`${member.name} has no shard left, and is being removed`);
   }
 
   /**

@@ -12,6 +12,8 @@ export class OutgoingTransfer {
   #wake: (() => void) | undefined;
   #closed = false;
   #sent = false;
+  /** The size of the snapshot, when it is known. */
+  totalBytes: number | undefined;
 
   constructor(transfer: number, clock: Clock) {
     this.transfer = transfer;
@@ -34,6 +36,11 @@ export class OutgoingTransfer {
   /** Waits until the bytes up to `offset` may be sent. Returns false if the transfer has ended. */
   async waitForCredit(offset: number): Promise<boolean> {
     return this.#waitUntil((ack) => offset <= ack.offset + ack.creditBytes);
+  }
+
+  /** The bytes that the follower has acknowledged. */
+  get sentBytes(): number {
+    return this.#ack?.offset ?? 0;
   }
 
   /** Whether all bytes are sent, and only the last acknowledgement is missing. */

@@ -22,6 +22,7 @@ import {
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import { writeAll } from '../../rdb/new-file.js';
+import type { Copying } from '../protocol.js';
 import type { OpenFile, SnapshotIo } from '../worker/platform.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -194,6 +195,14 @@ export class Snapshots {
     );
   }
 
+  /** Returns the progress of the transfer to a follower, or undefined if there is none. */
+  progressOf(to: MemberId): Omit<Copying, 'id'> | undefined {
+    const outgoing = this.#outgoing.get(to);
+    if (outgoing === undefined) return undefined;
+    const { transfer, sentBytes, totalBytes } = outgoing;
+    return { transfer, sentBytes, totalBytes };
+  }
+
   /** Handles a frame of a transfer. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): void {
     if (this.#closed) return;
@@ -300,6 +309,7 @@ export class Snapshots {
       const sizeBytes = (await file.stat()).size;
       const term = host.raft.status().term;
       this.#sent.set(to, mark.index);
+      outgoing.totalBytes = sizeBytes;
       const header = new Uint8Array();
       const offer = encodeSnapshotOffer(shard, { transfer, from: self, term, mark, sizeBytes, header });
       if (!(await this.#sendFrame(to, mark, offer))) return false;

@@ -3,8 +3,11 @@
  * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
  */
 import type { MoveStatus } from '../../engine/cluster-status.js';
+import type { MemberReply } from '../../engine/member-requests.js';
+import { type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
+import type { MemberId } from '../../raft/types.js';
 import type { LeaderReports } from './leader-reports.js';
 import {
   membersOfRow,
@@ -73,27 +76,64 @@ export class Moves {
       return moves.filter(({ from, to }) => from !== undefined || vacant.every(({ name }) => name !== to));
     });
     return [
-      ...running.map((move) => ({ ...move, isRunning: true })),
+      ...running.map((move) => ({
+        ...move,
+        isRunning: true,
+        ...this.#progressOf(configuration, move).progress,
+      })),
       ...plannedMoves(configuration).map((move) => ({ ...move, isRunning: false })),
     ];
   }
 
   /**
-   * Returns why a change of the member `name` is not complete, or undefined. It waits for all moves that can be made, and for
+   * Returns the reply to a change of the member `name` that is not complete, or undefined. It waits for all moves that can be made, and for
    * those of this member in any case.
    */
-  reasonToWait(configuration: Configuration, name: string, isAvailable: IsAvailable): string | undefined {
+  replyWhileMoving(
+    configuration: Configuration,
+    name: string,
+    isAvailable: IsAvailable,
+  ): MemberReply | undefined {
     const moves = this.status(configuration);
     const obstacleOf = (move: PlannedMove) => this.#obstacle(configuration, move, isAvailable);
     const move =
       moves.find((one) => obstacleOf(one) === undefined) ??
       moves.find(({ from, to }) => from === name || to === name);
     if (move === undefined) return undefined;
-    const { shard, from, to } = move;
-    const what = `shard ${shard}${from === undefined ? '' : ` from ${from}`}${to === undefined ? '' : ` to ${to}`}`;
+    const left = moves.length;
     const obstacle = obstacleOf(move);
-    if (obstacle !== undefined) return `cannot move ${what}: ${obstacle}`;
-    return `moving ${what} (${moves.length} ${moves.length === 1 ? 'move' : 'moves'} left)`;
+    if (obstacle !== undefined)
+      return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
+    const { progress, transfer } = this.#progressOf(configuration, move);
+    const details = [progressText(progress) ?? [], `${left} ${left === 1 ? 'move' : 'moves'} left`].flat();
+    const reason = `moving ${moveText(move)} (${details.join(', ')})`;
+    return { done: false, reason, moves: { left, transfer, lag: progress.lag } };
+  }
+
+  /** A new member copies shard 0 before any move is planned, which can take as long as a move. Adds that progress to `reason`. */
+  replyWhileJoining(reason: string, id: MemberId | undefined): MemberReply {
+    const { progress, transfer } = this.#progressOfProcess(0, id);
+    const text = progressText(progress);
+    if (text === undefined) return { done: false, reason };
+    return { done: false, reason: `${reason} (${text})`, moves: { transfer, lag: progress.lag } };
+  }
+
+  #progressOf({ members }: Configuration, { shard, to }: PlannedMove) {
+    return this.#progressOfProcess(shard, members.find(({ name }) => name === to)?.id);
+  }
+
+  #progressOfProcess(
+    shard: ShardId,
+    id: MemberId | undefined,
+  ): { progress: MoveProgress; transfer?: string } {
+    const report = this.#reports.get(shard);
+    const copying = report?.copying?.find((one) => one.id === id);
+    if (report === undefined || copying === undefined) return { progress: {} };
+    const { id: _, transfer, ...progress } = copying;
+    // Each leader numbers its own transfers.
+    return transfer === undefined
+      ? { progress }
+      : { progress, transfer: `${shard}.${report.term}.${transfer}` };
   }
 
   /** Returns why a move cannot be made now, or undefined. */

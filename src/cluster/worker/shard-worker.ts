@@ -18,6 +18,7 @@ import { heirOf } from '../followers.js';
 import { firstConfiguration } from '../members/founding.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
+  Copying,
   DiskReport,
   Failure,
   Founded,
@@ -31,6 +32,7 @@ import type {
 import type { ShardHost } from '../shard/shard-host.js';
 import { Snapshots } from '../snapshot/snapshots.js';
 import { LeaderReports } from '../spread/leader-reports.js';
+import { MoveEvents } from '../spread/move-events.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';
@@ -53,6 +55,7 @@ export class ShardWorker {
   readonly #network: Network;
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
+  readonly #moveEvents: MoveEvents;
   readonly #disks = new Map<MemberId, DiskReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
@@ -81,6 +84,7 @@ export class ShardWorker {
     this.#onFault = onFault;
     this.#platform = platform;
     this.#reports = new LeaderReports(platform.clock);
+    this.#moveEvents = new MoveEvents(this.#reports, (event) => post({ type: 'event', event }));
     this.alarm = new Alarm(platform.clock, (maintains) => this.#try(() => this.#tick(maintains)));
     this.#clockGapMs = this.#clockGap().most;
   }
@@ -260,8 +264,20 @@ export class ShardWorker {
         isCompacting,
         snapshots: statistics?.counts,
         ...spread?.status(),
-        ...(moves && { moves: moves.status(host.raft.configurationAt(status.commit)) }),
+        ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
+        ...(moves && {
+          moves: moves.status(host.raft.configurationAt(status.commit)),
+          copiesWanted: this.#setup.settings.copies,
+        }),
       };
+    });
+  }
+
+  #copyingOf(shard: ShardId, { raft }: ShardHost): Copying[] {
+    const { commit } = raft.status();
+    return raft.followers().flatMap(({ id, votes, match }) => {
+      if (votes || this.#network.connected.get(id)?.role === 'replica') return [];
+      return { id, ...(this.#snapshotsOf(shard)?.progressOf(id) ?? { lag: Math.max(0, commit - match) }) };
     });
   }
 
@@ -277,6 +293,13 @@ export class ShardWorker {
     this.#reports.add(reports);
     // The leader of shard 0 may have waited for the end of a move.
     if (this.#shards.get(0)?.moves !== undefined && this.host(0)?.leads) this.alarm.changed();
+    this.#observeMoves();
+  }
+
+  #observeMoves(): void {
+    const { host, moves } = this.#shards.get(0) ?? {};
+    if (moves !== undefined && host?.ready)
+      this.#moveEvents.observe(host.raft.configurationAt(host.raft.status().commit));
   }
 
   /**
@@ -339,6 +362,7 @@ export class ShardWorker {
       if (maintains || now >= wakeAt) host.tick();
       else this.alarm.set(wakeAt);
     }
+    if (maintains) this.#observeMoves();
   }
 
   /**

@@ -1,10 +1,13 @@
 /** The events of a store as sentences. */
-import type { StoreEvents } from '../../events.js';
+import { moveText } from '../../engine/moves.js';
+import type { PeerStatus, StoreEvents } from '../../events.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
 import type { ClusterEvent } from '../protocol.js';
 
 /** Other processes choose parts of some texts. */
 const TEXT_CHARACTERS_MAX = 1_000;
+
+const namesOf = (peers: readonly PeerStatus[]): string => peers.map(({ name }) => name).join(', ') || 'none';
 
 const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) => string } = {
   leader: ({ shard, leader, term }) =>
@@ -13,9 +16,13 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
   failover: ({ shard, leader, unavailableMs }) =>
     `${leader} has taken over shard ${shard} after ${Math.round(unavailableMs)} ms`,
   quorum: ({ lost, missing }) =>
+    lost ? `The quorum is lost. Missing: ${namesOf(missing)}` : 'The quorum is back',
+  shardQuorum: ({ shard, lost, members, missing }) =>
     lost
-      ? `The quorum is lost. Missing: ${missing.map(({ name }) => name).join(', ') || 'none'}`
-      : 'The quorum is back',
+      ? `Shard ${shard} of ${members.join(', ')} has lost its majority. Missing: ${namesOf(missing)}`
+      : `Shard ${shard} has a majority again`,
+  move: (move) =>
+    `The move of ${moveText(move)} ${move.state === 'cancelled' ? 'is' : 'has'} ${move.state}, with ${move.left} more to follow`,
   waiting: ({ reason }) => `open() waits: ${reason}`,
   voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
   unsafeClose: ({ message }) => message,

@@ -3,6 +3,7 @@ import type { Health } from '../../health.js';
 import { messageOf } from '../../kinds.js';
 import type { PastEvent } from '../../monitoring/emitter.js';
 import type { StoreMetrics } from '../../monitoring/metrics.js';
+import type { PlacementWarning } from '../../monitoring/placement-warnings.js';
 import { native } from '../../native/addon.js';
 import type { ClusterView, PeerView, Problem } from '../protocol.js';
 import type { Survey } from './survey.js';
@@ -16,6 +17,9 @@ const FAILOVERS = { max: 5, withinMs: 15 * 60_000 } as const;
 export const HELP = {
   fault: 'docs/operations/alerts.md#holdfastfaulted',
   quorum: 'docs/operations/alerts.md#holdfastnoquorum',
+  unavailable: 'docs/operations/alerts.md#holdfastshardunavailable',
+  copies: 'docs/operations/alerts.md#holdfasttoofewcopies',
+  zones: 'docs/guides/spread-data.md#zones',
   disk: 'docs/operations/alerts.md#holdfastdiskfull',
   member: 'docs/operations/alerts.md#holdfastmemberdown',
   elections: 'docs/operations/alerts.md#holdfastfrequentelections',
@@ -84,7 +88,7 @@ function outageOf(view: View, health: Health, survey: Survey | undefined): Probl
     'error',
     'quorum',
     'No quorum',
-    `Calls on this peer fail until a majority is back. ${cause}`,
+    `${view.spread ? 'Calls on this peer can' : 'Calls on this peer'} fail until a majority is back. ${cause}`,
   );
 }
 
@@ -105,6 +109,17 @@ function* ofPeers(view: View): Iterable<Problem> {
   if (current !== available && blockedBy.length > 0) {
     const detail = `${blockedBy.map(({ name, reason }) => `${name} ${reason}`).join('; ')}.`;
     yield problem('warning', 'upgrade', `Cluster version ${available} is not in use yet`, detail);
+  }
+}
+
+function* ofPlacement(warnings: readonly PlacementWarning[], health: Health): Iterable<Problem> {
+  // The view of a process without a quorum is outdated, and the outage explains more.
+  if (health.state === 'no quorum' || health.state === 'opening') return;
+  for (const { kind, shards, title, detail } of warnings) {
+    // A shard also has no leader during an ordinary election.
+    if (kind === 'unavailable' && !shards.some((shard) => health.unavailableShards.includes(shard))) continue;
+    const severity = kind === 'unavailable' ? 'error' : 'warning';
+    yield problem(severity, kind, title.charAt(0).toUpperCase() + title.slice(1), detail);
   }
 }
 
@@ -164,11 +179,17 @@ function* ofProcess({ keyspace, backup, certificates, uptimeMs }: StoreMetrics):
 }
 
 /** Returns the problems, with the errors first. */
-export function problemsOf(view: View, health: Health, survey: Survey | undefined): Problem[] {
+export function problemsOf(
+  view: View,
+  health: Health,
+  survey: Survey | undefined,
+  warnings: readonly PlacementWarning[] = [],
+): Problem[] {
   const metrics = survey?.metrics;
   const all = [
     outageOf(view, health, survey) ?? [],
     ...(metrics ? ofLog(metrics, survey.inside.events.recent) : []),
+    ...ofPlacement(warnings, health),
     ...ofPeers(view),
     ...(metrics ? ofProcess(metrics) : []),
   ].flat();

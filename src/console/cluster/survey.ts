@@ -71,10 +71,18 @@ export class Survey {
   /** The status of this peer, or of the peer of a light client. Its shards are missing early in `open()`. */
   get status(): Omit<StoreStatus, 'version'> & Partial<StoreStatus> {
     const { store, engine } = this.inside;
-    const { peers = [], shards = [], version } = this.metrics?.cluster ?? {};
+    const { peers = [], shards = [], version, spread } = this.metrics?.cluster ?? {};
     // A call of a light client without a connection waits, so its last status would stay on the screen.
     const status = engine.remote?.connections === 0 ? undefined : this.#status.value;
-    return status ?? { name: store.name, peers, shards, ...(version && { version }) };
+    return (
+      status ?? {
+        name: store.name,
+        peers,
+        shards,
+        ...(version && { version }),
+        ...(spread?.moves && { copies: spread.copies, moves: spread.moves }),
+      }
+    );
   }
 
   /** The process that has reported {@link status}. During a deployment, another process can have the same name. */

@@ -1,10 +1,12 @@
 /** Turns a survey into the cluster screen. */
+import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { StoreStatus } from '../../engine/engine.js';
+import { progressText } from '../../engine/moves.js';
 import type { PeerStatus } from '../../events.js';
 import type { Health } from '../../health.js';
 import { messageOf } from '../../kinds.js';
 import { ownAnswer, type PeerStatus as PeerAnswer, pictureOf } from '../../monitoring/status-picture.js';
-import type { ClusterView, PeerView } from '../protocol.js';
+import type { ClusterView, MoveRow, PeerView } from '../protocol.js';
 import { problemsOf } from './problems.js';
 import type { Survey } from './survey.js';
 
@@ -15,7 +17,7 @@ function answerOf(peer: PeerStatus, survey: Survey): PeerAnswer | undefined {
 }
 
 function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
-  const { name, address, hasVote, resp } = peer;
+  const { name, address, hasVote, resp, zone, isLeaving } = peer;
   const answer = answerOf(peer, survey);
   const stop = survey.stopOf(peer);
   const { failure, isFrozen = false } = survey.replyOf(peer) ?? {};
@@ -30,6 +32,8 @@ function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
     kind: peer.isWitness ? 'witness' : peer.isMember ? 'member' : 'replica',
     hasVote,
     isUp,
+    ...(zone !== undefined && { zone }),
+    ...(isLeaving && { isLeaving }),
     ...(!isUp && error !== undefined && { error }),
     ...(resp && { resp: resp.address }),
     ...(answer?.appliedVersion !== undefined && { version: answer.appliedVersion }),
@@ -37,6 +41,12 @@ function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
       stop && { safeToStop: stop.done ? { isSafe: true } : { isSafe: false, reason: stop.reason } }),
     links: survey.status.peers.map(linkTo),
   };
+}
+
+function moveRowOf(move: MoveStatus): MoveRow {
+  const { shard, from, to, isRunning, sentBytes = 0, totalBytes } = move;
+  const share = totalBytes ? Math.min(1, sentBytes / totalBytes) : undefined;
+  return { shard, from, to, isRunning, progress: progressText(move), share };
 }
 
 /** `survey` is missing before `open()` has created a store. */
@@ -47,6 +57,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
     return status === undefined ? [] : { address: peer.address, status };
   });
   const picture = pictureOf(answers);
+  const { spread } = picture;
   const version = picture.version ?? survey?.status.version;
   const view = {
     name: survey?.inside.store.name ?? '',
@@ -59,6 +70,7 @@ export function clusterViewOf(health: Health, survey: Survey | undefined): Clust
       ...(leader !== undefined && { leader }),
     })),
     ...(version && { version }),
+    ...(spread && { spread: { copies: spread.copies, moves: spread.moves.map(moveRowOf) } }),
   } as const;
-  return { ...view, problems: problemsOf(view, health, survey) };
+  return { ...view, problems: problemsOf(view, health, survey, spread?.warnings) };
 }

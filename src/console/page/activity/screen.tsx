@@ -12,6 +12,8 @@ const SPAN_MS_MIN = 60_000;
 
 interface Chart {
   readonly title: string;
+  /** The title with spread data, where this process has only a part of the keys. */
+  readonly spreadTitle?: string;
   format(value: number): string;
   readonly isCount?: true;
   readonly lines: readonly (readonly [label: string, field: keyof Sample, tone: Tone])[];
@@ -38,9 +40,16 @@ const CALLS: readonly Chart[] = [
 ];
 
 const LEVELS: readonly Chart[] = [
-  { title: 'Keys', format: whole, isCount: true, lines: [['Stored', 'keys', 'accent']] },
+  {
+    title: 'Keys',
+    spreadTitle: 'Keys in this process',
+    format: whole,
+    isCount: true,
+    lines: [['Stored', 'keys', 'accent']],
+  },
   {
     title: 'Memory of the data',
+    spreadTitle: 'Data in this process',
     format: size,
     lines: [
       ['Used', 'memoryBytes', 'accent'],
@@ -57,13 +66,23 @@ function Charts({ charts, look }: { charts: readonly Chart[]; look: string }) {
   const coveredMs = (times.at(-1) ?? 0) - (times[0] ?? 0);
   const spanMs = Math.min(SAMPLES_MAX * STATE_EVERY_MS, Math.max(SPAN_MS_MIN, coveredMs));
   const newest = samples.at(-1);
+  const isSpread = useWatched(live)?.cluster.spread !== undefined;
   return (
     <div class={look}>
-      {charts.map(({ lines, ...chart }) => {
+      {charts.map(({ lines, title, spreadTitle = title, ...chart }) => {
         const shown = lines
           .filter(([, field]) => field !== 'maxMemory' || newest?.maxMemory)
           .map(([label, field, tone]) => ({ label, tone, values: samples.map((sample) => sample[field]) }));
-        return <Plot key={chart.title} {...chart} times={times} lines={shown} spanMs={spanMs} />;
+        return (
+          <Plot
+            key={title}
+            title={isSpread ? spreadTitle : title}
+            {...chart}
+            times={times}
+            lines={shown}
+            spanMs={spanMs}
+          />
+        );
       })}
     </div>
   );

@@ -7,7 +7,7 @@ import { Text } from '../parts/text.js';
 import { useWatched } from '../parts/watched.js';
 import { connection, live } from '../shell/connection.js';
 import { healthOf } from './health.js';
-import { Connections, Events, Peers, Shards } from './tables.js';
+import { Connections, Events, Moves, Peers, Shards } from './tables.js';
 
 /** Describes a store without problems. */
 function summaryOf({ kind, peers, shards }: ClusterView): string {
@@ -82,7 +82,7 @@ function versionNote({
   return `version ${available} ${rollbackUntilMs === undefined ? 'is available' : `follows at ${date(rollbackUntilMs)}`}`;
 }
 
-function Figures({ peers, shards, version, uptimeMs }: ClusterView) {
+function Figures({ peers, shards, version, uptimeMs, spread }: ClusterView) {
   const up = peers.filter(({ isUp }) => isUp).length;
   const voters = peers.filter(({ hasVote }) => hasVote).length;
   const led = shards.filter(({ leader }) => leader !== undefined).length;
@@ -92,7 +92,11 @@ function Figures({ peers, shards, version, uptimeMs }: ClusterView) {
         <Stat
           label="Peers up"
           tone={up < peers.length ? 'warn' : undefined}
-          note={voters > 1 ? `a write needs ${Math.floor(voters / 2) + 1} of ${voters} votes` : ''}
+          note={
+            voters > 1 && spread === undefined
+              ? `a write needs ${Math.floor(voters / 2) + 1} of ${voters} votes`
+              : ''
+          }
         >
           {up} of {peers.length}
         </Stat>
@@ -100,6 +104,14 @@ function Figures({ peers, shards, version, uptimeMs }: ClusterView) {
       {shards.length > 0 && (
         <Stat label="Shards with a leader" tone={led < shards.length ? 'bad' : undefined}>
           {led} of {shards.length}
+        </Stat>
+      )}
+      {spread && (
+        <Stat
+          label="Copies of each shard"
+          note={spread.moves.length === 0 ? 'no shard moves' : `${counted(spread.moves.length, 'move')} left`}
+        >
+          {spread.copies}
         </Stat>
       )}
       {version && (
@@ -118,6 +130,7 @@ export function ClusterScreen() {
   const state = useWatched(live);
   if (state === undefined) return null;
   const { cluster, events } = state;
+  const moves = cluster.spread?.moves ?? [];
   const hasPeers = cluster.peers.length > 1;
   return (
     <Scroll label="State of the cluster" look="grow">
@@ -125,6 +138,7 @@ export function ClusterScreen() {
         <Verdict cluster={cluster} />
         <Figures {...cluster} />
         {hasPeers && <Peers {...cluster} />}
+        {moves.length > 0 && <Moves moves={moves} />}
         {hasPeers && (
           <div class="uneven">
             {cluster.shards.length > 0 && <Shards {...cluster} />}

@@ -1,6 +1,6 @@
 /** The tables of the screen "Cluster". */
-import type { ClusterEvent, ClusterView, PeerView, ShardRow } from '../../protocol.js';
-import { Badge, Card, Dot, Scroll, State } from '../parts/controls.js';
+import type { ClusterEvent, ClusterView, MoveRow, PeerView, ShardRow } from '../../protocol.js';
+import { Badge, Card, Dot, Meter, Scroll, State } from '../parts/controls.js';
 import { clock, whole } from '../parts/format.js';
 import { Icon } from '../parts/icon.js';
 import { Text } from '../parts/text.js';
@@ -18,8 +18,9 @@ function SafeToStop({ peer: { safeToStop } }: { peer: PeerView }) {
   );
 }
 
-function PeerRow({ peer }: { peer: PeerView }) {
-  const { name, address, isSelf, isUp, error, kind, hasVote, resp, version } = peer;
+/** `shards` is set with spread data. */
+function PeerRow({ peer, shards }: { peer: PeerView; shards: readonly ShardRow[] | undefined }) {
+  const { name, address, isSelf, isUp, error, kind, hasVote, resp, version, zone, isLeaving } = peer;
   return (
     <tr>
       <th scope="row" class="fit">
@@ -41,7 +42,12 @@ function PeerRow({ peer }: { peer: PeerView }) {
       <td>
         <SafeToStop peer={peer} />
       </td>
-      <td class="nowrap">{kind === 'replica' || hasVote ? kind : `${kind}, no vote`}</td>
+      <td class="nowrap">
+        {kind === 'replica' || hasVote ? kind : `${kind}, no vote`}{' '}
+        {isLeaving && <Badge tone="warn">Leaving</Badge>}
+      </td>
+      {shards && <td class="nowrap">{zone ? <Text value={zone} /> : '–'}</td>}
+      {shards && <td>{shards.filter(({ copies }) => copies?.includes(name)).length}</td>}
       <td class="mono nowrap">{address ? <Text value={address} /> : '–'}</td>
       <td class="mono nowrap">{resp ? <Text value={resp} /> : '–'}</td>
       <td class="number">{version ?? '–'}</td>
@@ -49,22 +55,25 @@ function PeerRow({ peer }: { peer: PeerView }) {
   );
 }
 
-export function Peers({ peers }: ClusterView) {
+export function Peers({ peers, shards, spread }: ClusterView) {
+  const placement = spread ? ['Zone', 'Shards'] : [];
   return (
     <Card title="Peers">
       <Scroll label="Table of peers">
         <table class="table">
           <thead>
             <tr>
-              {['Peer', 'Status', 'Safe to stop', 'Kind', 'Address', 'Redis clients'].map((title) => (
-                <th key={title}>{title}</th>
-              ))}
+              {['Peer', 'Status', 'Safe to stop', 'Kind', ...placement, 'Address', 'Redis clients'].map(
+                (title) => (
+                  <th key={title}>{title}</th>
+                ),
+              )}
               <th class="number">Version</th>
             </tr>
           </thead>
           <tbody>
             {peers.map((peer) => (
-              <PeerRow key={idOf(peer)} peer={peer} />
+              <PeerRow key={idOf(peer)} peer={peer} shards={spread && shards} />
             ))}
           </tbody>
         </table>
@@ -73,8 +82,16 @@ export function Peers({ peers }: ClusterView) {
   );
 }
 
-function Replica({ shard, peer }: { shard: ShardRow; peer: string }) {
+/** `move` is the running move of this shard. */
+function Replica({ shard, peer, move }: { shard: ShardRow; peer: string; move: MoveRow | undefined }) {
   const replica = shard.replicas.find((one) => one.peer === peer);
+  if (move?.to === peer && !shard.copies?.includes(peer)) return <Badge tone="warn">copying</Badge>;
+  if (replica === undefined && shard.copies?.includes(peer) === false)
+    return (
+      <span class="muted" role="img" aria-label="no copy" title="no copy">
+        ·
+      </span>
+    );
   if (replica === undefined) return <span class="muted">no reply</span>;
   const { role, lag } = replica;
   const tone = role === 'leader' ? 'accent' : role.includes('candidate') ? 'warn' : 'plain';
@@ -88,7 +105,9 @@ function Replica({ shard, peer }: { shard: ShardRow; peer: string }) {
   );
 }
 
-export function Shards({ shards, peers }: ClusterView) {
+export function Shards({ shards, peers, spread }: ClusterView) {
+  const moveOf = ({ shard }: ShardRow) =>
+    spread?.moves.find((move) => move.shard === shard && move.isRunning);
   const names = [...new Set(peers.map(({ name }) => name))];
   return (
     <Card title="Shards" aside={<span class="muted">Lag in log entries</span>}>
@@ -119,11 +138,54 @@ export function Shards({ shards, peers }: ClusterView) {
                 </th>
                 {names.map((name) => (
                   <td key={name} class="nowrap">
-                    <Replica shard={shard} peer={name} />
+                    <Replica shard={shard} peer={name} move={moveOf(shard)} />
                   </td>
                 ))}
                 <td class="number">{whole(shard.term)}</td>
                 <td class="number">{whole(Math.max(0, ...shard.replicas.map(({ commit }) => commit)))}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </Scroll>
+    </Card>
+  );
+}
+
+function MoveState({ isRunning, progress, share }: MoveRow) {
+  if (!isRunning) return <Badge>Planned</Badge>;
+  return (
+    <span class="row move">
+      <Badge tone="accent">Running</Badge>
+      {share !== undefined && <Meter share={share} label="Sent part of the snapshot" />}
+      {progress && <span class="muted">{progress}</span>}
+    </span>
+  );
+}
+
+export function Moves({ moves }: { moves: readonly MoveRow[] }) {
+  return (
+    <Card title="Moves" aside={<span class="muted">One at a time, {whole(moves.length)} left</span>}>
+      <Scroll label="Table of moves" look="limited">
+        <table class="table">
+          <thead>
+            <tr>
+              {['Shard', 'From', 'To', 'State'].map((title) => (
+                <th key={title}>{title}</th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {moves.map((move) => (
+              <tr key={`${move.shard} ${move.from} ${move.to}`}>
+                <th scope="row" class="fit">
+                  <b>{move.shard}</b>
+                </th>
+                <td class="fit">{move.from ? <Text value={move.from} /> : '–'}</td>
+                <td class="fit">{move.to ? <Text value={move.to} /> : '–'}</td>
+                <td>
+                  <MoveState {...move} />
+                </td>
               </tr>
             ))}
           </tbody>

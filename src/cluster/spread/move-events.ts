@@ -1,0 +1,49 @@
+/** Turns the changes of the placement table, and the reports of the leaders, into the event `move`. */
+import type { Configuration, PlacementTable } from '../../raft/configuration.js';
+import type { HostEvent } from '../protocol.js';
+import type { LeaderReports } from './leader-reports.js';
+import { movesBetween, type PlannedMove, plannedMoves, rowOf } from './placement-table.js';
+
+type MoveEvent = Extract<HostEvent, { event: 'move' }>;
+
+/** The moves as one process observes them. A move starts when its row changes, and finishes when the voters follow the row. */
+export class MoveEvents {
+  readonly #reports: LeaderReports;
+  readonly #emit: (event: MoveEvent) => void;
+  #table: PlacementTable | undefined;
+  #running: readonly PlannedMove[] = [];
+
+  constructor(reports: LeaderReports, emit: (event: MoveEvent) => void) {
+    this.#reports = reports;
+    this.#emit = emit;
+  }
+
+  /**
+   * Called often with the committed configuration of shard 0, but only after this process has caught up. The tables that it
+   * replays at its start are no news.
+   */
+  observe(configuration: Configuration): void {
+    const { placement = [] } = configuration;
+    const before = this.#table ?? placement;
+    this.#table = placement;
+    if (before === placement && this.#running.length === 0) return;
+    const started = placement.flatMap((row, shard) => movesBetween(shard, before[shard] ?? row, row));
+    const earlier = this.#running.map((move) => ({ move, state: this.#endOf(move, configuration) }));
+    this.#running = [...earlier.flatMap(({ move, state }) => (state === undefined ? move : [])), ...started];
+    const emit = ({ shard, from, to }: PlannedMove, state: MoveEvent['state']) => {
+      const left = plannedMoves(configuration).length + this.#running.length - Number(state === 'started');
+      this.#emit({ event: 'move', shard, from, to, state, left });
+    };
+    for (const { move, state } of earlier) if (state !== undefined) emit(move, state);
+    for (const move of started) emit(move, 'started');
+  }
+
+  /** Returns `undefined` while the move runs. */
+  #endOf({ shard, from, to }: PlannedMove, configuration: Configuration): MoveEvent['state'] | undefined {
+    const hasMoved = (names: readonly string[]) =>
+      (to === undefined || names.includes(to)) && (from === undefined || !names.includes(from));
+    const copies = this.#reports.get(shard)?.copies;
+    if (copies !== undefined && hasMoved(copies)) return 'finished';
+    return hasMoved(rowOf(configuration, shard)) ? undefined : 'cancelled';
+  }
+}

@@ -1,0 +1,115 @@
+/** How a change of the members decides between moves that advance and moves that are stuck. */
+import { describe, expect, it } from 'vitest';
+import type { ShardReport } from '../../src/cluster/protocol.js';
+import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
+import { MoveEvents } from '../../src/cluster/spread/move-events.js';
+import { Moves } from '../../src/cluster/spread/moves.js';
+import type { MemberReply } from '../../src/engine/member-requests.js';
+import { untilDone } from '../../src/engine/members.js';
+import { MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
+import type { Configuration } from '../../src/raft/configuration.js';
+
+function advances(...states: PendingMoves[]): boolean[] {
+  const watch = new MoveWatch();
+  return states.map((state) => watch.advances(state));
+}
+
+describe('moves', () => {
+  it('advance when fewer are left, but not when another change adds some', () => {
+    const counts = [3, 3, 2, 5, 4].map((left) => ({ left }));
+    expect(advances(...counts)).toEqual([true, false, true, false, true]);
+  });
+
+  it('advance during a transfer, unless it is repeated without an end', () => {
+    const transfers = [...'1123344'].map((transfer) => ({ left: 2, transfer }));
+    expect(advances(...transfers)).toEqual([true, true, true, true, true, false, false]);
+    const next = { left: 1, transfer: '5' };
+    expect(advances(...transfers, next, next).at(-1)).toBe(true);
+  });
+
+  it('advance only while the lag reaches new lows, which begin again after a transfer', () => {
+    const lags = [90, 80, 85, 82, 70].map((lag) => ({ left: 1, lag }));
+    expect(advances(...lags).slice(1)).toEqual([true, false, false, true]);
+    expect(advances(...lags, { left: 1, transfer: '1' }, { left: 1, lag: 500 }).at(-1)).toBe(true);
+  });
+});
+
+describe('a change of the members', () => {
+  const change = (replies: MemberReply[]) =>
+    untilDone({ action: 'add', name: 'd' }, async () => replies.shift() ?? { done: true }, 1);
+  const moving = (moves: PendingMoves): MemberReply => ({ done: false, reason: 'the cause', moves });
+
+  it('outlasts timeoutMs while its moves advance', async () => {
+    const states = [
+      { transfer: '0' },
+      { left: 2 },
+      { left: 2, transfer: '1' },
+      { left: 2, lag: 9 },
+      { left: 1 },
+    ];
+    expect(await change(states.map(moving))).toEqual({ done: true });
+  });
+
+  it('rejects with the reason when they are stuck', async () => {
+    await expect(change([moving({ left: 2 }), moving({ left: 2 })])).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      message: expect.stringContaining('have not advanced for 1 ms: the cause'),
+    });
+  });
+});
+
+describe('the reports of a leader', () => {
+  const members = [...'abc'].map((name, at) => ({ name, address: '', id: at + 1 }));
+  const placed = (name: string): Configuration => ({
+    members,
+    outgoing: [],
+    copies: 1,
+    placement: [[], [name]],
+  });
+  const reportsOf = () => new LeaderReports({ now: () => 0 });
+  const report = (fields: Partial<ShardReport>): ShardReport[] => [
+    {
+      shard: 1,
+      term: 7,
+      voters: [1],
+      current: [1],
+      revision: 1,
+      version: { current: 1 },
+      copies: ['a'],
+      ...fields,
+    },
+  ];
+
+  it('show the progress in the status and in the reason', () => {
+    const reports = reportsOf();
+    const moves = new Moves(reports);
+    const progress = { sentBytes: 120e6, totalBytes: 480e6 };
+    reports.add(
+      report({
+        copying: [
+          { id: 3, lag: 4 },
+          { id: 2, transfer: 5, ...progress },
+        ],
+      }),
+    );
+    expect(moves.status(placed('b'))).toEqual([
+      { shard: 1, from: 'a', to: 'b', isRunning: true, ...progress },
+    ]);
+    expect(moves.replyWhileMoving(placed('b'), 'b', () => true)).toEqual({
+      done: false,
+      reason: 'moving shard 1 from a to b (120 of 480 MB sent, 1 move left)',
+      moves: { left: 1, transfer: '1.7.5' },
+    });
+  });
+
+  it('finish a move, unless the table has changed its target before', () => {
+    const [reports, seen] = [reportsOf(), [] as string[]];
+    const events = new MoveEvents(reports, ({ from, to, state }) => seen.push(`${from}${to} ${state}`));
+    reports.add(report({}));
+    for (const name of 'aabbc') events.observe(placed(name));
+    expect(seen.splice(0)).toEqual(['ab started', 'ab cancelled', 'bc started']);
+    reports.add(report({ copies: ['c'] }));
+    for (const name of 'cc') events.observe(placed(name));
+    expect(seen).toEqual(['bc finished']);
+  });
+});

@@ -1,0 +1,103 @@
+/** What an operator sees of a cluster with spread data: the command line, events, probes, metrics and the diagnosis. */
+import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
+import { expect, it } from 'vitest';
+import { run, startInTest } from '../cli/run-cli.js';
+import { consoleOf, eventually } from '../console/support.js';
+import { heldShards, openSpread, tagOf } from '../support/spread.js';
+
+const LONG = { timeout: 180_000 };
+const copiesOf = async (store: Store) => (await store.status()).shards.map(({ copies = [] }) => copies);
+
+function eventsOf<E extends keyof StoreEvents>(store: Store, event: E): StoreEvents[E][0][] {
+  const seen: StoreEvents[E][0][] = [];
+  store.on(event, ((detail: StoreEvents[E][0]) => seen.push(detail)) as never);
+  return seen;
+}
+
+it('shows a removal that waits for a stopped member, and completes it later', LONG, async () => {
+  await using cluster = await openSpread({ shards: 2, durable: true, timeoutMs: 60_000, zone: 'north' });
+  const [leaving = '', staying = ''] = (await copiesOf(cluster.store('a')))[1] ?? [];
+  const [store, peer] = [cluster.store(staying), ['--peer', cluster.address(staying)]];
+  const row = (await copiesOf(store))[1] ?? [];
+  const target = cluster.names.find((name) => !row.includes(name)) ?? '';
+  await store.set(`${tagOf(1, 2)}key`, 'value');
+  const statusOf = async () => JSON.parse((await run(['status', '--json', ...peer])).stdout);
+  const { shards } = await statusOf();
+  expect(shards[1].replicas.map((one: { peer: string }) => one.peer).sort()).toEqual(row.toSorted());
+  const metrics = formatPrometheus(await cluster.store(target).metrics());
+  expect(metrics).toContain(`holdfast_shard_held{peer="${target}",shard="1"} 0`);
+  expect(metrics).not.toMatch(/^holdfast_shard_(keys|unapplied_entries)\{.*shard="1"/m);
+
+  const events = eventsOf(store, 'move');
+  await cluster.stop(target);
+  const stuck = `cannot move shard 1 from ${leaving} to ${target}: ${target} is not connected`;
+  const removal = startInTest(['members', 'remove', leaving, ...peer]);
+  await eventually(removal.stderr).toContain(stuck);
+  removal.child.kill('SIGINT');
+  expect(await removal.ended).toMatchObject({
+    exitCode: 130,
+    stderr: expect.stringContaining('the moves continue'),
+  });
+  const { stdout } = await run(['status', ...peer]);
+  expect(stdout).toMatch(new RegExp(`│ ${leaving} .* north .* 2, leaving`));
+  expect(stdout).toMatch(new RegExp(`│ 1 +│ ${leaving} +│ ${target} +│ planned`));
+  expect(stdout).toContain('warning: shard 1 has 3 of 3 copies in zone north');
+
+  await cluster.start(target);
+  await store.members.remove(leaving);
+  const move = { shard: 1, from: leaving, to: target, left: 0 };
+  await eventually(() => events).toEqual([
+    { ...move, state: 'started' },
+    { ...move, state: 'finished' },
+  ]);
+  expect(await store.status()).toMatchObject({ copies: 3, moves: [] });
+  expect(formatPrometheus(await cluster.store(target).metrics())).toContain(
+    `holdfast_shard_keys{peer="${target}",shard="1"} 1`,
+  );
+});
+
+it('stays ready when one shard has lost its majority, and names the shard', LONG, async () => {
+  await using cluster = await openSpread({
+    names: ['a', 'b', 'c'],
+    shards: 2,
+    copies: 2,
+    durable: true,
+    timeoutMs: 60_000,
+  });
+  const [stopped = '', partner = ''] = (await copiesOf(cluster.store('a')))[1] ?? [];
+  const guest = cluster.store(cluster.names.find((name) => name !== stopped && name !== partner) ?? '');
+  expect(await heldShards(guest)).toEqual([0]);
+  const events = [eventsOf(guest, 'shardQuorum'), eventsOf(cluster.store(partner), 'shardQuorum')];
+  await cluster.stop(stopped);
+  const members = expect.arrayContaining([stopped, partner]);
+  for (const seen of events)
+    await eventually(() => seen.at(-1)).toMatchObject({
+      shard: 1,
+      lost: true,
+      members,
+      missing: [{ name: stopped }],
+    });
+  await eventually(() => guest.health.state).toBe('ready');
+  expect(guest.health.unavailableShards).toEqual([1]);
+  await guest.set(`${tagOf(0, 2)}key`, 'value');
+  expect(formatPrometheus(await guest.metrics())).toContain(
+    `holdfast_shard_available{peer="${guest.name}",shard="1"} 0`,
+  );
+  const status = await run(['status', '--peer', cluster.address(guest.name)]);
+  expect(status).toMatchObject({
+    exitCode: 1,
+    stdout: expect.stringMatching(`warning: shard 1 has no leader.*Start ${stopped}`),
+  });
+  await (await consoleOf(guest)).cluster(
+    ({ problems: [worst] }) => worst?.severity === 'error' && worst.title.startsWith('Shard 1 has no leader'),
+  );
+
+  await cluster.stop(partner);
+  const health = new Health();
+  const opening = cluster.start(partner, { health, openTimeoutMs: LONG.timeout });
+  const reason = new RegExp(`shard 1 has no leader among .*Start ${stopped} with the previous data`);
+  await (await consoleOf(health)).cluster(({ problems: [worst] }) => reason.test(worst?.detail ?? ''));
+  await Promise.all([opening, cluster.start(stopped)]);
+  await eventually(() => events[0]?.at(-1)).toMatchObject({ shard: 1, lost: false });
+  expect(guest.health.unavailableShards).toEqual([]);
+});
