@@ -335,7 +335,7 @@ export const OPTIONS = {
     help: 'number of shards, each with its own log and leader; fixed at the first start of the cluster',
   },
   copies: {
-    kind: kind.integer(1, 9),
+    kind: kind.integer(1, 7),
     defaultText: 'each peer has all data',
     stores: DATA,
     flag: '--copies',

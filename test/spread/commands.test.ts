@@ -12,7 +12,7 @@ import { openGuestEngine } from './guest-engine.js';
 const SHARDS = 2;
 
 async function openTaggedGuest(): Promise<Subject> {
-  const cluster = await openSpread({ names: ['a', 'b', 'c'], shards: SHARDS, copies: 2 });
+  const cluster = await openSpread({ names: ['a', 'b', 'c'], shards: SHARDS, copies: 2, timeoutMs: 60_000 });
   const guest = await openGuestEngine(cluster);
   const { engine } = guest;
   expect((await engine.status()).shards.map(({ isHeld }) => isHeld)).toEqual([true, false]);

@@ -13,7 +13,8 @@ vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 const OPTIONS = { names: ['a', 'b'], copies: 2, resp: { port: 0 }, timeoutMs: 60_000 };
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 const invalidation = (key: string): string => `>2\r\n${bulk('invalidate')}*1\r\n${bulk(key)}`;
-const smessage = (channel: string, text: string): string => `*3\r\n${bulk('smessage')}${bulk(channel)}${bulk(text)}`;
+const smessage = (channel: string, text: string): string =>
+  `*3\r\n${bulk('smessage')}${bulk(channel)}${bulk(text)}`;
 
 async function expectBytes(client: RawClient, expected: string): Promise<void> {
   expect(await client.bytes(expected.length)).toBe(expected);
@@ -38,7 +39,12 @@ describe('a process that lacks the shard', () => {
   const tag = tagOf(1, 2);
 
   beforeAll(async () => {
-    cluster = await openSpread({ ...OPTIONS, shards: 2, snapshotLogBytes: 2 ** 20, notifyKeyspaceEvents: 'Elx' });
+    cluster = await openSpread({
+      ...OPTIONS,
+      shards: 2,
+      snapshotLogBytes: 2 ** 20,
+      notifyKeyspaceEvents: 'Elx',
+    });
     guest = await openGuest(cluster);
     member = cluster.store('a');
   });

@@ -1,15 +1,18 @@
 /** With spread data, each shard has its own part of the memory limit. */
 import { formatPrometheus, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { memoryConflict, partsOf } from '../../src/cluster/spread/budgets.js';
 import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import { failure } from '../api/suite/subject.js';
 import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
 
+// The tests start processes and move shards, which takes long on a busy machine.
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
+
 const MIB = 2 ** 20;
 const VALUE = 'v'.repeat(MIB / 16);
-const SOON = { timeout: 20_000 };
+const SOON = { timeout: 60_000 };
 
 /** Adds about `mebibytes` to a shard, one key after the other. */
 async function fill(store: Store, shard: number, mebibytes: number, name = ''): Promise<void> {
@@ -31,6 +34,7 @@ test('a shard evicts at its part of the limit, which grows with the members', as
     names: ['a', 'b'],
     copies: 1,
     ...limit,
+    timeoutMs: 60_000,
     hold: [1, 2, 3].map((shard) => tagOf(shard)),
   });
   const a = cluster.store('a');
@@ -52,7 +56,12 @@ test('a shard evicts at its part of the limit, which grows with the members', as
 });
 
 test('a full shard refuses writes with the reason, and keeps a member from being removed', async () => {
-  await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1, maxMemory: 6 * MIB });
+  await using cluster = await openSpread({
+    names: ['a', 'b', 'c'],
+    copies: 1,
+    maxMemory: 6 * MIB,
+    timeoutMs: 60_000,
+  });
   await using guest = await openGuest(cluster);
   const first = await cluster.leader(0);
   // The leader of shard 0 must learn the size of this shard from a report.

@@ -13,8 +13,8 @@ import type { ShardHost, ShardListener } from '../shard/shard-host.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { type Network, ShardTransport } from '../transport.js';
-import { partsOf } from './budgets.js';
 import type { Platform } from '../worker/platform.js';
+import { partsOf } from './budgets.js';
 import {
   decodePiece,
   decodeReads,
