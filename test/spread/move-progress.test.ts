@@ -106,10 +106,10 @@ describe('the reports of a leader', () => {
     const [reports, seen] = [reportsOf(), [] as string[]];
     const events = new MoveEvents(reports, ({ from, to, state }) => seen.push(`${from}${to} ${state}`));
     reports.add(report({}));
-    for (const name of 'aabbc') events.observe(placed(name));
+    for (const name of 'aabbc') events.observe(placed(name), new Moves(reports));
     expect(seen.splice(0)).toEqual(['ab started', 'ab cancelled', 'bc started']);
     reports.add(report({ copies: ['c'] }));
-    for (const name of 'cc') events.observe(placed(name));
+    for (const name of 'cc') events.observe(placed(name), new Moves(reports));
     expect(seen).toEqual(['bc finished']);
   });
 });

@@ -2,7 +2,8 @@
 import type { Configuration, PlacementTable } from '../../raft/configuration.js';
 import type { HostEvent } from '../protocol.js';
 import type { LeaderReports } from './leader-reports.js';
-import { movesBetween, type PlannedMove, plannedMoves, rowOf } from './placement-table.js';
+import type { Moves } from './moves.js';
+import { movesBetween, type PlannedMove, rowOf } from './placement-table.js';
 
 type MoveEvent = Extract<HostEvent, { event: 'move' }>;
 
@@ -22,7 +23,7 @@ export class MoveEvents {
    * Called often with the committed configuration of shard 0, but only after this process has caught up. The tables that it
    * replays at its start are no news.
    */
-  observe(configuration: Configuration): void {
+  observe(configuration: Configuration, moves: Pick<Moves, 'status'>): void {
     const { placement = [] } = configuration;
     const before = this.#table ?? placement;
     this.#table = placement;
@@ -31,7 +32,8 @@ export class MoveEvents {
     const earlier = this.#running.map((move) => ({ move, state: this.#endOf(move, configuration) }));
     this.#running = [...earlier.flatMap(({ move, state }) => (state === undefined ? move : [])), ...started];
     const emit = ({ shard, from, to }: PlannedMove, state: MoveEvent['state']) => {
-      const left = plannedMoves(configuration).length + this.#running.length - Number(state === 'started');
+      const planned = moves.status(configuration).filter(({ isRunning }) => !isRunning);
+      const left = planned.length + this.#running.length - Number(state === 'started');
       this.#emit({ event: 'move', shard, from, to, state, left });
     };
     for (const { move, state } of earlier) if (state !== undefined) emit(move, state);

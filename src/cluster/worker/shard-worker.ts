@@ -145,6 +145,7 @@ export class ShardWorker {
     const { host, spread } = this.#shards.get(message.shard) ?? {};
     if (host === undefined) return;
     this.#guard(() => {
+      if (message.type === 'requests') spread?.events?.beforeRequests();
       if (message.type === 'borrow') spread?.borrow(message.change);
       else if (message.type === 'requests' && message.lane === 'reads')
         spread?.read(message.count, message.requests);
@@ -299,7 +300,7 @@ export class ShardWorker {
   #observeMoves(): void {
     const { host, moves } = this.#shards.get(0) ?? {};
     if (moves !== undefined && host?.ready)
-      this.#moveEvents.observe(host.raft.configurationAt(host.raft.status().commit));
+      this.#moveEvents.observe(host.raft.configurationAt(host.raft.status().commit), moves);
   }
 
   /**
