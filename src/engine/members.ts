@@ -4,7 +4,7 @@ import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
-import { performance, sleep } from '../timers.js';
+import { clearTimeout, setTimeout, sleep } from '../timers.js';
 import type { MemberChange, MemberReply, MemberRequest } from './member-requests.js';
 import { MoveWatch } from './moves.js';
 
@@ -21,20 +21,27 @@ export async function untilDone(
   timeoutMs: number,
 ): Promise<Extract<MemberReply, { done: true }>> {
   const watch = new MoveWatch();
-  let sinceMs = performance.now();
-  let hasMoves = false;
-  for (;;) {
-    const reply = await ask(request);
-    if (reply.done) return reply;
-    hasMoves ||= reply.moves?.left !== undefined;
-    if (reply.moves !== undefined && watch.advances(reply.moves)) sinceMs = performance.now();
-    else if (performance.now() - sinceMs >= timeoutMs) {
+  let [isExpired, hasMoves] = [false, false];
+  const timer = setTimeout(() => {
+    isExpired = true;
+  }, timeoutMs).unref();
+  try {
+    for (; ; await sleep(ASK_EVERY_MS)) {
+      const reply = await ask(request);
+      if (reply.done) return reply;
+      hasMoves ||= reply.moves?.left !== undefined;
+      if (reply.moves !== undefined && watch.advances(reply.moves)) {
+        isExpired = false;
+        timer.refresh();
+      }
+      if (!isExpired) continue;
       const text = hasMoves
         ? `the moves of shards have not advanced for ${timeoutMs} ms: ${reply.reason}. They continue when the cause is corrected`
         : `${failureText(request)} after ${timeoutMs} ms: ${reply.reason}`;
       throw new HoldfastError('TIMEOUT', text);
     }
-    await sleep(ASK_EVERY_MS);
+  } finally {
+    clearTimeout(timer);
   }
 }
 
