@@ -74,7 +74,7 @@ export const limits = {
   /** Number of shards. Their heartbeats share a frame. */
   shardsMax: 64,
   /** Members that keep each shard, with the option `copies`. */
-  copiesMax: 9,
+  copiesMax: 7,
   /** Log entries in an append. */
   appendEntriesMax: 65_536,
   /** Size at which a segment file of the log is closed. */

@@ -37,7 +37,7 @@ export interface Request {
   readonly database?: number | undefined;
   /** The id of a subscriber in this process that receives no invalidations for this request. */
   readonly origin?: number | undefined;
-  /** The shards that run a write of a Redis client on all keys. Default: all. */
+  /** The shards that run a write of a Redis client on all keys, and with spread data also a read. Default: all. */
   readonly shards?: readonly number[] | undefined;
   /** Set if the caller may cancel the request. */
   readonly attempt?: Attempt | undefined;
@@ -109,12 +109,17 @@ export interface RequestBatch {
   failure(error: unknown): Encoded;
 }
 
+/** Runs a read on the leader of a shard, whatever its keys. Strings in the reply are Buffers. */
+export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise<ReplyValue>;
+
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
+  /** Set with spread data. */
+  readonly readOnLeader?: ReadOnLeader | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */

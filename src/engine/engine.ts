@@ -5,7 +5,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
-import type { EncodedExecutor, Executor } from '../commands/executor.js';
+import type { EncodedExecutor, Executor, ReadOnLeader } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus, RespPort } from '../events.js';
@@ -61,6 +61,11 @@ export interface ShardStatus {
    * peer. The others report it twice a second. Missing in a store without a log.
    */
   readonly synced?: Readonly<Record<string, number>>;
+  /**
+   * With `copies` and `maxMemory`: the memory of the shard in bytes. For a shard that this process lacks, the leader reports
+   * it twice a second.
+   */
+  readonly usedBytes?: number | undefined;
   /** Cluster version of the last applied entry. */
   readonly version: number;
   /** With `copies`: whether this peer has the keys of the shard. If not, the indexes and sizes above do not describe it. */
@@ -79,6 +84,8 @@ export interface StoreStatus {
   readonly peers: readonly PeerStatus[];
   /** The cluster version, and the peers that prevent a higher one. */
   readonly version: VersionStatus;
+  /** The option `copies`, if the cluster has it. */
+  readonly copies?: number | undefined;
   /** With `copies`: the moves that run, followed by those that are planned. */
   readonly moves?: readonly MoveStatus[];
 }
@@ -186,6 +193,8 @@ export interface LocalData {
   readonly leased: StoreReads;
   /** Returns what runs the commands of the Redis clients on the application's thread. */
   encodedExecutor(): EncodedExecutor;
+  /** Set with spread data. */
+  readonly readOnLeader?: ReadOnLeader | undefined;
   /** Runs a write on one shard, whatever its keys. */
   writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
 }
@@ -196,8 +205,10 @@ export interface Cluster {
   readonly dir: string | undefined;
   /** Set if each shard is kept on only some of the members. */
   readonly spread?: Spread | undefined;
-  /** Whether this peer is connected to a working majority. */
+  /** Whether this peer is connected to a working majority. With spread data, only shard 0 counts. */
   readonly hasQuorum: boolean;
+  /** With spread data: the other shards that have lost their majority. */
+  readonly unavailableShards: readonly number[];
   /** A port to each shard worker, for the worker of the Redis clients. Empty without the option `resp`. */
   readonly shardPorts: readonly MessagePort[];
   /** The address that this process announces. Empty if it accepts no connections. */

@@ -2,6 +2,7 @@
 import type { Departure } from '../raft/configuration.js';
 import type { ShardRecovery } from '../raft/generation.js';
 import type { MemberId, SnapshotMark } from '../raft/types.js';
+import type { PendingMoves } from './moves.js';
 
 /** A request to the leader of shard 0. */
 export type MemberRequest =
@@ -103,7 +104,7 @@ export type MemberChange =
 /**
  * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
  * `revision`: the change is complete when all shards have this revision of the members. `stalenessMs`: the greatest
- * possible age of the data with which a recovery continues.
+ * possible age of the data with which a recovery continues. `moves`: set while the change waits for moves of shards.
  */
 export type MemberReply =
   | {
@@ -114,7 +115,7 @@ export type MemberReply =
       readonly plan?: readonly PlannedRecovery[];
       readonly survey?: Survey;
     }
-  | { readonly done: false; readonly reason: string };
+  | { readonly done: false; readonly reason: string; readonly moves?: PendingMoves };
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

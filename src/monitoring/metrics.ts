@@ -3,6 +3,7 @@
 import { countedCode, METER, type Meter } from '../commands/api/meter.js';
 import type { ClusterMetrics } from '../engine/cluster-status.js';
 import type { Engine, LocalData } from '../engine/engine.js';
+import { largestShardOf } from '../engine/shard-memory.js';
 import type { CertificateStatus, StoreEvents } from '../events.js';
 import { addDuration, type Histogram, histogramOf, newDurations } from '../histogram.js';
 import { type MaxMemoryPolicy, native } from '../native/addon.js';
@@ -25,7 +26,7 @@ export interface CommandMetrics {
   readonly latency: Histogram;
 }
 
-/** The data in the memory of this process. */
+/** The data in the memory of this process. With `copies`, these are only the shards that it holds. */
 export interface KeyspaceMetrics {
   /** Number of keys, including expired keys that are not yet removed. */
   readonly keys: number;
@@ -36,6 +37,11 @@ export interface KeyspaceMetrics {
   /** The limit of `memoryBytes`, or 0 if there is none. */
   readonly maxMemory: number;
   readonly maxMemoryPolicy: MaxMemoryPolicy;
+  /**
+   * With `copies` and a limit: the bytes of the largest shard in this process, and the part of `maxMemory` that each shard
+   * may use. A shard can reach its part while `memoryBytes` is far below `maxMemory`.
+   */
+  readonly largestShard?: { readonly usedBytes: number; readonly budgetBytes: number } | undefined;
   /** Number of keys removed because they expired. */
   readonly expiredKeys: number;
   /** Number of keys removed because of the limit. */
@@ -141,7 +147,7 @@ function nativeMetrics(data: LocalData | undefined, counters: SharedCounters | u
 
 function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
   const shards = keyspaces.map((id) => ({ ...native.statistics(id), ...native.keyspaceCounters(id) }));
-  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy'>) =>
+  const total = (name: Exclude<keyof KeyspaceMetrics, 'maxMemoryPolicy' | 'largestShard'>) =>
     shards.reduce((sum, shard) => sum + shard[name], 0);
   const { maxMemory = 0, maxMemoryPolicy = 'noeviction' } = shards[0] ?? {};
   return {
@@ -150,6 +156,7 @@ function keyspaceMetrics(keyspaces: readonly number[]): KeyspaceMetrics {
     memoryBytes: total('memoryBytes'),
     maxMemory,
     maxMemoryPolicy,
+    largestShard: largestShardOf(keyspaces),
     expiredKeys: total('expiredKeys'),
     evictedKeys: total('evictedKeys'),
     hits: total('hits'),

@@ -336,24 +336,27 @@ export const OPTIONS = {
   },
   copies: {
     kind: kind.integer(1, limits.copiesMax),
-    defaultText: 'all members',
+    defaultText: 'each peer has all data',
     stores: DATA,
     flag: '--copies',
-    help: 'number of members that keep each shard, so that more members hold more data; fixed at the first start of the cluster',
+    help: 'number of members that hold each shard, so that more members hold more data; fixed at the first start of the cluster',
+    details:
+      'Needs `shards`. Each shard then has its [own part of `maxMemory`](../guides/memory.md#spread-data)',
   },
   zone: {
     kind: kind.asciiName,
     defaultText: 'none',
     stores: DATA,
     flag: '--zone',
-    help: 'failure domain of this peer; with `copies`, the copies of a shard are kept in different zones',
+    help: 'with `copies`: the rack or availability zone of this member; the copies of a shard are kept in different zones',
   },
   hold: {
     kind: kind.hashTags,
     defaultText: 'none',
     stores: DATA,
-    flag: false,
-    help: 'with `copies`: hash tags of the keys that this process keeps in its memory for `store.local`',
+    flag: '--hold',
+    help: 'with `copies`: hash tags such as `{config}`, the shards of which this process keeps in its memory',
+    details: '`store.local` reads [only keys with these tags](../guides/reads.md#spread-data)',
   },
   fsync: {
     kind: kind.choice('mode', ['always', 'everysec']),

@@ -215,13 +215,6 @@ function oneOrMore(description: string, check: (value: unknown, name: string) =>
   return { description: `${description}, or a list`, check: checkAll };
 }
 
-/** Hash tags with their braces. */
-export const hashTags = oneOrMore('hash tag', (value, name) => {
-  const given = checks.text(value, name);
-  if (/^\{[^}]+\}$/.test(given)) return given;
-  throw new TypeError(`${name} must contain hash tags such as '{config}', not ${JSON.stringify(given)}`);
-});
-
 /** Ports or Unix domain sockets on which peers serve Redis clients. */
 export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
   const given = addressText(value, name);
@@ -236,6 +229,20 @@ export const respAddresses = oneOrMore('`host:port`, path', (value, name) => {
 
 /** `redis://` addresses. `parseRedisAddress` checks them, because their meaning depends on the option `tls`. */
 export const redisAddresses = oneOrMore('`redis://` address', checks.text);
+
+/** Hash tags with their braces. A key or a bare word is refused, because its slot is not that of the keys meant. */
+export const hashTags: Kind<readonly string[]> = {
+  description: '`{tag}`, or a list',
+  syntax: syntax.hashTagList,
+  check(value, name) {
+    return [value].flat().map((tag: unknown) => {
+      if (typeof tag === 'string' && syntax.isHashTag(tag)) return tag;
+      throw new TypeError(
+        `${name} must contain hash tags with their braces, such as '{config}' for the key '{config}:limits'`,
+      );
+    });
+  },
+};
 
 /** Users with rules of `ACL SETUSER`. `resp/acl/setup.ts` checks the rules. */
 export const userRules: Kind<Readonly<Record<string, string>>> = {

@@ -8,6 +8,7 @@ import { Redis as Redis5 } from 'ioredis-5';
 import { expect, onTestFinished, vi } from 'vitest';
 import { freePeers } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
+import { openGuest, openSpread, shardOf } from '../support/spread.js';
 import type { ClientOptions, Instance } from './library.js';
 
 interface Server {
@@ -20,6 +21,8 @@ interface Server {
 export interface Running {
   readonly a: Server;
   readonly b: Server;
+  /** Whether a test may use this hash tag. Default: all tags. */
+  acceptsTag?(tag: string): boolean;
   close(): PromiseLike<unknown>;
 }
 
@@ -40,6 +43,7 @@ export const DEPLOYMENTS: readonly Deployment[] = [
   },
   { name: 'a light client', start: lightClient },
   { name: 'the leader and a follower of a cluster', isShort: true, start: cluster },
+  { name: 'two processes of a cluster with spread data that lack the shards of their keys', start: guests },
 ];
 
 /** Returns an instance with clients of the major version `ioredis`. */
@@ -103,6 +107,25 @@ async function cluster(dir: string): Promise<Running> {
       } finally {
         await Promise.all(servers.map(({ store }) => store.close()));
       }
+    },
+  };
+}
+
+async function guests(dir: string): Promise<Running> {
+  const members = await openSpread({ names: ['a', 'b', 'c'], copies: 2 });
+  const start = async (name: string): Promise<Required<Server>> => {
+    const path = join(dir, `${name}.sock`);
+    return { path, store: await openGuest(members, { name, resp: { path } }) };
+  };
+  const [a, b] = await Promise.all([start('x'), start('y')]);
+  return {
+    a,
+    b,
+    // Every process holds shard 0.
+    acceptsTag: (tag) => shardOf(tag) !== 0,
+    async close() {
+      await Promise.all([a.store.close(), b.store.close()]);
+      await members[Symbol.asyncDispose]();
     },
   };
 }

@@ -39,7 +39,9 @@ for (const deployment of DEPLOYMENTS.filter(({ isShort }) => isShort || !IS_SHOR
 
     for (const [index, { title, ioredis, isMissing, run }] of tests.entries()) {
       test.skipIf(isMissing)(title, async () => {
-        await run(instanceOf(running.a, ioredis), instanceOf(running.b, ioredis), `{t${index}}`);
+        let number = index;
+        while (running.acceptsTag?.(`{t${number}}`) === false) number += tests.length;
+        await run(instanceOf(running.a, ioredis), instanceOf(running.b, ioredis), `{t${number}}`);
         passed++;
       });
     }

@@ -22,9 +22,14 @@ export async function startSpare(cluster: TestCluster, name: string, more: OpenO
   return cluster.start(name, { peers, ...more });
 }
 
+/** Returns the shard of a key. */
+export function shardOf(key: string, shards = 4): number {
+  return shardOfSlot(native.slotOf(key), shards);
+}
+
 /** Returns a hash tag, with its braces, that belongs to a shard. */
 export function tagOf(shard: number, shards = 4): string {
-  for (let n = 0; ; n++) if (shardOfSlot(native.slotOf(`{t${n}}`), shards) === shard) return `{t${n}}`;
+  for (let n = 0; ; n++) if (shardOf(`{t${n}}`, shards) === shard) return `{t${n}}`;
 }
 
 /** Returns the numbers of the shards that a store holds. */

@@ -13,6 +13,7 @@ mod command_table;
 mod debug;
 mod exports;
 mod files;
+mod forwarding;
 mod guests;
 mod memory_limit;
 mod peer_socket;
@@ -20,6 +21,7 @@ mod permissions;
 mod read_lease;
 mod replica;
 mod runtime;
+mod spread;
 mod subscriber;
 mod test_time;
 

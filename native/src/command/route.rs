@@ -6,7 +6,7 @@
 use super::execute::{execute_resolved, resolve};
 use super::transaction::execute_transaction_now;
 use super::{Args, CommandResult, KeyList, Keys, Spec, families::sort, scan, split_database};
-use crate::keyspace::slot::{SLOTS, slot_of};
+pub use crate::keyspace::slot::shard_of;
 use crate::keyspace::{Database, Keyspace, SCAN_CURSOR_BITS};
 use crate::random::Rng;
 use crate::reply::Reply;
@@ -23,15 +23,6 @@ const CROSS_SLOT: Status = Status::Text("CROSSSLOT Keys in request don't hash to
 
 /// `SORT` with a pattern that has no hash tag. Redis Cluster refuses it, too.
 const ANY_SLOT: Status = Status::Text("CROSSSLOT A pattern in request may name keys of any slot");
-
-/// The shard of `shards` that a key belongs to.
-pub fn shard_of(key: &[u8], shards: usize) -> usize {
-    if shards == 1 {
-        0
-    } else {
-        usize::from(slot_of(key)) * shards / usize::from(SLOTS)
-    }
-}
 
 /// The shards that have to run a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,10 +134,23 @@ fn merge(replies: Vec<Reply>) -> Reply {
     })
 }
 
-/// SCAN over all shards, one after the other. The low bits of the cursor contain the shard, the others the cursor in it.
+/// Returns the shard of a store's `SCAN` cursor, which is in the low bits, and the cursor for the keyspace of that shard.
+///
+/// # Errors
+/// The error of `SCAN` for an invalid cursor.
+pub fn split_cursor(text: &[u8]) -> Result<(usize, u64), Status> {
+    let cursor = scan::cursor(text)?;
+    Ok(((cursor as usize) % SHARDS_MAX, cursor >> SHARD_BITS))
+}
+
+/// The reverse of [`split_cursor`].
+pub fn join_cursor(shard: usize, position: u64) -> u64 {
+    position << SHARD_BITS | shard as u64
+}
+
+/// SCAN over all shards, one after the other.
 fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'_>) -> CommandResult {
-    let cursor = scan::cursor(argv[1])?;
-    let (shard, position) = ((cursor as usize) % SHARDS_MAX, cursor >> SHARD_BITS);
+    let (shard, position) = split_cursor(argv[1])?;
     let Some(keyspace) = shards.get(shard) else {
         return scan::reply(0, Vec::new());
     };
@@ -162,8 +166,8 @@ fn scan_over(spec: &Spec, shards: &[&Keyspace], database: Database, argv: Args<'
     };
     let next = match next {
         0 if shard + 1 == shards.len() => 0,
-        0 => shard as u64 + 1,
-        position => position << SHARD_BITS | shard as u64,
+        0 => join_cursor(shard + 1, 0),
+        position => join_cursor(shard, position),
     };
     parts[0] = Reply::bulk(itoa::Buffer::new().format(next).as_bytes());
     Ok(Reply::Array(parts))

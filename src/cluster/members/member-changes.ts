@@ -56,6 +56,8 @@ export interface MemberChangesDeps {
   readonly replaceAfterMs?: number | undefined;
   /** Set in shard 0 of a cluster with spread data. */
   readonly moves?: Moves | undefined;
+  /** With spread data: returns why the shards would not fit into the memory of these members, or undefined. */
+  readonly memoryConflict?: (current: Configuration, members: readonly Member[]) => string | undefined;
 }
 
 /** The members of one shard: changes them while this process leads, and reports whether this process has a vote. */
@@ -179,9 +181,13 @@ export class MemberChanges {
   /** H5: a change that is complete in shard 0 also waits for the moves that it causes. */
   #afterMoves(configuration: Configuration, request: MemberChange, reply: MemberReply): MemberReply {
     const name = request.action === 'replace' ? request.by : request.name;
-    const isAvailable = this.#isAvailable(configuration);
-    const reason = reply.done ? this.#deps.moves?.reasonToWait(configuration, name, isAvailable) : undefined;
-    return reason === undefined ? reply : waiting(reason);
+    const { moves } = this.#deps;
+    if (moves === undefined) return reply;
+    if (reply.done)
+      return moves.replyWhileMoving(configuration, name, this.#isAvailable(configuration)) ?? reply;
+    return reply.moves === undefined
+      ? moves.replyWhileJoining(reply.reason, this.#processOf(name)?.id)
+      : reply;
   }
 
   /** H5: marks a member, after which its shards move away and {@link Moves} removes it. */
@@ -195,12 +201,12 @@ export class MemberChanges {
     const reply =
       this.#start(configuration, target) ?? waiting(`${this.#absent(target)} must be connected first`);
     if (!reply.done) return reply;
-    const reason = this.#deps.moves?.reasonToWait(
+    const moving = this.#deps.moves?.replyWhileMoving(
       configuration,
       member.name,
       this.#isAvailable(configuration),
     );
-    return waiting(reason ?? `${member.name} has no shard left, and is being removed`);
+    return moving ?? waiting(`${member.name} has no shard left, and is being removed`);
   }
 
   /**
@@ -243,7 +249,12 @@ export class MemberChanges {
     const member = members.find(({ name }) => name === request.name);
     if (request.action !== 'remove')
       this.#refuseReplica(request.action === 'replace' ? request.by : request.name);
-    const conflict = witnessConflict(this.#requested(members, request));
+    const requested = this.#requested(members, request);
+    // The caller repeats its request until all shards have moved. A change that has begun is not refused any more.
+    const hasBegun = request.action === 'add' || request.action === 'promote' ? member : member?.isLeaving;
+    const conflict =
+      witnessConflict(requested) ??
+      (hasBegun || requested === members ? undefined : this.#deps.memoryConflict?.(configuration, requested));
     if (conflict !== undefined) throw refused(conflict);
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);

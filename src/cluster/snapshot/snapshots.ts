@@ -21,6 +21,7 @@ import {
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import type { Copying } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -212,6 +213,14 @@ export class Snapshots {
     );
   }
 
+  /** Returns the progress of the transfer to a follower, or undefined if there is none. */
+  progressOf(to: MemberId): Omit<Copying, 'id'> | undefined {
+    const outgoing = this.#outgoing.get(to);
+    if (outgoing === undefined) return undefined;
+    const { transfer, sentBytes, totalBytes } = outgoing;
+    return { transfer, sentBytes, totalBytes };
+  }
+
   /** Handles a frame of a transfer. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): void {
     if (this.#closed) return;
@@ -310,6 +319,7 @@ export class Snapshots {
     const { transfer, to } = outgoing;
     const { mark, sizeBytes } = source;
     this.#sent.set(to, mark.index);
+    outgoing.totalBytes = sizeBytes;
     // A stream starts after the mark of the log. The log keeps no entries for a replica, so a compaction
     // during the transfer would make it useless. After this one, the next is as far away as possible.
     if (mark.index > log.mark.index) await this.#compact(mark);

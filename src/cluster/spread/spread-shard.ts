@@ -2,16 +2,19 @@ import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import type { WorkerSettings } from '../../options/open.js';
-import { electorateOf } from '../../raft/configuration.js';
+import { electorateOf, type PlacementTable } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { decodeProposal, type SessionId, sessionOfRun, splitGuestOutcomes } from '../entry-payload.js';
+import { ShardEvents } from '../events/shard-events.js';
 import type { HostStatus, PostFromShard } from '../protocol.js';
 import type { ShardHost, ShardListener } from '../shard/shard-host.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { type Network, ShardTransport } from '../transport.js';
+import type { Platform } from '../worker/platform.js';
+import { partsOf } from './budgets.js';
 import {
   decodePiece,
   decodeReads,
@@ -29,6 +32,7 @@ import type { SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
 const RETRY_MS = 2;
+const NO_TABLE: PlacementTable = [];
 
 /** Dependencies of a {@link SpreadShard}. */
 export interface SpreadShardDeps {
@@ -42,6 +46,7 @@ export interface SpreadShardDeps {
   readonly network: Network;
   readonly reports: LeaderReports;
   readonly clock: Clock;
+  readonly platform: Pick<Platform, 'forwardsEvents'>;
   readonly post: PostFromShard;
   readonly guard: (work: () => void) => void;
 }
@@ -51,6 +56,8 @@ export interface SpreadShardDeps {
  * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
  */
 export class SpreadShard implements ShardListener {
+  /** Missing for shard 0, which every process holds. */
+  readonly events: ShardEvents | undefined;
   readonly #deps: SpreadShardDeps;
   readonly #outbox: Outbox;
   readonly #leaderReads: LeaderReads;
@@ -60,6 +67,8 @@ export class SpreadShard implements ShardListener {
   readonly #pieces = new Map<MemberId, Pieces>();
   /** Whether the option `hold` names a key of this shard. */
   readonly #isPinned: boolean;
+  /** The table from which the memory limit of the shard was computed. */
+  #table: PlacementTable | undefined;
   /** A former leader still sends the outcomes of its own entries, because the sessions forget very long replies (rule X2). */
   #guestsUntil: LogIndex = 0;
   #appliedIndex: LogIndex = 0;
@@ -89,6 +98,9 @@ export class SpreadShard implements ShardListener {
       send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
       guard: (work) => this.#guard(work),
     });
+    this.#divideLimit();
+    if (shard !== 0 && deps.platform.forwardsEvents)
+      this.events = new ShardEvents({ ...deps, shards: settings.shards, replica: machine.id });
     host.listener = this;
     host.own.isIsolated = () => this.#isIsolated;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
@@ -107,15 +119,19 @@ export class SpreadShard implements ShardListener {
   /** H1, H7: follows the log if this process needs the shard, and otherwise drops its data. */
   maintain(): void {
     const { shard, settings, host, network, snapshots, post } = this.#deps;
+    this.#divideLimit();
     if (shard === 0 || network.members === undefined) return;
     const isRequired = this.#isPinned || rowOf(network.members, shard).includes(settings.self.name);
     const isRecovering = this.#deps.survivor.maintain();
     host.raft.holding.isWanted = isRequired || isRecovering || this.#borrowers > 0;
     host.flush();
     this.#chooseOutcomes();
+    this.events?.maintain();
     // `open()` waits only for the shards that this process has to hold.
-    if (!isRequired && !this.#isReadyReported) post({ type: 'ready', shard });
-    this.#isReadyReported ||= !isRequired;
+    if (!isRequired && !this.#isReadyReported && !this.events?.awaitsNews()) {
+      post({ type: 'ready', shard });
+      this.#isReadyReported = true;
+    }
     if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy) snapshots.drop();
   }
 
@@ -134,6 +150,7 @@ export class SpreadShard implements ShardListener {
 
   /** Handles a frame. Returns false if the host or the snapshots have to do that. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
+    if (this.events?.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
     if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body) ?? []);
     else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
@@ -145,6 +162,7 @@ export class SpreadShard implements ShardListener {
 
   peerUp(peer: MemberId): void {
     if (peer === this.#deps.host.raft.status().leader) this.#ownReads.resend();
+    this.events?.update();
     this.#deps.host.flush();
   }
 
@@ -153,6 +171,7 @@ export class SpreadShard implements ShardListener {
     this.#leaderReads.forget(peer);
     this.#outbox.clear(peer);
     this.#pieces.delete(peer);
+    this.events?.peerDown(peer);
     this.#failIfIsolated();
   }
 
@@ -173,6 +192,8 @@ export class SpreadShard implements ShardListener {
   /** H3: sends the outcomes of an entry to the processes that do not apply it. */
   entryApplied(index: LogIndex): void {
     const { shard, machine, network } = this.#deps;
+    // Before the outcomes: a caller must not find its own write missing from its cache.
+    this.events?.entryApplied(index);
     const collected = machine.takeGuestOutcomes();
     // After a snapshot, a guest would take the outcomes for complete, although those of the replaced entries are missing.
     const isOver = !this.#deps.host.leads && (index > this.#guestsUntil || index !== this.#appliedIndex + 1);
@@ -188,6 +209,10 @@ export class SpreadShard implements ShardListener {
     this.#retryLater();
   }
 
+  heardCommit(commit: LogIndex): void {
+    this.events?.noteApplied(commit);
+  }
+
   advanced(reads: readonly ReadState[]): void {
     this.#chooseOutcomes();
     this.#leaderReads.advance(reads);
@@ -197,6 +222,7 @@ export class SpreadShard implements ShardListener {
   leaderChanged(): void {
     this.#guestsUntil = this.#deps.host.raft.status().lastIndex;
     this.#leaderReads.leaderChanged();
+    this.events?.update();
     this.#ownReads.resend();
   }
 
@@ -209,11 +235,13 @@ export class SpreadShard implements ShardListener {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
-      return { isHeld: host.ready, copies: [...new Set(copies)] };
+      const usedBytes = native.replicaMemory(this.#deps.machine.id)?.usedBytes;
+      return { isHeld: host.ready, copies: [...new Set(copies)], usedBytes };
     }
     const {
       voters = [],
       revision = 0,
+      usedBytes,
       copies = network.members && rowOf(network.members, shard),
     } = reports.get(shard) ?? {};
     return {
@@ -221,6 +249,7 @@ export class SpreadShard implements ShardListener {
       voters,
       revision,
       copies,
+      usedBytes,
       ready: isLacked || this.#isReadyReported,
       hasMajority: !this.#isIsolated,
     };
@@ -234,7 +263,19 @@ export class SpreadShard implements ShardListener {
 
   /** Resolves when no other thread reads the keys. */
   close(): Promise<void> {
+    this.events?.close();
     return this.#leaderReads.close();
+  }
+
+  /**
+   * Passes this shard's part of the memory limit to native code. Until shard 0 has caught up, the shard may use the whole
+   * limit. An older table could have fewer members, and a leader that used it would evict keys that fit.
+   */
+  #divideLimit(): void {
+    const { machine, network } = this.#deps;
+    const table = network.members?.placement ?? NO_TABLE;
+    if (table !== this.#table) native.replicaDivideLimit(machine.id, partsOf(table));
+    this.#table = table;
   }
 
   /** H3: a process takes the outcomes of its requests from the entries only while it follows the log closely. */
@@ -275,7 +316,10 @@ export class SpreadShard implements ShardListener {
     this.#pieces.set(from, pieces);
     const sent = pieces.add(decodePiece(body));
     if (sent?.isRead) this.#ownReads.received(sent);
-    else if (sent !== undefined) this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+    else if (sent !== undefined) {
+      this.events?.noteApplied(sent.index);
+      this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+    }
   }
 
   #sendReads(reads: Reads): boolean {

@@ -2,6 +2,7 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import { native } from '../../native/addon.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
@@ -16,6 +17,7 @@ import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
+import { memoryConflict } from '../spread/budgets.js';
 import type { LeaderReports } from '../spread/leader-reports.js';
 import { Moves } from '../spread/moves.js';
 import { SpreadShard, type SpreadShardDeps } from '../spread/spread-shard.js';
@@ -218,7 +220,14 @@ function newChanges(
   const moves = shard === 0 && deps.founding.copies !== undefined ? new Moves(deps.reports) : undefined;
   return {
     moves,
-    members: new MemberChanges({ ...shared, moves, replaceAfterMs, peers: settings.peers }),
+    members: new MemberChanges({
+      ...shared,
+      moves,
+      replaceAfterMs,
+      peers: settings.peers,
+      memoryConflict: (current, members) =>
+        moves && memoryConflict(current, members, native.replicaMemory(deps.replica), deps.reports),
+    }),
     versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
 }

@@ -37,6 +37,9 @@ pub(in crate::binding) fn read<const N: usize, R>(
     key: &[u8],
     op: impl FnOnce(&mut Db<'_>) -> Result<R, Status>,
 ) -> Result<Option<R>, Failure> {
+    if let Some(held) = &call.handle.held_slots {
+        held.check_key(key)?;
+    }
     let shard = call.handle.shard(key)?;
     let drops = shard.replica.drops();
     if !call.handle.mode.may_read(&shard, || Some([key])) {

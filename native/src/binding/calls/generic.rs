@@ -56,6 +56,9 @@ pub fn reply_of(env: napi_env, handle: &Handle, arguments: &[napi_value]) -> Res
 fn reply_to(handle: &Handle, request: Args<'_>) -> Result<Option<Reply>, Failure> {
     let (database, argv) = split_database(request);
     let spec = resolve(argv, LOCAL)?;
+    if let Some(held) = &handle.held_slots {
+        held.check_request(spec, argv)?;
+    }
     if spec.write {
         handle.check_write()?;
     }

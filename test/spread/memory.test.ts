@@ -1,0 +1,110 @@
+/** With spread data, each shard has its own part of the memory limit. */
+import { formatPrometheus, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { memoryConflict, partsOf } from '../../src/cluster/spread/budgets.js';
+import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
+import { failure } from '../api/suite/subject.js';
+import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
+
+// The tests start processes and move shards, which takes long on a busy machine.
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
+
+const MIB = 2 ** 20;
+const VALUE = 'v'.repeat(MIB / 16);
+const SOON = { timeout: 60_000 };
+
+/** Adds about `mebibytes` to a shard, one key after the other. */
+async function fill(store: Store, shard: number, mebibytes: number, name = ''): Promise<void> {
+  for (let n = 0; n < mebibytes * 16; n++) await store.set(`${tagOf(shard)}${name}${n}`, VALUE);
+}
+
+const budgetOf = async (store: Store) => (await store.metrics()).keyspace?.largestShard?.budgetBytes;
+const keysOf = async (store: Store, shard: number) => (await store.keys(`${tagOf(shard)}*`)).length;
+
+function clientOf(store: Store) {
+  const client = createRedis(store);
+  onTestFinished(() => client.disconnect());
+  return client;
+}
+
+test('a shard evicts at its part of the limit, which grows with the members', async () => {
+  const limit = { maxMemory: 6 * MIB, maxMemoryPolicy: 'allkeys-lru' } as const;
+  await using cluster = await openSpread({
+    names: ['a', 'b'],
+    copies: 1,
+    ...limit,
+    timeoutMs: 60_000,
+    hold: [1, 2, 3].map((shard) => tagOf(shard)),
+  });
+  const a = cluster.store('a');
+  // One member has shard 0 and two others. Through `hold`, both processes have all four, and exceed the limit together.
+  expect(await budgetOf(a)).toBe(2 * MIB);
+  for (const shard of [0, 1, 2]) await fill(a, shard, 1.5);
+  await fill(a, 3, 3);
+  expect((await a.metrics()).keyspace?.memoryBytes).toBeGreaterThan(limit.maxMemory);
+  expect(await Promise.all([0, 1, 2].map((shard) => keysOf(a, shard)))).toEqual([24, 24, 24]);
+  const kept = await keysOf(a, 3);
+  expect(kept).toBeGreaterThan(24);
+  expect(kept).toBeLessThan(34);
+
+  await startSpare(cluster, 'c');
+  await a.members.add('c');
+  for (const store of cluster.stores) await expect.poll(() => budgetOf(store), SOON).toBe(3 * MIB);
+  await fill(a, 3, 0.5, 'more');
+  expect(await Promise.all([0, 1, 2, 3].map((shard) => keysOf(a, shard)))).toEqual([24, 24, 24, kept + 8]);
+});
+
+test('a full shard refuses writes with the reason, and keeps a member from being removed', async () => {
+  await using cluster = await openSpread({
+    names: ['a', 'b', 'c'],
+    copies: 1,
+    maxMemory: 6 * MIB,
+    timeoutMs: 60_000,
+  });
+  await using guest = await openGuest(cluster);
+  const first = await cluster.leader(0);
+  // The leader of shard 0 must learn the size of this shard from a report.
+  const held = await heldShards(first);
+  const shard = [1, 2, 3].find((other) => !held.includes(other)) ?? 0;
+  const owner = await cluster.leader(shard);
+  const refusal = await failure(() => fill(guest, shard, 4));
+  expect(refusal).toMatchObject({ code: 'OOM', message: expect.stringContaining('its part of the limit') });
+  await guest.set(tagOf(0), VALUE);
+  const keys = await keysOf(guest, shard);
+  expect(keys).toBeGreaterThan(40);
+
+  const info = await clientOf(owner).info('memory');
+  expect(info).toContain(`maxmemory:${6 * MIB}\r`);
+  expect(info).toContain(`maxmemory_per_shard:${3 * MIB}\r`);
+  expect(Number(/used_memory_largest_shard:(\d+)/.exec(info)?.[1])).toBeGreaterThan(2.9 * MIB);
+  expect(formatPrometheus(await owner.metrics())).toMatch(/holdfast_shard_limit_bytes\{.*\} 3145728/);
+
+  for (const store of cluster.stores)
+    await expect
+      .poll(async () => (await store.status()).shards[shard]?.usedBytes, SOON)
+      .toBeGreaterThan(2.9 * MIB);
+  const { message } = await failure(() => guest.members.remove(owner.name));
+  expect(message).toMatch(`shard ${shard} uses 3`);
+  expect(message).toMatch(`could only use ${2 * MIB} after this change`);
+
+  await clientOf(guest).config('SET', 'maxmemory', '12mb');
+  await guest.members.remove(owner.name);
+  await expect.poll(() => budgetOf(guest), SOON).toBe(4 * MIB);
+  // The new holder has received the changed limit with the shard.
+  await fill(guest, shard, 0.5, 'more');
+  expect(await keysOf(guest, shard)).toBe(keys + 8);
+  expect((await failure(() => fill(guest, shard, 1, 'too many'))).code).toBe('OOM');
+});
+
+test('a member in a new zone can make the parts smaller', () => {
+  const member = (name: string, zone: string, id: number) => ({ name, zone, id, address: '' });
+  const members = ['a', 'b', 'c', 'd'].map((name, at) => member(name, 'east', at + 1));
+  const current = { members, outgoing: [], copies: 2, placement: firstPlacement(members, 5, 2) };
+  expect(partsOf(current.placement)).toBe(3);
+  const reports = { get: () => ({ usedBytes: 250 }) as never };
+  const conflict = (zone: string, policy: 'noeviction' | 'allkeys-lru' = 'noeviction') =>
+    memoryConflict(current, [...members, member('e', zone, 5)], { maxMemory: 1_000, policy }, reports);
+  expect(conflict('west')).toMatch('could only use 200');
+  expect([conflict('east'), conflict('west', 'allkeys-lru')]).toEqual([undefined, undefined]);
+});
