@@ -109,12 +109,17 @@ export interface RequestBatch {
   failure(error: unknown): Encoded;
 }
 
+/** Runs a read on the leader of a shard, whatever its keys. Strings in the reply are Buffers. */
+export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise<ReplyValue>;
+
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
+  /** Set with spread data. */
+  readonly readOnLeader?: ReadOnLeader | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */

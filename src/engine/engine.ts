@@ -5,7 +5,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { METER, Meter } from '../commands/api/meter.js';
 import { installMetered } from '../commands/api/metered-reads.js';
 import { type Backend, ReadOnlyCommands } from '../commands/api/sync.js';
-import type { EncodedExecutor, Executor } from '../commands/executor.js';
+import type { EncodedExecutor, Executor, ReadOnLeader } from '../commands/executor.js';
 import type { Bulk } from '../commands/variants.js';
 import type { HoldfastError } from '../errors.js';
 import type { PeerStatus, RespPort } from '../events.js';
@@ -181,6 +181,8 @@ export interface LocalData {
   readonly leased: StoreReads;
   /** Returns what runs the commands of the Redis clients on the application's thread. */
   encodedExecutor(): EncodedExecutor;
+  /** Set with spread data. */
+  readonly readOnLeader?: ReadOnLeader | undefined;
   /** Runs a write on one shard, whatever its keys. */
   writeShard(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
 }

@@ -43,7 +43,7 @@ export class EngineParts {
   /** Returns the sources of messages and changed keys. */
   sources(): Sources {
     const { remote } = this.#engine;
-    if (remote === undefined) return localSources(this.data().keyspaces);
+    if (remote === undefined) return localSources(this.data().keyspaces, this.data().readOnLeader);
     return { changes: () => this.#refuse('changes'), ...remote.sources() };
   }
 

@@ -1,10 +1,12 @@
 /** Messages and changes from the memory of this process. */
+import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
 import { decodeReplies, decodeReply } from '../resp-codec/reply.js';
-import { setImmediate } from '../timers.js';
+import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
+import { withLeaderPages } from './leader-pages.js';
 import {
   endOfPage,
   type MessageSource,
@@ -16,6 +18,9 @@ import {
   TOO_MANY_SUBSCRIPTIONS,
 } from './sources.js';
 
+/** The pause before a page is requested again that a leader has not returned. */
+const RETRY_MS = 100;
+
 /** A native subscriber for a reader that waits with promises. */
 export class Reader {
   readonly subscriber: NativeSubscriber;
@@ -23,8 +28,14 @@ export class Reader {
   #isWoken = false;
   #failure: HoldfastError | undefined;
   #resume = (): void => {};
+  readonly #readOnLeader: ReadOnLeader | undefined;
+  /** Rejects the page that waits for leaders. */
+  #abort: ((reason: HoldfastError) => void) | undefined;
+  #retry: NodeJS.Timeout | undefined;
 
-  constructor(keyspaces: readonly number[]) {
+  /** `readOnLeader` is needed for the changes of a store with spread data. */
+  constructor(keyspaces: readonly number[], readOnLeader?: ReadOnLeader) {
+    this.#readOnLeader = readOnLeader;
     this.#keyspaces = keyspaces;
     this.subscriber = wakeUpSocket.subscriber(keyspaces, {
       ready: () => this.wake(),
@@ -40,6 +51,22 @@ export class Reader {
       const { code, message } = error as HoldfastError;
       throw new HoldfastError(code === 'POSITION_LOST' || code === 'ERR' ? code : 'FAULTED', message);
     }
+  }
+
+  /** Like {@link page}, and includes the shards that this process lacks. Calls must not overlap. */
+  async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
+    const [local, read] = [this.page(pattern, after), this.#readOnLeader];
+    if (read === undefined) return local;
+    return new Promise((resolve, reject) => {
+      this.#abort = reject;
+      withLeaderPages(local, pattern, read).then(({ page, hasAdvanced, hasFailed }) => {
+        clearTimeout(this.#retry);
+        if (hasAdvanced) this.wake();
+        else if (hasFailed && this.#failure === undefined)
+          this.#retry = setTimeout(() => this.wake(), RETRY_MS);
+        resolve(page);
+      }, reject);
+    });
   }
 
   /** Ends the present or the next wait. */
@@ -62,16 +89,18 @@ export class Reader {
 
   close(reason = new HoldfastError('CLOSED', 'the feed is closed')): void {
     this.#failure ??= reason;
+    this.#abort?.(reason);
+    clearTimeout(this.#retry);
     wakeUpSocket.close(this.subscriber);
     this.wake();
   }
 }
 
 /** Returns the sources of the store with these keyspaces. */
-export function localSources(keyspaces: readonly number[]): Sources {
+export function localSources(keyspaces: readonly number[], readOnLeader?: ReadOnLeader): Sources {
   return {
     messages: (subscribing) => messages(new Reader(keyspaces), subscribing),
-    changes: (pattern, bytes) => changes(new Reader(keyspaces), pattern, bytes),
+    changes: (pattern, bytes) => changes(new Reader(keyspaces, readOnLeader), pattern, bytes),
   };
 }
 
@@ -94,11 +123,13 @@ function messages(reader: Reader, { topic, names, bytes }: Subscribing): Message
 }
 
 function changes(reader: Reader, pattern: Buffer, bytes: boolean): PageSource {
-  const page = (after?: string) => decodeReply(reader.page(pattern, after), bytes);
   reader.wake();
   return {
-    now: () => endOfPage(page()),
-    read: (after) => reader.wait().then(() => page(after)),
+    now: () => endOfPage(decodeReply(reader.page(pattern, undefined), bytes)),
+    read: async (after) => {
+      await reader.wait();
+      return decodeReply(await reader.wholePage(pattern, after), bytes);
+    },
     close: () => reader.close(),
   };
 }

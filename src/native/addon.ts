@@ -10,6 +10,7 @@ import type { NativeActivity } from './addon-activity.js';
 import type { NativeBacklog } from './addon-backlog.js';
 import type { NativeBrowse } from './addon-browse.js';
 import type { CommandFact, KeyFlag } from './addon-commands.js';
+import type { NativeForwardings } from './addon-forwarding.js';
 import type { NativeGuests } from './addon-guests.js';
 import type {
   NativeRdbCheck,
@@ -339,6 +340,7 @@ export interface Native
   extends NativeActivity,
     NativeBacklog,
     NativeBrowse,
+    NativeForwardings,
     NativeGuests,
     NativeReadLease,
     NativeSubscribers {

@@ -37,7 +37,7 @@ const LAYER_OF = new Map(LAYERS.flatMap((areas, layer) => areas.map((area) => [a
  * implement commands call each other, and so are not listed.
  */
 const INNER_LAYERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  cluster: [[''], ['shard', 'snapshot'], ['spread'], ['members'], ['app', 'worker']],
+  cluster: [[''], ['shard', 'snapshot'], ['events'], ['spread'], ['members'], ['app', 'worker']],
   net: [['codec'], ['']],
 };
 

@@ -13,6 +13,7 @@ mod command_table;
 mod debug;
 mod exports;
 mod files;
+mod forwarding;
 mod guests;
 mod memory_limit;
 mod peer_socket;

@@ -4,7 +4,6 @@ use super::calls::blocked_clients::socket_by_id;
 use super::calls::handle::keyspaces;
 use super::runtime::guard::{Refused, finalize};
 use crate::command;
-use crate::glob;
 use crate::keyspace::Classes;
 use crate::keyspace::changes::broker::{Broker, Inbox, Topic};
 use crate::keyspace::changes::history::{self, ReadError};
@@ -105,7 +104,7 @@ impl Subscriber {
     }
 
     /// Returns a page of [`history::read`] as RESP: an array with the position and the key of each change, and
-    /// with the position of the next page.
+    /// with the position of the next page. The shards that have to be read from their leaders follow that position.
     #[napi(catch_unwind)]
     pub fn read_changes(&self, pattern: &[u8], after: Option<String>) -> Result<Buffer, Refused> {
         let page =
@@ -117,7 +116,13 @@ impl Subscriber {
                 None => encode_request(&[change.position.as_bytes()], &mut resp),
             }
         }
-        encode_request(&[page.position.as_bytes()], &mut resp);
+        let remote: Vec<_> = page.remote.iter().map(usize::to_string).collect();
+        let last: Vec<_> = [&page.position]
+            .into_iter()
+            .chain(&remote)
+            .map(String::as_bytes)
+            .collect();
+        encode_request(&last, &mut resp);
         Ok(resp.into())
     }
 
@@ -151,14 +156,8 @@ impl Subscriber {
 }
 
 fn lost(error: ReadError) -> Refused {
-    let reason = match error {
-        ReadError::SlowPattern => return Refused::new("ERR", glob::TOO_SLOW.to_string()),
-        ReadError::Malformed => "is damaged",
-        ReadError::Foreign => "belongs to another store, or to writes that this store has lost",
-        ReadError::TooOld => "is older than the changes that this process has",
-    };
-    let text = format!("the position {reason}; call changes() without `after`, then read the keys again");
-    Refused::new("POSITION_LOST", text)
+    let (code, text) = error.describe();
+    Refused::new(code, text)
 }
 
 /// The number of subscribers to a name in this process.

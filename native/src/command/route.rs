@@ -6,7 +6,7 @@
 use super::execute::{execute_resolved, resolve};
 use super::transaction::execute_transaction_now;
 use super::{Args, CommandResult, KeyList, Keys, Spec, families::sort, scan, split_database};
-use crate::keyspace::slot::{SLOTS, slot_of};
+pub use crate::keyspace::slot::shard_of;
 use crate::keyspace::{Database, Keyspace, SCAN_CURSOR_BITS};
 use crate::random::Rng;
 use crate::reply::Reply;
@@ -23,15 +23,6 @@ const CROSS_SLOT: Status = Status::Text("CROSSSLOT Keys in request don't hash to
 
 /// `SORT` with a pattern that has no hash tag. Redis Cluster refuses it, too.
 const ANY_SLOT: Status = Status::Text("CROSSSLOT A pattern in request may name keys of any slot");
-
-/// The shard of `shards` that a key belongs to.
-pub fn shard_of(key: &[u8], shards: usize) -> usize {
-    if shards == 1 {
-        0
-    } else {
-        usize::from(slot_of(key)) * shards / usize::from(SLOTS)
-    }
-}
 
 /// The shards that have to run a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -43,6 +43,15 @@ pub fn slot_of(key: &[u8]) -> u16 {
     hash_tag(key).iter().fold(0, step) % SLOTS
 }
 
+/// The shard of `shards` that a key belongs to.
+pub fn shard_of(key: &[u8], shards: usize) -> usize {
+    if shards == 1 {
+        0
+    } else {
+        usize::from(slot_of(key)) * shards / usize::from(SLOTS)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::slot_of;

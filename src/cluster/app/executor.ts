@@ -9,6 +9,7 @@ import {
   copyArgv,
   type EncodedExecutor,
   type Executor,
+  type ReadOnLeader,
   type ReadStrategy,
   type Request,
   type RequestBatch,
@@ -135,6 +136,15 @@ function clientsOf(
   return clients.slice(shard, shard + 1);
 }
 
+/** Returns the function that sends a read to the leader of any of these shards. */
+export function readOnLeaderOf(clients: readonly ShardClient[]): ReadOnLeader {
+  return async (shard, argv) => {
+    const client = clients[shard];
+    if (client === undefined) throw new RangeError(`there is no shard ${shard}`);
+    return client.reads.request(argv, decodeBytes);
+  };
+}
+
 /** Runs the commands of a client API with promises. */
 export class ReplicatedExecutor implements Executor {
   readonly #deps: ExecutorDeps;
@@ -215,10 +225,12 @@ export function checkArgumentBytes(argv: readonly Argument[]): void {
 
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
+  readonly readOnLeader: ReadOnLeader | undefined;
   readonly #deps: ExecutorDeps;
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
+    this.readOnLeader = deps.isSpread ? readOnLeaderOf(deps.clients) : undefined;
   }
 
   get blockedClients(): BlockedClients {

@@ -28,7 +28,12 @@ import { type Attempt, nextAttempt, OrphanedError } from '../members/repair.js';
 import type { HostEvent, PeerInfo } from '../protocol.js';
 import { spreadOf } from './borrow.js';
 import { decodeText } from './client.js';
-import { type ExecutorDeps, ReplicatedEncodedExecutor, ReplicatedExecutor } from './executor.js';
+import {
+  type ExecutorDeps,
+  ReplicatedEncodedExecutor,
+  ReplicatedExecutor,
+  readOnLeaderOf,
+} from './executor.js';
 import { PeerMetrics } from './metrics.js';
 import { missingMembers, reasonOfWaiting } from './open-reason.js';
 import { Peer } from './peer.js';
@@ -116,6 +121,7 @@ export class PeerEngine implements Engine, Cluster {
         () => 0,
       ),
       encodedExecutor: () => new ReplicatedEncodedExecutor(this.#executorDeps('lasting', false)),
+      readOnLeader: this.spread && readOnLeaderOf(peer.replicas.map((_, shard) => peer.client(shard))),
       writeShard: (shard, argv) => peer.client(shard).request(argv, decodeText),
     };
   }

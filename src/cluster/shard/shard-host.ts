@@ -77,6 +77,8 @@ export interface ShardListener {
   /** Called with the replies to read barriers, and without any when entries were applied. */
   advanced(reads: readonly ReadState[]): void;
   leaderChanged(): void;
+  /** Called with the commit index of each heartbeat. */
+  heardCommit(commit: LogIndex): void;
 }
 
 /**
@@ -565,6 +567,7 @@ export class ShardHost {
     if (message.type === 'heartbeat') {
       this.#readiness.heard(message);
       this.own.heardCommit(message.commit);
+      this.listener?.heardCommit(message.commit);
     }
     // A process that lacks the shard applies no entry that could show it that a new leader serves.
     if (this.own.isGuest) this.#observer.applied(message.term, now, false);

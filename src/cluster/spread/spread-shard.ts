@@ -7,11 +7,13 @@ import { majority } from '../../raft/quorum.js';
 import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { decodeProposal, type SessionId, sessionOfRun, splitGuestOutcomes } from '../entry-payload.js';
+import { ShardEvents } from '../events/shard-events.js';
 import type { HostStatus, PostFromShard } from '../protocol.js';
 import type { ShardHost, ShardListener } from '../shard/shard-host.js';
 import type { Replica } from '../shard/state-machine.js';
 import type { Snapshots } from '../snapshot/snapshots.js';
 import { type Network, ShardTransport } from '../transport.js';
+import type { Platform } from '../worker/platform.js';
 import {
   decodePiece,
   decodeReads,
@@ -40,6 +42,7 @@ export interface SpreadShardDeps {
   readonly network: Network;
   readonly reports: LeaderReports;
   readonly clock: Clock;
+  readonly platform: Pick<Platform, 'forwardsEvents'>;
   readonly post: PostFromShard;
   readonly guard: (work: () => void) => void;
 }
@@ -49,6 +52,8 @@ export interface SpreadShardDeps {
  * shard, sends its reads to the leader, and on the leader serves the processes that lack the shard.
  */
 export class SpreadShard implements ShardListener {
+  /** Missing for shard 0, which every process holds. */
+  readonly events: ShardEvents | undefined;
   readonly #deps: SpreadShardDeps;
   readonly #outbox: Outbox;
   readonly #leaderReads: LeaderReads;
@@ -87,6 +92,8 @@ export class SpreadShard implements ShardListener {
       send: (to, outcomes) => this.#sendOutcomes(to, outcomes),
       guard: (work) => this.#guard(work),
     });
+    if (shard !== 0 && deps.platform.forwardsEvents)
+      this.events = new ShardEvents({ ...deps, shards: settings.shards, replica: machine.id });
     host.listener = this;
     host.own.isIsolated = () => this.#isIsolated;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
@@ -110,9 +117,12 @@ export class SpreadShard implements ShardListener {
     host.raft.holding.isWanted = isRequired || this.#borrowers > 0;
     host.flush();
     this.#chooseOutcomes();
+    this.events?.maintain();
     // `open()` waits only for the shards that this process has to hold.
-    if (!isRequired && !this.#isReadyReported) post({ type: 'ready', shard });
-    this.#isReadyReported ||= !isRequired;
+    if (!isRequired && !this.#isReadyReported && !this.events?.awaitsNews()) {
+      post({ type: 'ready', shard });
+      this.#isReadyReported = true;
+    }
     if (host.raft.holding.mayDrop && !this.#leaderReads.isBusy) snapshots.drop();
   }
 
@@ -131,6 +141,7 @@ export class SpreadShard implements ShardListener {
 
   /** Handles a frame. Returns false if the host or the snapshots have to do that. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): boolean {
+    if (this.events?.frame(from, kind, body)) return true;
     if (kind === FrameKind.propose) this.#setGuest(from, undefined);
     if (kind === FrameKind.guestPropose) this.#proposal(from, decodeProposal(body) ?? []);
     else if (kind === FrameKind.reads) this.#leaderReads.add(from, decodeReads(body));
@@ -142,6 +153,7 @@ export class SpreadShard implements ShardListener {
 
   peerUp(peer: MemberId): void {
     if (peer === this.#deps.host.raft.status().leader) this.#ownReads.resend();
+    this.events?.update();
     this.#deps.host.flush();
   }
 
@@ -150,6 +162,7 @@ export class SpreadShard implements ShardListener {
     this.#leaderReads.forget(peer);
     this.#outbox.clear(peer);
     this.#pieces.delete(peer);
+    this.events?.peerDown(peer);
     this.#failIfIsolated();
   }
 
@@ -170,6 +183,8 @@ export class SpreadShard implements ShardListener {
   /** H3: sends the outcomes of an entry to the processes that do not apply it. */
   entryApplied(index: LogIndex): void {
     const { shard, machine, network } = this.#deps;
+    // Before the outcomes: a caller must not find its own write missing from its cache.
+    this.events?.entryApplied(index);
     const collected = machine.takeGuestOutcomes();
     // After a snapshot, a guest would take the outcomes for complete, although those of the replaced entries are missing.
     const isOver = !this.#deps.host.leads && (index > this.#guestsUntil || index !== this.#appliedIndex + 1);
@@ -185,6 +200,10 @@ export class SpreadShard implements ShardListener {
     this.#retryLater();
   }
 
+  heardCommit(commit: LogIndex): void {
+    this.events?.noteApplied(commit);
+  }
+
   advanced(reads: readonly ReadState[]): void {
     this.#chooseOutcomes();
     this.#leaderReads.advance(reads);
@@ -194,6 +213,7 @@ export class SpreadShard implements ShardListener {
   leaderChanged(): void {
     this.#guestsUntil = this.#deps.host.raft.status().lastIndex;
     this.#leaderReads.leaderChanged();
+    this.events?.update();
     this.#ownReads.resend();
   }
 
@@ -231,6 +251,7 @@ export class SpreadShard implements ShardListener {
 
   /** Resolves when no other thread reads the keys. */
   close(): Promise<void> {
+    this.events?.close();
     return this.#leaderReads.close();
   }
 
@@ -272,7 +293,10 @@ export class SpreadShard implements ShardListener {
     this.#pieces.set(from, pieces);
     const sent = pieces.add(decodePiece(body));
     if (sent?.isRead) this.#ownReads.received(sent);
-    else if (sent !== undefined) this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+    else if (sent !== undefined) {
+      this.events?.noteApplied(sent.index);
+      this.#deps.host.own.received(sent.key, sent.index, sent.outcomes);
+    }
   }
 
   #sendReads(reads: Reads): boolean {

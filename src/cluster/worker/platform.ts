@@ -45,6 +45,8 @@ export interface Platform {
   readonly versions: VersionRange;
   /** Decisions and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
+  /** Whether shards send their events to processes that lack them. That needs the wake-up socket of a real thread. */
+  readonly forwardsEvents?: boolean;
   /** Returns the state machine of a native replica. */
   machine(replica: number): Replica;
   /** The same on a witness. */
@@ -74,6 +76,7 @@ export const processPlatform: Platform = {
   io: systemIo,
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
+  forwardsEvents: true,
   machine: (replica) => new Replica(replica),
   witness: (replica) => new WitnessReplica(replica),
 };

@@ -141,6 +141,7 @@ export class ShardWorker {
     const { host, spread } = this.#shards.get(message.shard) ?? {};
     if (host === undefined) return;
     this.#guard(() => {
+      if (message.type === 'requests') spread?.events?.beforeRequests();
       if (message.type === 'borrow') spread?.borrow(message.change);
       else if (message.type === 'requests' && message.lane === 'reads')
         spread?.read(message.count, message.requests);

@@ -59,6 +59,12 @@ export const FrameKind = {
   reads: 28,
   /** A piece of the outcomes of one of these two kinds. */
   outcomes: 29,
+  /** The subscriptions of a process that lacks the shard, and the keys that its blocked clients wait for. */
+  eventsRequest: 30,
+  /** The messages and changed keys that match them. */
+  events: 31,
+  /** The end of a stream of these two kinds. */
+  eventsEnd: 32,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 

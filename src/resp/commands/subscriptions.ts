@@ -119,16 +119,16 @@ export function subscriberReply(name: string, argv: readonly Buffer[]): string |
 export async function changesPage(
   [, pattern = Buffer.alloc(0), after]: readonly Buffer[],
   _: Client,
-  { keyspaces }: ServerContext,
+  { keyspaces, executor }: ServerContext,
 ): Promise<string> {
-  const reader = new Reader(keyspaces);
+  const reader = new Reader(keyspaces, executor.readOnLeader);
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
-  const read = () => reader.page(pattern, after?.toString('latin1')).toString('latin1');
+  const read = async () => (await reader.wholePage(pattern, after?.toString('latin1'))).toString('latin1');
   try {
-    const page = read();
+    const page = await read();
     if (after === undefined || !page.startsWith('*1\r')) return page;
     await reader.wait();
-    return read();
+    return await read();
   } finally {
     clearTimeout(timer);
     reader.close();

@@ -52,9 +52,6 @@ export async function redirect(
   return (await sendOnThreads(server, id, invalidations)).includes(true);
 }
 
-/** A script can read any key, so native code tracks its reads while it runs: see {@link Tracking.scriptInbox}. */
-const isRead = (name: string): boolean =>
-  factOf(name)?.write === false && !RUNS_SCRIPT.test(name.toLowerCase());
 const isCaching = ([name, subcommand]: readonly Buffer[]): boolean =>
   nameOf(name) === 'CLIENT' && nameOf(subcommand) === 'CACHING';
 
@@ -89,7 +86,7 @@ export class Tracking {
 
   /** The id of the inbox for the keys that the scripts of the present request read, if they are tracked. */
   get scriptInbox(): number | undefined {
-    return this.#isWanted ? this.#inbox.subscriber.id : undefined;
+    return this.#isWanted && !this.#isSpread ? this.#inbox.subscriber.id : undefined;
   }
 
   /** Adds the prefixes, and replaces the other options. Returns false if the prefixes need too much memory. */
@@ -136,6 +133,18 @@ export class Tracking {
     return this.#server.clients.get(this.options.redirect) ?? this.#client;
   }
 
+  get #isSpread(): boolean {
+    return this.#server.executor.readOnLeader !== undefined;
+  }
+
+  /**
+   * Whether the keys of a command are tracked before it runs. A script can read any key, so native code tracks its reads
+   * while it runs: see {@link scriptInbox}. With spread data it may run in another process, so its declared keys count.
+   */
+  #isRead(name: string): boolean {
+    return RUNS_SCRIPT.test(name.toLowerCase()) ? this.#isSpread : factOf(name)?.write === false;
+  }
+
   #open(): Inbox {
     const inbox = new Inbox(this.#client, this.#server, {
       asPush: () => false,
@@ -167,7 +176,7 @@ export class Tracking {
     const isWanted = flags.has('optin') ? this.caching || requests.some(isCaching) : !this.caching;
     this.#isWanted = isWanted && !flags.has('bcast');
     if (!this.#isWanted) return;
-    const reads = requests.filter(([name]) => isRead(nameOf(name)));
+    const reads = requests.filter(([name]) => this.#isRead(nameOf(name)));
     const track = () => reads.every((argv) => this.#inbox.subscriber.track(argv));
     // The last flush may have disconnected the client.
     if (track() || this.#client.tracking !== this) return;

@@ -38,7 +38,7 @@ const HELP: &[&str] = &[
 ];
 
 fn publish(db: &mut Db<'_>, argv: Args<'_>, topic: Topic) -> CommandResult {
-    Ok(Reply::count(db.broker().publish(topic, argv[1], argv[2])))
+    Ok(Reply::count(db.publish(topic, argv[1], argv[2])))
 }
 
 #[rustfmt::skip]

@@ -16,6 +16,7 @@ pub const COMMANDS: &[Spec] = &[
     read("time", 1, Keys::None, Plain, &[Loading, Stale, Fast], time).tips(&[RandomOutput]),
     read("dbsize", 1, Keys::All, Plain, &[Fast, PerNode], dbsize)
         .categories(&[Category::Keyspace]).tips(&[AllShards, AggSum]),
+    read("holdfast.page", 3, Keys::None, Reports, &[], page),
     // The replicated part of `CONFIG SET`.
     write("holdfast.config", -3, Keys::All, Plain, &[],
         |db, argv| db.configure(&argv[1..]).map(|()| Reply::OK))
@@ -28,6 +29,32 @@ pub const COMMANDS: &[Spec] = &[
         .propagates(ByHandler).categories(&[Category::Keyspace, Category::Dangerous])
         .tips(&[AllShards, AllSucceeded]),
 ];
+
+/// `HOLDFAST.PAGE pattern position` returns the next changes of this shard, in the format of `HOLDFAST.CHANGES`.
+fn page(db: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
+    let page = db.changes_after(argv[1], argv[2]).map_err(|error| {
+        let (code, text) = error.describe();
+        Status::Owned(if text.starts_with(code) {
+            text
+        } else {
+            format!("{code} {text}")
+        })
+    })?;
+    let changes = page
+        .changes
+        .into_iter()
+        .map(|change| (change.position, change.key));
+    let rows = changes.chain([(page.position, None)]).map(|(position, key)| {
+        Reply::Array(
+            [position.into_bytes()]
+                .into_iter()
+                .chain(key)
+                .map(Reply::Bulk)
+                .collect(),
+        )
+    });
+    Ok(Reply::Array(rows.collect()))
+}
 
 fn ping(_: &mut Db<'_>, argv: Args<'_>) -> CommandResult {
     match argv {

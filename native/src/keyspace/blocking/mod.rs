@@ -18,16 +18,18 @@
 //! **Cost**: without blocked clients, a write loads one more word. With blocked clients, it also loads the
 //! counter of the segment. It only searches the table if this counter is not 0.
 
+mod found;
+mod guest;
 mod ready_queue;
 #[cfg(test)]
 mod tests;
 mod wakeup_socket;
 
+pub use found::Found;
 pub use wakeup_socket::WakeupSocket;
 
-use super::{Database, DatabaseKey, EntryView, KeyHasher, Keyspace, SEGMENTS, segment_of};
-use crate::value::Value;
-use crate::value::stream::StreamId;
+use super::changes::forwarding::Place;
+use super::{Database, DatabaseKey, KeyHasher, Keyspace, SEGMENTS, segment_of};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -63,49 +65,6 @@ pub enum Kind {
 }
 
 const KINDS: [Kind; 4] = [Kind::List, Kind::ZSet, Kind::Stream, Kind::Group];
-
-/// The state of a stream. Attempts without a result do not change it. Otherwise two waiters could wake each
-/// other forever.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Mark {
-    last_id: StreamId,
-    groups: usize,
-}
-
-/// The content of a key, as far as it matters for waiters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Found {
-    Nothing,
-    List(usize),
-    ZSet(usize),
-    Stream(Mark),
-    Other,
-}
-
-impl Found {
-    fn of(view: EntryView<'_>) -> Found {
-        match view {
-            EntryView::Value(Value::List(list)) => Found::List(list.len()),
-            EntryView::Value(Value::ZSet(zset)) => Found::ZSet(zset.len()),
-            EntryView::Value(Value::Stream(stream)) => Found::Stream(Mark {
-                last_id: stream.log().last_id(),
-                groups: stream.groups().len(),
-            }),
-            _ => Found::Other,
-        }
-    }
-
-    /// Returns the number of waiters that may make attempts.
-    fn ready_count(self, kind: Kind) -> usize {
-        match (kind, self) {
-            (Kind::List, Found::List(n)) | (Kind::ZSet, Found::ZSet(n)) => n.min(TRYING_MAX),
-            (Kind::Stream | Kind::Group, Found::Stream(_)) => usize::MAX,
-            // The group was deleted.
-            (Kind::Group, _) => usize::MAX,
-            _ => 0,
-        }
-    }
-}
 
 impl Kind {
     /// Whether the command takes elements, so that others cannot have them.
@@ -192,6 +151,8 @@ impl Waiter {
 #[derive(Debug, Default)]
 struct Queue {
     waiters_by_kind: [BTreeSet<WaiterId>; KINDS.len()],
+    /// On a guest: the content of the key on the leader. `None` until it is requested.
+    forwarded: Option<Found>,
 }
 
 #[derive(Debug, Default)]
@@ -201,6 +162,8 @@ struct Waiters {
     waiters: HashMap<WaiterId, Waiter>,
     /// By hash, then by key.
     queues: HashMap<u64, BTreeMap<DatabaseKey, Queue>>,
+    /// On a guest: the keys for which the leader has to start or stop sending the content.
+    unsent: BTreeSet<DatabaseKey>,
 }
 
 /// The waiters of one keyspace.
@@ -305,7 +268,8 @@ impl Waiters {
         self.waiters.insert(id, waiter);
     }
 
-    fn remove(&mut self, id: WaiterId) -> Option<Waiter> {
+    /// `place` is set on a guest that has a leader.
+    fn remove(&mut self, id: WaiterId, place: Option<&Place>) -> Option<Waiter> {
         let waiter = self.waiters.remove(&id)?;
         for key in &waiter.keys {
             let hash = self.hasher.hash(&key.1);
@@ -315,6 +279,10 @@ impl Waiters {
             if let Some(queue) = queues.get_mut(key) {
                 queue.waiters_by_kind[waiter.kind as usize].remove(&id);
                 if queue.waiters_by_kind.iter().all(BTreeSet::is_empty) {
+                    if let Some(place) = place.filter(|_| queue.forwarded.is_some()) {
+                        self.unsent.insert(key.clone());
+                        place.worker.wake();
+                    }
                     queues.remove(key);
                 }
             }
@@ -499,13 +467,16 @@ impl Keyspace {
         };
         let again = matches!(waiter.state, State::Trying { again: true, .. });
         waiter.state = if again { State::Woken } else { State::Idle };
+        if let Some(place) = self.connected_place() {
+            table.request_keys(id, place);
+        }
         again
     }
 
     /// Removes a waiter. Wakes the next ones if there are elements left.
     pub fn remove_waiter(&self, id: WaiterId) {
         let blocked_clients = &self.blocked_clients;
-        let Some(waiter) = blocked_clients.table.lock().remove(id) else {
+        let Some(waiter) = blocked_clients.table.lock().remove(id, self.connected_place()) else {
             return;
         };
         blocked_clients.count(self.hasher(), &waiter.keys, -1);
@@ -567,7 +538,10 @@ impl Keyspace {
         }
     }
 
-    fn find(&self, (database, key): &DatabaseKey) -> Found {
+    fn find(&self, whole @ (database, key): &DatabaseKey) -> Found {
+        if self.listeners.journal().is_guest() {
+            return self.blocked_clients.table.lock().forwarded_state(whole);
+        }
         let mut db = self.db_for(key);
         db.select(*database);
         db.view(key).map_or(Found::Nothing, Found::of)

@@ -1,11 +1,13 @@
 //! The subscribers of a store in this process: to channels, and to the keys in client-side caches.
 
+mod guest;
 mod inbox;
 
 pub use inbox::Inbox;
 
 use crate::glob;
 use crate::keyspace::blocking::WaiterId;
+use guest::Guest;
 use inbox::encode;
 use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
@@ -45,8 +47,8 @@ impl Topic {
         Topic::Flush,
     ];
 
-    /// Whether other peers count the subscribers.
-    fn is_reported(self) -> bool {
+    /// Whether the name selects published messages. Other peers count the subscribers of such names.
+    pub(in crate::keyspace) fn has_messages(self) -> bool {
         matches!(self, Topic::Channel | Topic::Pattern | Topic::ShardChannel)
     }
 }
@@ -65,13 +67,16 @@ impl Subscribers {
         self.local.len() + self.remote
     }
 
-    /// Returns the number of subscribers on all peers.
-    fn send(&self, parts: &[&[u8]]) -> usize {
+    fn send(&self, parts: &[&[u8]]) {
         if !self.local.is_empty() {
             let message = encode(parts);
             self.local.values().for_each(|inbox| inbox.push(&message));
         }
-        self.count()
+    }
+
+    /// A message may be meant for the subscribers, so they must learn that they have missed one.
+    fn overflow(&self) {
+        self.local.values().for_each(|inbox| inbox.overflow());
     }
 
     /// Sends a changed key. Returns the ids of the receivers.
@@ -105,6 +110,8 @@ struct Table {
     reporter: Option<Arc<Inbox>>,
     unreported: HashSet<(Topic, Name)>,
     tracked_items: usize,
+    /// One for each shard that this process lacks.
+    guests: Vec<Guest>,
 }
 
 impl Table {
@@ -121,13 +128,19 @@ impl Table {
         if topic == Topic::Key {
             self.tracked_items = self.tracked_items + subscribers.local.len() - before;
         }
+        let is_wanted = !subscribers.local.is_empty();
+        if is_wanted != (before > 0) {
+            for guest in &mut self.guests {
+                guest.changed(topic, &name, is_wanted);
+            }
+        }
         if subscribers.count() == 0 {
             names.remove(&name);
         }
         if let Some(reporter) = self
             .reporter
             .as_ref()
-            .filter(|_| is_changed && topic.is_reported())
+            .filter(|_| is_changed && topic.has_messages())
         {
             if self.unreported.is_empty() {
                 reporter.wake();
@@ -159,6 +172,27 @@ impl Table {
             own.bytes -= name.len() + SUBSCRIPTION_BYTES;
         }
         self.update(topic, name, |subscribers| drop(subscribers.local.remove(&id)));
+    }
+
+    fn invalidate(&mut self, key: &[u8], by_command: bool) {
+        for (prefix, subscribers) in self.of(Topic::Prefix) {
+            if key.starts_with(prefix) {
+                subscribers.invalidate(key, by_command);
+            }
+        }
+        let receivers = self
+            .of(Topic::Key)
+            .get(key)
+            .map(|all| all.invalidate(key, by_command));
+        for id in receivers.unwrap_or_default() {
+            self.remove(id, Topic::Key, key.into());
+        }
+    }
+
+    fn invalidate_all(&self) {
+        for subscribers in self.of(Topic::Flush).values() {
+            subscribers.send(&[]);
+        }
     }
 }
 
@@ -234,25 +268,25 @@ impl Broker {
         }
     }
 
-    /// Delivers a message to the subscribers in this process. Returns the number of receivers on all peers.
-    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+    /// Returns the number of receivers of a message on all peers. With `delivers`, those in this process receive it.
+    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8], delivers: bool) -> usize {
         let table = self.table.lock();
-        let send = |kind| {
-            table
-                .of(topic)
-                .get(channel)
-                .map_or(0, |all| all.send(&[kind, channel, message]))
+        let send = |subscribers: &Subscribers, parts: &[&[u8]]| {
+            if delivers {
+                subscribers.send(parts);
+            }
+            subscribers.count()
         };
+        let named = table.of(topic).get(channel);
         if topic == Topic::ShardChannel {
-            return send(b"smessage");
+            return named.map_or(0, |all| send(all, &[b"smessage", channel, message]));
         }
-        let mut count = send(b"message");
+        let mut count = named.map_or(0, |all| send(all, &[b"message", channel, message]));
         for (pattern, subscribers) in table.of(Topic::Pattern) {
             match glob::try_matches(pattern, channel) {
-                Some(true) => count += subscribers.send(&[b"pmessage", pattern, channel, message]),
-                Some(false) => {}
-                // The message may be meant for them, so they must learn that they have missed one.
-                None => subscribers.local.values().for_each(|inbox| inbox.overflow()),
+                Some(true) => count += send(subscribers, &[b"pmessage", pattern, channel, message]),
+                None if delivers => subscribers.overflow(),
+                _ => {}
             }
         }
         count
@@ -261,26 +295,12 @@ impl Broker {
     /// Sends a changed key to the caches that may contain it. Expiry and eviction also reach muted inboxes.
     #[cold]
     pub(in crate::keyspace) fn invalidate(&self, key: &[u8], by_command: bool) {
-        let mut table = self.table.lock();
-        for (prefix, subscribers) in table.of(Topic::Prefix) {
-            if key.starts_with(prefix) {
-                subscribers.invalidate(key, by_command);
-            }
-        }
-        let receivers = table
-            .of(Topic::Key)
-            .get(key)
-            .map(|all| all.invalidate(key, by_command));
-        for id in receivers.unwrap_or_default() {
-            table.remove(id, Topic::Key, key.into());
-        }
+        self.table.lock().invalidate(key, by_command);
     }
 
     /// Sends a message without a key to all caches.
     pub(in crate::keyspace) fn invalidate_all(&self) {
-        for subscribers in self.table.lock().of(Topic::Flush).values() {
-            subscribers.send(&[]);
-        }
+        self.table.lock().invalidate_all();
     }
 
     /// Wakes all subscribers in this process.

@@ -2,9 +2,10 @@
 
 mod reader;
 
-pub use reader::{Change, Page, ReadError, read};
+pub use reader::{Change, Page, ReadError, read, read_for_guest};
 
 use crate::keyspace::changes::broker::Inbox;
+use crate::keyspace::changes::forwarding::Journal;
 use parking_lot::Mutex;
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
@@ -104,6 +105,12 @@ impl Records {
         }
     }
 
+    fn wait(&mut self, reader: &Arc<Inbox>) {
+        if self.waiting.iter().all(|other| other.id() != reader.id()) {
+            self.waiting.push(reader.clone());
+        }
+    }
+
     fn wake(&mut self) {
         while let Some(reader) = self.waiting.pop() {
             reader.wake();
@@ -127,6 +134,8 @@ pub struct History {
     applied: AtomicU64,
     is_recording: AtomicBool,
     has_readers: AtomicBool,
+    /// It has to follow the same entries and snapshots.
+    pub(in crate::keyspace) journal: Journal,
 }
 
 impl Default for History {
@@ -137,6 +146,7 @@ impl Default for History {
             applied: AtomicU64::new(0),
             is_recording: AtomicBool::new(false),
             has_readers: AtomicBool::new(false),
+            journal: Journal::default(),
         }
     }
 }
@@ -169,6 +179,7 @@ impl History {
 
     /// Further changes belong to this log entry. Must be called before the entry advances the clock.
     pub fn begin_entry(&self, index: u64, time_ms: i64) {
+        self.journal.begin_entry(index);
         self.records.lock().entry = Stamp {
             index,
             ordinal: 0,
@@ -179,6 +190,18 @@ impl History {
     /// The log entry is applied.
     pub fn end_entry(&self, index: u64) {
         self.applied.store(index, Ordering::Release);
+        if self.journal.place().is_some() {
+            self.journal.end_entry(index);
+            // A new copy has no history before its snapshot. So readers also follow the entries without changes.
+            if self.has_readers() {
+                self.wake_all();
+            }
+        }
+    }
+
+    /// The index of the last sweep.
+    pub(in crate::keyspace) fn swept(&self) -> u64 {
+        self.records.lock().swept
     }
 
     /// The index of the last applied entry.
@@ -216,6 +239,8 @@ impl History {
             swept: index,
             ..Records::default()
         };
+        drop(records);
+        self.journal.restart(index);
         self.end_entry(index);
         self.is_recording.store(true, Ordering::Relaxed);
     }
@@ -223,6 +248,11 @@ impl History {
     /// Wakes all readers that wait.
     pub(in crate::keyspace) fn wake_all(&self) {
         self.records.lock().wake();
+    }
+
+    /// Wakes `reader` at the next change.
+    fn wait(&self, reader: &Arc<Inbox>) {
+        self.records.lock().wait(reader);
     }
 
     /// Removes a reader that waits.

@@ -3,6 +3,7 @@
 pub mod backlog;
 pub mod broker;
 pub(super) mod effects;
+pub mod forwarding;
 pub mod history;
 pub(super) mod notify;
 pub(super) mod watch;

@@ -6,7 +6,9 @@ use crate::activity::Activity;
 use crate::keyspace::changes::backlog::Backlog;
 use crate::keyspace::changes::broker::{Broker, Topic};
 use crate::keyspace::changes::effects::propagate_removal;
-use crate::keyspace::changes::history::{Cause, History};
+use crate::keyspace::changes::forwarding::Journal;
+use crate::keyspace::changes::forwarding::item::Item;
+use crate::keyspace::changes::history::{self, Cause, History, Page, ReadError};
 use crate::keyspace::{Database, Db, Expiry, Keyspace};
 use crate::value::{HashValue, Value};
 use std::fmt::{self, Write};
@@ -121,12 +123,31 @@ impl Listeners {
         self.classes.store(classes.0, Ordering::Relaxed);
     }
 
+    /// The recent events, for processes that lack the shard.
+    #[inline]
+    pub fn journal(&self) -> &Journal {
+        &self.history.journal
+    }
+
+    /// Publishes a message. Returns the number of receivers on all peers.
+    fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+        self.journal().record(Item::Message {
+            topic,
+            name: b"",
+            channel,
+            message,
+        });
+        self.broker
+            .publish(topic, channel, message, !self.journal().is_guest())
+    }
+
     /// Whether a receiver waits for expired keys.
     pub(in crate::keyspace) fn await_expiry(&self) -> bool {
         self.classes() != Classes::default()
             || self.broker.is_tracking()
             || self.history.has_readers()
             || self.backlog.is_active()
+            || self.journal().is_watched()
     }
 }
 
@@ -149,14 +170,18 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(cause, key);
         }
-        if self.listeners.broker.is_tracking() {
+        self.listeners.journal().record(Item::Changed(key));
+        if self.listeners.broker.is_tracking() && !self.listeners.journal().is_guest() {
             self.listeners.broker.invalidate(key, by_command);
         }
     }
 
     #[inline]
     fn announce(self, class: Class, event: &str, key: &[u8]) {
-        if self.listeners.classes().has(class) && self.listeners.broker.has_subscribers() {
+        // With spread data, a subscription of a guest may be on its way, and begin before this event.
+        let is_wanted =
+            || self.listeners.broker.has_subscribers() || self.listeners.journal().place().is_some();
+        if self.listeners.classes().has(class) && is_wanted() {
             self.publish(event.as_bytes(), key);
         }
     }
@@ -170,7 +195,7 @@ impl Notifier<'_> {
         for (class, prefix, suffix, message) in forms {
             if self.listeners.classes().has(class) {
                 let channel = [format!("__{prefix}@{}__:", self.database).as_bytes(), suffix].concat();
-                self.listeners.broker.publish(Topic::Channel, &channel, message);
+                self.listeners.publish(Topic::Channel, &channel, message);
             }
         }
     }
@@ -209,7 +234,10 @@ impl Notifier<'_> {
         if self.is_recorded() {
             self.listeners.history.record(Cause::Flush, b"");
         }
-        self.listeners.broker.invalidate_all();
+        self.listeners.journal().record(Item::Flushed);
+        if !self.listeners.journal().is_guest() {
+            self.listeners.broker.invalidate_all();
+        }
     }
 }
 
@@ -246,6 +274,19 @@ impl<'k> Db<'k> {
         &self.keyspace.listeners.broker
     }
 
+    /// See [`history::read_for_guest`].
+    ///
+    /// # Errors
+    /// If the changes after the position are unknown.
+    pub fn changes_after(&self, pattern: &[u8], after: &[u8]) -> Result<Page, ReadError> {
+        history::read_for_guest(self.keyspace, pattern, after)
+    }
+
+    /// Publishes a message. Returns the number of receivers on all peers.
+    pub fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+        self.keyspace.listeners.publish(topic, channel, message)
+    }
+
     /// Reports a changed key, and publishes its keyspace notification. A command calls it once for each key
     /// that it has changed.
     #[inline]
@@ -253,12 +294,16 @@ impl<'k> Db<'k> {
         self.end_watches(key);
         self.count_change();
         self.notifier().changed(Cause::Write, key, true);
-        self.announce(class, event, key);
+        self.notifier().announce(class, event, key);
     }
 
     /// Only publishes a keyspace notification, such as the second event of a command.
     #[inline]
     pub fn announce(&self, class: Class, event: &str, key: &[u8]) {
+        // A deleted consumer group ends the wait of its readers, although it counts as no change of the key.
+        if class == Class::Stream {
+            self.keyspace.listeners.journal().record(Item::Touched(key));
+        }
         self.notifier().announce(class, event, key);
     }
 

@@ -41,6 +41,22 @@ pub struct Page {
     pub changes: Vec<Change>,
     /// The position of the next page.
     pub position: String,
+    /// The shards with changes that only their leaders can return: see [`read_for_guest`].
+    pub remote: Vec<usize>,
+}
+
+impl ReadError {
+    /// Returns the code and the message of the error for the caller.
+    pub fn describe(self) -> (&'static str, String) {
+        let reason = match self {
+            ReadError::SlowPattern => return ("ERR", glob::TOO_SLOW.to_string()),
+            ReadError::Malformed => "is damaged",
+            ReadError::Foreign => "belongs to another store, or to writes that this store has lost",
+            ReadError::TooOld => "is older than the changes that this process has",
+        };
+        let text = format!("the position {reason}; call changes() without `after`, then read the keys again");
+        ("POSITION_LOST", text)
+    }
 }
 
 /// The position in the history of a shard.
@@ -70,6 +86,9 @@ impl Cursor {
     fn end_of(shard: &Keyspace) -> Cursor {
         let history = &shard.listeners.history;
         let records = history.records.lock();
+        if let Some(place) = history.journal.place().filter(|_| history.journal.is_guest()) {
+            return Cursor::after_entry(shard, place.known.load(Ordering::Acquire));
+        }
         history.is_recording.store(true, Ordering::Relaxed);
         Cursor {
             store: store_of(shard),
@@ -77,6 +96,21 @@ impl Cursor {
             next: records.next,
             stamp: records.stamp,
             swept: records.swept,
+        }
+    }
+
+    /// Returns the position after the entry at `index`, for a process that has no history of the shard.
+    fn after_entry(shard: &Keyspace, index: u64) -> Cursor {
+        Cursor {
+            store: store_of(shard),
+            history: u64::MAX,
+            next: 0,
+            stamp: Stamp {
+                index,
+                ordinal: u32::MAX.into(),
+                time_ms: u64::MAX,
+            },
+            swept: index,
         }
     }
 
@@ -117,7 +151,11 @@ impl Cursor {
 
     /// Returns a copy of the chunk with the next record, so that writers do not wait for the reader. Returns
     /// `None` at the end of the history: the next change wakes `reader`.
-    fn next_chunk(&mut self, shard: &Keyspace, reader: &Arc<Inbox>) -> Result<Option<Chunk>, ReadError> {
+    fn next_chunk(
+        &mut self,
+        shard: &Keyspace,
+        reader: Option<&Arc<Inbox>>,
+    ) -> Result<Option<Chunk>, ReadError> {
         if self.store != store_of(shard) {
             return Err(ReadError::Foreign);
         }
@@ -142,8 +180,8 @@ impl Cursor {
             let after = chunks.partition_point(|chunk| chunk.first <= self.next);
             return Ok(chunks.get(after - 1).cloned());
         }
-        if records.waiting.iter().all(|other| other.id() != reader.id()) {
-            records.waiting.push(reader.clone());
+        if let Some(reader) = reader {
+            records.wait(reader);
         }
         Ok(None)
     }
@@ -187,6 +225,63 @@ impl Cursor {
         Ok(())
     }
 
+    /// Advances through the part of a page that one of `shards` may fill, and calls `visit` for each matching change.
+    /// Wakes `reader` when another call can return some.
+    fn read(
+        &mut self,
+        (shard, shards): (&Keyspace, usize),
+        pattern: &[u8],
+        reader: Option<&Arc<Inbox>>,
+        mut visit: impl FnMut(&Cursor, Option<&[u8]>),
+    ) -> Result<(), ReadError> {
+        let history = &shard.listeners.history;
+        // A copy that begins with a snapshot can only serve readers that have the expired keys up to its index. The
+        // next sweep may come too late for a move, and is needless if no key is due.
+        let applied = history.applied();
+        let is_swept = history.journal.place().is_some() && self.swept < applied && shard.is_swept();
+        let mut changes_left = PAGE_CHANGES_MAX.div_ceil(shards);
+        let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards);
+        while let Some(chunk) = self.next_chunk(shard, reader)? {
+            let mut is_too_slow = false;
+            self.scan(&chunk, |cursor, key| {
+                let is_match = key.map_or(Some(true), |key| glob::try_matches(pattern, key));
+                is_too_slow = is_match.is_none();
+                if is_match == Some(true) {
+                    visit(cursor, key);
+                    changes_left -= 1;
+                }
+                changes_left > 0 && !is_too_slow
+            })?;
+            if is_too_slow {
+                return Err(ReadError::SlowPattern);
+            }
+            chunks_left -= 1;
+            if chunks_left == 0 || changes_left == 0 {
+                reader.inspect(|reader| reader.wake());
+                return Ok(());
+            }
+        }
+        if is_swept {
+            self.swept = self.swept.max(applied);
+        }
+        Ok(())
+    }
+
+    /// Whether the leader of a shard that this process lacks has more for this cursor. If not, `reader` is woken later.
+    fn is_before_leader(&self, shard: &Keyspace, reader: &Arc<Inbox>) -> Result<bool, ReadError> {
+        if self.store != store_of(shard) {
+            return Err(ReadError::Foreign);
+        }
+        let history = &shard.listeners.history;
+        history.wait(reader);
+        Ok(history.journal.place().is_some_and(|place| {
+            if !history.has_readers.swap(true, Ordering::Relaxed) {
+                place.worker.wake();
+            }
+            place.is_connected.load(Ordering::Acquire) && self.swept < place.known.load(Ordering::Acquire)
+        }))
+    }
+
     /// Advances to `stamp`. Returns false if the reader was already there.
     fn reach(&mut self, stamp: Stamp) -> Result<bool, ReadError> {
         let own = self.stamp;
@@ -212,7 +307,7 @@ pub fn read(
     after: Option<&str>,
     reader: &Arc<Inbox>,
 ) -> Result<Page, ReadError> {
-    let mut changes = Vec::new();
+    let (mut changes, mut remote) = (Vec::new(), Vec::new());
     let Some(after) = after else {
         let parts: Vec<_> = shards
             .iter()
@@ -221,6 +316,7 @@ pub fn read(
         return Ok(Page {
             changes,
             position: parts.join("-"),
+            remote,
         });
     };
     let cursors: Option<Vec<_>> = after.split('-').map(Cursor::parse).collect();
@@ -230,35 +326,51 @@ pub fn read(
     }
     let mut parts: Vec<_> = cursors.iter().map(Cursor::format).collect();
     for (at, (shard, mut cursor)) in shards.iter().zip(cursors).enumerate() {
-        let limit = changes.len() + PAGE_CHANGES_MAX.div_ceil(shards.len());
-        let mut chunks_left = PAGE_CHUNKS_MAX.div_ceil(shards.len());
-        while let Some(chunk) = cursor.next_chunk(shard, reader)? {
-            let mut is_too_slow = false;
-            cursor.scan(&chunk, |cursor, key| {
-                let is_match = key.map_or(Some(true), |key| glob::try_matches(pattern, key));
-                is_too_slow = is_match.is_none();
-                if is_match == Some(true) {
-                    parts[at] = cursor.format();
-                    changes.push(Change {
-                        key: key.map(Vec::from),
-                        position: parts.join("-"),
-                    });
-                }
-                changes.len() < limit && !is_too_slow
-            })?;
-            if is_too_slow {
-                return Err(ReadError::SlowPattern);
-            }
-            chunks_left -= 1;
-            if chunks_left == 0 || changes.len() == limit {
-                reader.wake();
-                break;
-            }
+        let history = &shard.listeners.history;
+        if history.journal.is_guest() {
+            remote.extend(cursor.is_before_leader(shard, reader)?.then_some(at));
+            continue;
+        }
+        let result = cursor.read((shard, shards.len()), pattern, Some(reader), |cursor, key| {
+            parts[at] = cursor.format();
+            changes.push(Change {
+                key: key.map(Vec::from),
+                position: parts.join("-"),
+            });
+        });
+        // This process has gained the shard after the position, or has just dropped it.
+        if result == Err(ReadError::TooOld) && history.journal.place().is_some() {
+            history.wait(reader);
+            remote.push(at);
+        } else {
+            result?;
         }
         parts[at] = cursor.format();
     }
     Ok(Page {
         changes,
         position: parts.join("-"),
+        remote,
+    })
+}
+
+/// Returns the next changes of one shard for a process that lacks it. The positions are those of this shard alone.
+///
+/// # Errors
+/// If the changes after the position are unknown.
+pub fn read_for_guest(shard: &Keyspace, pattern: &[u8], after: &[u8]) -> Result<Page, ReadError> {
+    let cursor = str::from_utf8(after).ok().and_then(Cursor::parse);
+    let (mut cursor, mut changes) = (cursor.ok_or(ReadError::Malformed)?, Vec::new());
+    let shards = shard.listeners.journal().place().map_or(1, |place| place.shards);
+    cursor.read((shard, shards), pattern, None, |cursor, key| {
+        changes.push(Change {
+            key: key.map(Vec::from),
+            position: cursor.format(),
+        });
+    })?;
+    Ok(Page {
+        changes,
+        position: cursor.format(),
+        remote: Vec::new(),
     })
 }

@@ -9,14 +9,14 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
 /// An inbox with a wake-up socket of its own.
-struct Reader {
-    inbox: Arc<Inbox>,
-    socket: Arc<WakeupSocket>,
+pub(super) struct Reader {
+    pub inbox: Arc<Inbox>,
+    pub socket: Arc<WakeupSocket>,
     _read_end: UnixStream,
 }
 
 impl Reader {
-    fn new() -> Reader {
+    pub fn new() -> Reader {
         let (socket, _read_end) = WakeupSocket::new().unwrap();
         Reader {
             inbox: Inbox::new(socket.clone()),
@@ -31,7 +31,7 @@ impl Reader {
     }
 
     /// Removes the unread messages, and returns them as [`words`]. Returns `None` after an overflow.
-    fn take(&self) -> Option<String> {
+    pub fn take(&self) -> Option<String> {
         self.inbox.take(b'*', u64::MAX).map(|resp| words(&resp))
     }
 }

@@ -1,0 +1,204 @@
+//! The recent events of a shard, and how far this process has received them if it is a guest.
+
+use super::item::Item;
+use crate::keyspace::changes::broker::Inbox;
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+/// A chunk of this size gets no further record.
+const CHUNK_BYTES: usize = 16 * 1024;
+/// The size that [`Journal::trim`] leaves. It covers the events that are on their way to a guest at a failover.
+const BYTES_MIN: u64 = 2 * 1024 * 1024;
+/// Above this size, records are dropped even if an outlet has not read them.
+const BYTES_MAX: u64 = 32 * 1024 * 1024;
+
+#[derive(Debug)]
+struct Chunk {
+    offset: u64,
+    /// The index in the last record.
+    index: u64,
+    records: Vec<u8>,
+}
+
+/// The records. An offset counts all bytes that were ever recorded.
+#[derive(Debug, Default)]
+pub(super) struct Records {
+    chunks: VecDeque<Chunk>,
+    /// The offset of the next record.
+    pub end: u64,
+    /// The records of the entries up to this index may be missing.
+    pub floor: u64,
+    /// The newest entry that has begun.
+    entry: u64,
+    /// The newest entry that has ended.
+    pub applied: u64,
+    /// Whether the worker was woken since an outlet last read the records.
+    pub has_woken: bool,
+}
+
+impl Records {
+    /// The offset of the oldest record.
+    pub fn start(&self) -> u64 {
+        self.chunks.front().map_or(self.end, |chunk| chunk.offset)
+    }
+
+    /// Whether no entry is being applied.
+    pub fn is_between_entries(&self) -> bool {
+        self.entry <= self.applied
+    }
+
+    /// Returns an offset at or before the first record of the entries after `index`.
+    pub fn offset_after(&self, index: u64) -> u64 {
+        let at = self.chunks.partition_point(|chunk| chunk.index <= index);
+        self.chunks.get(at).map_or(self.end, |chunk| chunk.offset)
+    }
+
+    /// Returns the records from `offset` on, each with its index and with the offset of the next one.
+    pub fn read(&self, offset: u64) -> impl Iterator<Item = (u64, Item<'_>, u64)> {
+        let after = self.chunks.partition_point(|chunk| chunk.offset <= offset);
+        self.chunks
+            .range(after.saturating_sub(1)..)
+            .flat_map(move |chunk| {
+                let mut rest = &chunk.records[offset.saturating_sub(chunk.offset) as usize..];
+                std::iter::from_fn(move || {
+                    let (index, item) = Item::read(&mut rest)?;
+                    Some((
+                        index,
+                        item,
+                        chunk.offset + (chunk.records.len() - rest.len()) as u64,
+                    ))
+                })
+            })
+    }
+
+    /// Removes the chunks that end at or before `offset`.
+    fn trim(&mut self, offset: u64) {
+        let is_old = |chunk: &mut Chunk| chunk.offset + chunk.records.len() as u64 <= offset;
+        while let Some(oldest) = self.chunks.pop_front_if(is_old) {
+            self.floor = oldest.index;
+        }
+    }
+
+    fn append(&mut self, item: Item<'_>) {
+        let is_full = |last: &Chunk| last.records.len() >= CHUNK_BYTES;
+        if self.chunks.back().is_none_or(is_full) {
+            self.trim(self.end.saturating_sub(BYTES_MAX));
+            self.chunks.push_back(Chunk {
+                offset: self.end,
+                index: self.entry,
+                // The last record ends after `CHUNK_BYTES`, and a short one should not double the memory.
+                records: Vec::with_capacity(CHUNK_BYTES + 1024),
+            });
+        }
+        if let Some(last) = self.chunks.back_mut() {
+            item.write(self.entry, &mut last.records);
+            last.index = self.entry;
+            self.end = last.offset + last.records.len() as u64;
+        }
+    }
+}
+
+/// The place of a shard in a cluster with spread data.
+#[derive(Debug)]
+pub(in crate::keyspace) struct Place {
+    pub shard: usize,
+    pub shards: usize,
+    /// Wakes the worker of the shard when it has something to send.
+    pub worker: Arc<Inbox>,
+    /// The leader has applied the log up to this index, so each later write has a higher one. 0 before the first news.
+    pub known: AtomicU64,
+    /// Whether an outlet sends events to this process.
+    pub is_connected: AtomicBool,
+    /// Whether that outlet knows that this process has feeds.
+    pub is_followed: AtomicBool,
+    /// Whether an outlet of this process has subscriptions or awaited keys.
+    pub is_watched: AtomicBool,
+}
+
+/// The recent events of a shard. It records nothing unless the data is spread.
+#[derive(Debug, Default)]
+pub struct Journal {
+    pub(super) place: OnceLock<Arc<Place>>,
+    pub(super) is_guest: AtomicBool,
+    records: Mutex<Records>,
+}
+
+impl Journal {
+    #[inline]
+    pub(in crate::keyspace) fn place(&self) -> Option<&Arc<Place>> {
+        self.place.get()
+    }
+
+    /// Whether the subscribers of this process receive the events of the shard from its leader. The entries that
+    /// this process applies meanwhile, because it catches up, must not reach them a second time.
+    #[inline]
+    pub(in crate::keyspace) fn is_guest(&self) -> bool {
+        self.is_guest.load(Ordering::Acquire)
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Records> {
+        self.records.lock()
+    }
+
+    #[inline]
+    pub(in crate::keyspace) fn record(&self, item: Item<'_>) {
+        if let Some(place) = self.place() {
+            self.append(place, item);
+        }
+    }
+
+    #[inline(never)]
+    fn append(&self, place: &Place, item: Item<'_>) {
+        let mut records = self.lock();
+        records.append(item);
+        // The worker reads the journal after each entry, but expired keys are removed between entries.
+        if records.is_between_entries() && !std::mem::replace(&mut records.has_woken, true) {
+            place.worker.wake();
+        }
+    }
+
+    pub(in crate::keyspace) fn begin_entry(&self, index: u64) {
+        if self.place().is_some() {
+            self.lock().entry = index;
+        }
+    }
+
+    pub(in crate::keyspace) fn end_entry(&self, index: u64) {
+        if self.place().is_some() {
+            self.lock().applied = index;
+        }
+    }
+
+    /// Continues after a snapshot with the entries up to `index`.
+    pub(in crate::keyspace) fn restart(&self, index: u64) {
+        let mut records = self.lock();
+        *records = Records {
+            // The offsets of all outlets are now before the start, which shows them that records are missing.
+            end: records.end + 1,
+            floor: index,
+            entry: index,
+            applied: index,
+            ..Records::default()
+        };
+    }
+
+    /// Whether a guest may wait for a key to expire.
+    pub(in crate::keyspace) fn is_watched(&self) -> bool {
+        self.place()
+            .is_some_and(|place| place.is_watched.load(Ordering::Relaxed))
+    }
+
+    /// Frees old records. `offset` is the lowest one that an outlet has yet to read, if any outlet needs records.
+    pub fn trim(&self, offset: Option<u64>) {
+        if let Some(place) = self.place() {
+            place.is_watched.store(offset.is_some(), Ordering::Relaxed);
+        }
+        let mut records = self.lock();
+        // A huge message would otherwise keep its memory until enough further records have followed it.
+        let is_huge = records.end - records.start() > 2 * BYTES_MAX;
+        let old = records.end.saturating_sub(if is_huge { 0 } else { BYTES_MIN });
+        records.trim(offset.map_or(old, |offset| offset.min(old)));
+    }
+}

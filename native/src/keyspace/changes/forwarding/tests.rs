@@ -1,0 +1,217 @@
+use super::item::Item;
+use super::{Malformed, Outlet};
+use crate::command::execute_now;
+use crate::keyspace::Keyspace;
+use crate::keyspace::blocking::{Kind, Reason};
+use crate::keyspace::changes::broker::Topic;
+use crate::keyspace::changes::tests::Reader;
+use proptest::prelude::*;
+
+/// The only shard of a process, with one subscriber.
+struct Process {
+    keyspace: Keyspace,
+    client: Reader,
+}
+
+impl Process {
+    fn guest() -> Process {
+        let keyspace = Keyspace::new();
+        keyspace.spread(0, 1, &Reader::new().inbox);
+        keyspace.note_applied_by_leader(1);
+        let process = Process {
+            keyspace,
+            client: Reader::new(),
+        };
+        process.apply(&["PING"]);
+        process
+    }
+
+    fn holder() -> Process {
+        let process = Process::guest();
+        assert!(process.keyspace.become_holder());
+        process
+    }
+
+    /// Applies an entry for each line.
+    fn apply(&self, lines: &[&str]) {
+        for line in lines {
+            self.apply_words(&line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
+        }
+    }
+
+    fn apply_words(&self, words: &[&[u8]]) {
+        let history = &self.keyspace.listeners().history;
+        let index = history.applied() + 1;
+        history.begin_entry(index, 0);
+        execute_now(&self.keyspace, words).unwrap();
+        history.end_entry(index);
+    }
+
+    fn subscribe(&self, topic: Topic, name: &str) {
+        let broker = &self.keyspace.listeners().broker;
+        assert!(broker.subscribe(&self.client.inbox, topic, name.as_bytes()));
+    }
+
+    fn connect(&self) -> Outlet {
+        self.keyspace.connect_outlet();
+        Outlet::default()
+    }
+
+    /// Passes all requests to the outlet, and all of its events back.
+    fn exchange(&self, leader: &Process, outlet: &mut Outlet) {
+        while let Some(request) = self.keyspace.take_guest_request() {
+            outlet.request(&leader.keyspace, &request).unwrap();
+        }
+        while let (Some(events), _) = outlet.take(&leader.keyspace, true) {
+            self.keyspace.receive_events(&events).unwrap();
+        }
+    }
+
+    fn messages(&self) -> String {
+        self.client.take().unwrap().replace("smessage c ", "")
+    }
+}
+
+#[test]
+fn a_subscription_begins_before_it_reaches_the_leader() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    leader.apply(&["SPUBLISH c old"]);
+    guest.exchange(&leader, &mut outlet);
+    guest.subscribe(Topic::ShardChannel, "c");
+    leader.apply(&["SPUBLISH c 1", "SPUBLISH other x"]);
+    let (passed, _) = outlet.take(&leader.keyspace, true);
+    guest.keyspace.receive_events(&passed.unwrap()).unwrap();
+    leader.apply(&["SPUBLISH c 2"]);
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.messages(), "1 2");
+}
+
+#[test]
+fn a_message_in_transit_arrives_once_for_a_renewed_subscription() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    guest.subscribe(Topic::ShardChannel, "c");
+    guest.exchange(&leader, &mut outlet);
+    guest.keyspace.listeners().broker.leave(&guest.client.inbox);
+    guest.subscribe(Topic::ShardChannel, "c");
+    leader.apply(&["SPUBLISH c 1"]);
+    let (in_transit, _) = outlet.take(&leader.keyspace, false);
+    guest.keyspace.receive_events(&in_transit.unwrap()).unwrap();
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.messages(), "1");
+}
+
+#[test]
+fn messages_arrive_once_across_leaders_and_holdings() {
+    let (first, second, guest) = (Process::holder(), Process::holder(), Process::guest());
+    let log = ["1", "2", "3", "4", "5", "6"].map(|n| format!("SPUBLISH c {n}"));
+    let log = log.each_ref().map(String::as_str);
+    guest.subscribe(Topic::ShardChannel, "c");
+    first.apply(&log[..1]);
+    guest.exchange(&first, &mut guest.connect());
+    second.apply(&log[..3]);
+    guest.exchange(&second, &mut guest.connect());
+    guest.apply(&log[..2]);
+    assert!(!guest.keyspace.become_holder());
+    guest.apply(&log[2..4]);
+    assert!(guest.keyspace.become_holder());
+    guest.apply(&log[4..5]);
+    guest.keyspace.become_guest();
+    second.apply(&log[3..]);
+    guest.exchange(&second, &mut guest.connect());
+    assert_eq!(guest.messages(), "1 2 3 4 5 6");
+}
+
+#[test]
+fn missing_records_empty_the_caches() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    guest.subscribe(Topic::Flush, "");
+    guest.subscribe(Topic::Key, "k");
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.client.inbox.bytes(), 0);
+    leader.apply(&["SET k 1"]);
+    leader.keyspace.listeners().history.restart(9, 0);
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.client.inbox.take(b'*', u64::MAX).unwrap(), b"*0\r\n");
+}
+
+#[test]
+fn a_huge_message_overflows_its_subscribers_and_is_freed() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    guest.subscribe(Topic::ShardChannel, "c");
+    guest.exchange(&leader, &mut outlet);
+    leader.apply_words(&[b"SPUBLISH", b"c", &vec![0; 65 << 20]]);
+    guest.exchange(&leader, &mut outlet);
+    let journal = leader.keyspace.listeners().journal();
+    journal.trim(outlet.offset());
+    assert_eq!(journal.lock().read(0).count(), 0);
+    assert_eq!(guest.client.take(), None);
+}
+
+#[test]
+fn a_push_wakes_as_many_waiters_as_it_has_elements() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let (mut outlet, keyspace) = (guest.connect(), &guest.keyspace);
+    let socket = &guest.client.socket;
+    let waiters = [(); 3].map(|()| {
+        let id = keyspace.add_waiter(Kind::List, 0, &[b"q"], b"", socket).unwrap();
+        keyspace.begin_attempt(id, Reason::First);
+        keyspace.end_attempt(id);
+        id
+    });
+    leader.apply(&["SET q other-type"]);
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(socket.take_ready(), []);
+    leader.apply(&["DEL q", "RPUSH q a b"]);
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(socket.take_ready(), waiters[..2]);
+    waiters.into_iter().for_each(|id| keyspace.remove_waiter(id));
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(outlet.offset(), None);
+}
+
+/// Returns valid items of all kinds for both directions.
+fn samples() -> [Vec<u8>; 2] {
+    let (mut request, mut events) = (Vec::new(), Vec::new());
+    for topic in Topic::ALL {
+        Item::Subscribe(topic, b"c").write(1, &mut request);
+    }
+    let others = [
+        Item::Await(0, b"c"),
+        Item::Release(1, b"c"),
+        Item::Unsubscribe(Topic::Key, b"k"),
+        Item::Follow,
+    ];
+    others.into_iter().for_each(|item| item.write(0, &mut request));
+    let (leader, mut outlet) = (Process::holder(), Outlet::default());
+    leader.apply(&["PUBLISH c 1", "SPUBLISH c 2", "FLUSHALL", "XADD c 1-1 f v"]);
+    outlet.request(&leader.keyspace, &request).unwrap();
+    events.extend(outlet.take(&leader.keyspace, true).0.unwrap());
+    [request, events]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(200))]
+
+    #[test]
+    fn damaged_frames_cause_no_panic(
+        changes in prop::collection::vec((any::<prop::sample::Index>(), prop_oneof![0..16u8, any::<u8>()]), 0..4),
+        cut in prop_oneof![Just(0), 0..40usize],
+    ) {
+        let (leader, guest) = (Process::holder(), Process::guest());
+        leader.apply(&["PUBLISH c 1", "SET c 1"]);
+        guest.subscribe(Topic::Pattern, "c");
+        let mut outlet = guest.connect();
+        for mut bytes in samples() {
+            changes.iter().for_each(|(at, byte)| *at.get_mut(&mut bytes) = *byte);
+            bytes.truncate(bytes.len() - cut);
+            let results = [outlet.request(&leader.keyspace, &bytes), guest.keyspace.receive_events(&bytes)];
+            prop_assert!(results.contains(&Err(Malformed)));
+            prop_assert!(results.contains(&Ok(())) || cut > 0 || !changes.is_empty());
+            outlet.take(&leader.keyspace, true);
+        }
+    }
+}

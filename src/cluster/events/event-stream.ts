@@ -1,0 +1,94 @@
+/**
+ * The frames between a guest and its outlet on the leader. Numbers are little-endian, and native code reads the items.
+ *
+ *     eventsRequest, events:  u32 stream | u32 sequence | items
+ *     eventsEnd:              u32 stream | u32 sender
+ *
+ * The guest opens a stream with the sequence number 0. If a frame is missing, the guest opens another stream.
+ */
+import type { ShardId } from '../../engine/router.js';
+import { protocolError } from '../../errors.js';
+import { beginFrame, endFrame, FrameKind } from '../../net/codec/frame.js';
+import type { MemberId } from '../../raft/types.js';
+import type { Network } from '../transport.js';
+
+const HEADER_BYTES = 8;
+export const NO_ITEMS = Buffer.alloc(0);
+
+/** The sender of `eventsEnd`. While a shard moves, two processes can each have been the guest of the other. */
+export const Side = { guest: 0, outlet: 1 } as const;
+type Side = (typeof Side)[keyof typeof Side];
+
+/** The body of a frame. In `eventsEnd`, `sequence` is the {@link Side}. */
+export interface StreamFrame {
+  readonly stream: number;
+  readonly sequence: number;
+  readonly items: Buffer;
+}
+
+/** The shard, and the connections of its worker. */
+export interface Channel {
+  readonly shard: ShardId;
+  readonly network: Pick<Network, 'hasCapacity' | 'send' | 'isUp'>;
+}
+
+/** Decodes the body of a frame. Throws `PROTOCOL` if it is malformed. */
+export function decodeStreamFrame(body: Buffer): StreamFrame {
+  if (body.length < HEADER_BYTES) throw protocolError('a frame with events is too short');
+  return { stream: body.readUInt32LE(0), sequence: body.readUInt32LE(4), items: body.subarray(HEADER_BYTES) };
+}
+
+function send({ shard, network }: Channel, to: MemberId, kind: FrameKind, body: StreamFrame): boolean {
+  const writer = beginFrame(kind, shard, HEADER_BYTES + body.items.length);
+  // Outcomes use the same connection. So the invalidations of a write arrive before its reply.
+  return network.send(to, 'bulk', endFrame(writer.u32(body.stream).u32(body.sequence).bytes(body.items)));
+}
+
+/** Reports that a stream does not exist on this side. If the frame is lost, the next one of the stream repeats it. */
+export function sendEnd(channel: Channel, to: MemberId, stream: number, side: Side): void {
+  send(channel, to, FrameKind.eventsEnd, { stream, sequence: side, items: NO_ITEMS });
+}
+
+/** One side of a stream. */
+export class EventStream {
+  readonly id: number;
+  readonly peer: MemberId;
+  readonly #channel: Channel;
+  readonly #kind: FrameKind;
+  #sent = 0;
+  #received = 0;
+  /** Items that the connection has refused. */
+  #refused: Buffer | undefined;
+
+  constructor(channel: Channel, side: Side, peer: MemberId, id: number) {
+    this.id = id;
+    this.peer = peer;
+    this.#channel = channel;
+    this.#kind = side === Side.guest ? FrameKind.eventsRequest : FrameKind.events;
+  }
+
+  /** Returns whether `frame` is the next one of the other side, and then counts it. */
+  accepts({ sequence }: StreamFrame): boolean {
+    if (sequence !== this.#received) return false;
+    this.#received = (sequence + 1) >>> 0;
+    return true;
+  }
+
+  /**
+   * Sends at most one frame. Calls `take` only if the connection has room, so what waits for a slow process stays in
+   * native code, where it has a limit.
+   */
+  sendNext(take: () => Buffer | null): 'sent' | 'nothing' | 'full' {
+    if (!this.#channel.network.hasCapacity(this.peer, 'bulk')) return 'full';
+    const items = this.#refused ?? take();
+    if (items === null) return 'nothing';
+    const isSent = send(this.#channel, this.peer, this.#kind, {
+      stream: this.id,
+      sequence: this.#sent,
+      items,
+    });
+    this.#refused = isSent ? undefined : items;
+    if (isSent) this.#sent = (this.#sent + 1) >>> 0;
+    return isSent ? 'sent' : 'full';
+  }
+}

@@ -1,0 +1,75 @@
+import { protocolError } from '../../errors.js';
+import type { NativeForwarding } from '../../native/addon-forwarding.js';
+import type { MemberId } from '../../raft/types.js';
+import { type Channel, EventStream, Side, type StreamFrame, sendEnd } from './event-stream.js';
+
+interface Outlet {
+  /** The number of the native outlet. */
+  readonly number: number;
+  readonly stream: EventStream;
+  /** Whether the guest has ever needed events. Other guests get no frames after the first one. */
+  isUsed: boolean;
+  /** Whether the guest has received the first frame. */
+  isConfirmed: boolean;
+}
+
+/** The side of the leader: sends the events of one shard to the processes that lack it. */
+export class Outlets {
+  readonly #channel: Channel;
+  readonly #native: NativeForwarding;
+  readonly #outlets = new Map<MemberId, Outlet>();
+  #lastNumber = 0;
+
+  constructor(channel: Channel, native: NativeForwarding) {
+    this.#channel = channel;
+    this.#native = native;
+  }
+
+  /** Handles a request. Refuses it unless this process `hasShard`. Throws `PROTOCOL` if it is malformed. */
+  requested(from: MemberId, frame: StreamFrame, hasShard: boolean): void {
+    if (hasShard && frame.sequence === 0 && this.#outlets.get(from)?.stream.id !== frame.stream) {
+      this.remove(from);
+      const stream = new EventStream(this.#channel, Side.outlet, from, frame.stream);
+      this.#outlets.set(from, { number: ++this.#lastNumber, stream, isUsed: false, isConfirmed: false });
+    }
+    const outlet = this.#outlets.get(from);
+    if (outlet?.stream.id !== frame.stream || !outlet.stream.accepts(frame)) {
+      this.remove(from, frame.stream);
+      sendEnd(this.#channel, from, frame.stream, Side.outlet);
+      return;
+    }
+    outlet.isUsed ||= frame.items.length > 0;
+    if (this.#native.request(outlet.number, frame.items)) return;
+    this.remove(from);
+    throw protocolError('a malformed request for events');
+  }
+
+  /** Removes the outlet of a guest. With `stream`, only if it has this id. */
+  remove(guest: MemberId, stream?: number): void {
+    const outlet = this.#outlets.get(guest);
+    if (outlet === undefined || outlet.stream.id !== (stream ?? outlet.stream.id)) return;
+    this.#outlets.delete(guest);
+    this.#native.removeOutlet(outlet.number);
+  }
+
+  /** Ends all streams, because this process no longer follows the log. */
+  endAll(): void {
+    for (const [guest, { stream }] of this.#outlets) {
+      this.remove(guest);
+      sendEnd(this.#channel, guest, stream.id, Side.outlet);
+    }
+  }
+
+  /** Sends the new events, and with `reportsProgress` also a new log index. Returns whether some have to wait. */
+  send(reportsProgress: boolean): boolean {
+    let [hasTaken, isWaiting] = [false, false];
+    for (const outlet of this.#outlets.values()) {
+      if (outlet.isConfirmed && !outlet.isUsed) continue;
+      const result = outlet.stream.sendNext(() => this.#native.takeEvents(outlet.number, reportsProgress));
+      outlet.isConfirmed ||= result === 'sent';
+      isWaiting ||= result === 'full';
+      hasTaken = true;
+    }
+    return (hasTaken && this.#native.takeHasMore()) || isWaiting;
+  }
+}
