@@ -104,7 +104,7 @@ impl Subscriber {
     }
 
     /// Returns a page of [`history::read`] as RESP: an array with the position and the key of each change, and
-    /// with the position of the next page, followed by the shards that have to be read from their leaders.
+    /// with the position of the next page. The shards that have to be read from their leaders follow that position.
     #[napi(catch_unwind)]
     pub fn read_changes(&self, pattern: &[u8], after: Option<String>) -> Result<Buffer, Refused> {
         let page =

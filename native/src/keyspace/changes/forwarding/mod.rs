@@ -9,7 +9,7 @@
 //! follower, although it reaches the leader later. For the same reason a new leader continues where the old one ended.
 //!
 //! **Blocked clients** need states instead of events. The outlet sends the content of a key at the start and after
-//! each change, and the guest uses it in place of its own keyspace.
+//! each change. The guest uses it in place of its own keyspace.
 
 mod guest;
 pub(in crate::keyspace) mod item;
