@@ -51,6 +51,7 @@ const SLOW = [
   'test/resp/{client-limits,message-order,misuse}.test.ts',
   'test/resp/{migrate,migrate-cluster,server-commands}.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
+  'test/spread/resp*.test.ts',
   'test/cluster/damage.test.ts',
   'test/values/{compute,shared-store}.test.ts',
   'test/cli/exec.test.ts',

@@ -128,6 +128,8 @@ export type ShardReport = Pick<
   'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision' | 'copies' | 'usedBytes'
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
+  /** The commit index, for processes that lack the shard. */
+  readonly commit?: number;
 };
 
 /** What a process with a directory reports about its disk, for `WAITAOF`. */

@@ -109,17 +109,27 @@ export interface RequestBatch {
   failure(error: unknown): Encoded;
 }
 
+/** Linearizable reads that the leader of a shard runs. Those of one shard run in the order of their calls. */
+export interface LeaderReads {
+  /** Runs a read on the keyspace of this shard alone. Bulk strings in the reply are strings. */
+  request(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
+  /** Like {@link EncodedExecutor.batch}, for requests that only read. */
+  batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
+}
+
 /** Runs requests for Redis clients. Replies are encoded in RESP, and so are the errors of commands. */
 export interface EncodedExecutor {
   /** A handle of all keyspaces of the store. Its reads are linearizable. */
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
+  /** Set if the data is spread. The keyspace of a shard in this process is then empty unless the process holds it. */
+  readonly leaderReads?: LeaderReads | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */
   execute(request: Request, encoding: ReplyEncoding, strategy: ReadStrategy): Encoded | Promise<Encoded>;
   /** With a log: sends requests, and resolves to their replies. Returns `undefined` if the shard refuses requests. */
   batch?(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
-  /** With a log: calls `read` after a read barrier of a shard, with a handle that needs no lease. */
+  /** With a log and without {@link leaderReads}: calls `read` after a read barrier, with a handle that needs no lease. */
   afterBarrier?<R>(shard: number, read: (handle: NativeHandle) => R): Promise<R>;
   /** Runs the commands atomically. The reply is an array with their replies. */
   transaction(

@@ -96,8 +96,10 @@ interface BlockingState {
 interface ClusterMode {
   /** Whether the port is a node of a Redis Cluster for this client. */
   isEnabled: boolean;
-  /** Whether the client has sent `READONLY`, so that its reads are not redirected. */
+  /** Whether the client has sent `READONLY`, so that its reads need not go to the master. */
   readsAnyShard: boolean;
+  /** When such a read has last received `MOVED`, because this peer had no copy of its shard. */
+  readMovedAtMs: number;
 }
 
 /** The part of a client in `MONITOR`: as a monitor, and as the sender of the commands that monitors see. */
@@ -152,7 +154,11 @@ export class Client {
   // Each of these belongs to one feature.
   readonly transaction: TransactionState = { queued: -1, bytes: 0 };
   readonly blocking: BlockingState = { unblock: undefined, hasTimeout: false, requests: new Set() };
-  readonly cluster: ClusterMode = { isEnabled: false, readsAnyShard: false };
+  readonly cluster: ClusterMode = {
+    isEnabled: false,
+    readsAnyShard: false,
+    readMovedAtMs: Number.NEGATIVE_INFINITY,
+  };
   readonly monitor: MonitorState = { stop: undefined, trace: 0 };
   readonly messages: MessageState = { inboxes: new Set(), held: undefined };
   /** `undefined` if the client has none. */
@@ -231,7 +237,10 @@ export interface ServerContext {
   /** A monotonic clock in milliseconds. */
   nowMs(): number;
   status(): Promise<StoreStatus>;
-  /** The ids of the keyspaces, in the order of the shards. */
+  /**
+   * The ids of the keyspaces, in the order of the shards. With spread data, those of the shards that this process lacks
+   * are empty. A reply about all keys must then come from {@link executor}.
+   */
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
   readonly counters: SharedCounters;

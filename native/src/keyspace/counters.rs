@@ -1,7 +1,8 @@
 //! The counters of a keyspace for `INFO`. They differ between peers.
 
-use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS};
+use super::{DATABASES, Db, Keyspace, LockedSegments, SEGMENTS, Stripe};
 use std::cell::Cell;
+use std::ops::Deref;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
@@ -40,6 +41,27 @@ impl CronCounters {
 }
 
 impl Db<'_> {
+    /// Returns for each database its keys, its keys with an expiry, and their average milliseconds until the expiry.
+    /// Only for commands on all keys. They hold all segments in the log, and none outside of it.
+    pub fn database_sizes(&mut self) -> Vec<[usize; 3]> {
+        let keyspace = self.keyspace;
+        let (ttls, statistics) = match &self.locked {
+            LockedSegments::None => (keyspace.average_ttls(), keyspace.statistics()),
+            LockedSegments::All(guards) => {
+                let ttls = keyspace.average_ttls_of(guards.iter().map(Deref::deref));
+                (ttls, self.statistics().1)
+            }
+            _ => return Vec::new(),
+        };
+        let sizes = statistics.databases.into_iter().zip(ttls);
+        Vec::from_iter(sizes.map(|((keys, expires), ttl_ms)| [keys, expires, ttl_ms as usize]))
+    }
+
+    /// The index of the last log entry that the keyspace has applied completely, or 0 without a log.
+    pub fn applied_index(&self) -> u64 {
+        self.keyspace.listeners().history.applied()
+    }
+
     /// Must be called before each command with the number of keys that it reads, or 0 for a write. A command
     /// can look a key up several times, so only its first `keys` lookups count as hits or misses.
     #[inline]
@@ -105,10 +127,17 @@ impl Keyspace {
 
     /// Estimates the average milliseconds until an expiry for each database, from one key of each segment.
     pub fn average_ttls(&self) -> [f64; DATABASES as usize] {
+        self.average_ttls_of((0..SEGMENTS).map(|number| self.lock(number)))
+    }
+
+    fn average_ttls_of(
+        &self,
+        stripes: impl Iterator<Item = impl Deref<Target = Stripe>>,
+    ) -> [f64; DATABASES as usize] {
         let now = self.clock_ms();
         let mut sums = [(0.0, 0); DATABASES as usize];
-        for number in 0..SEGMENTS {
-            for (database, segment) in self.lock(number).iter() {
+        for stripe in stripes {
+            for (database, segment) in stripe.iter() {
                 let sample = segment.sample_due(Some(self.draw_seed()));
                 if let Some(at) = sample.and_then(|entry| entry.expire_at()) {
                     let (ms, keys) = &mut sums[usize::from(database)];

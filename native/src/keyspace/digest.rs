@@ -3,7 +3,7 @@
 //! The hashes of keys, hash fields and set members are added, because they have no order. The hashes of list
 //! elements are chained. The function is not safe against deliberate collisions.
 
-use super::{Database, EntryView, Keyspace, SEGMENTS};
+use super::{Database, Db, EntryView, Keyspace, SEGMENTS};
 use crate::value::stream::{Group, StreamId};
 use crate::value::{Element, StreamValue, Value};
 use rapidhash::v3::{RapidSecrets, rapidhash_v3_seeded};
@@ -146,6 +146,14 @@ fn entry_hash(key: &[u8], view: EntryView<'_>, expire_at: Option<i64>, buffer: &
     hash(buffer)
 }
 
+impl Db<'_> {
+    /// Like [`Keyspace::value_digest`], for a command that has locked the key.
+    pub fn value_digest(&self, key: &[u8]) -> u128 {
+        self.peek(key)
+            .map_or(0, |entry| entry_hash(b"", entry.view(), None, &mut Vec::new()))
+    }
+}
+
 impl Keyspace {
     /// Returns the digest of the visible keys in a range of segments. On all peers, a segment contains the
     /// same keys.
@@ -168,8 +176,7 @@ impl Keyspace {
         let mut db = self.db_for(key);
         db.select(database);
         db.hide_due_fields(&[key]);
-        db.peek(key)
-            .map_or(0, |entry| entry_hash(b"", entry.view(), None, &mut Vec::new()))
+        db.value_digest(key)
     }
 
     /// Returns the digest of all visible keys. It is only consistent if no other thread writes.

@@ -9,6 +9,7 @@ import {
   copyArgv,
   type EncodedExecutor,
   type Executor,
+  type LeaderReads,
   type ReadStrategy,
   type Request,
   type RequestBatch,
@@ -231,12 +232,23 @@ export function checkArgumentBytes(argv: readonly Argument[]): void {
   throw new HoldfastError('ERR', 'ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 }
 
+function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
+  return {
+    request: (shard, argv) =>
+      clients[shard]?.reads.request(argv, decodeText) ??
+      Promise.reject(new RangeError(`there is no shard ${shard}`)),
+    batch: (shard, batch, encoding) => clients[shard]?.reads.batch(batch, encodeReplyAs(encoding)),
+  };
+}
+
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
+  readonly leaderReads: LeaderReads | undefined;
   readonly #deps: ExecutorDeps;
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
+    if (deps.isSpread) this.leaderReads = leaderReadsOf(deps.clients);
   }
 
   get blockedClients(): BlockedClients {

@@ -249,9 +249,9 @@ export interface Report {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, current, matches, revision, copies, usedBytes } = status;
+  const { shard, term, voters, current, matches, revision, commit, copies, usedBytes } = status;
   const version = { current: status.version.current };
-  return { shard, term, voters, current, matches, revision, copies, usedBytes, version };
+  return { shard, term, voters, current, matches, revision, commit, copies, usedBytes, version };
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */

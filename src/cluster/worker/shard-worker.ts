@@ -251,7 +251,9 @@ export class ShardWorker {
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       const matches = report?.term === status.term ? report.matches : own;
       const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
-      const synced = syncedOf({ ...status, matches }, this.#disks);
+      // A process that lacks the shard applies nothing, so only the leader knows which of the matches are committed.
+      const committed = spread !== undefined && report?.term === status.term ? report.commit : undefined;
+      const synced = syncedOf({ ...status, matches }, this.#disks, committed);
       return {
         ...status,
         version: versions.status(),

@@ -19,12 +19,20 @@ export function diskReportOf(fsync: FsyncMode, statuses: readonly HostStatus[]):
   };
 }
 
-/** Returns {@link HostStatus.synced}. `disks` are the reports of the connected processes. */
-export function syncedOf(own: Progress, disks: ReadonlyMap<MemberId, DiskReport>): [MemberId, number][] {
+/**
+ * Returns {@link HostStatus.synced}. `disks` are the reports of the connected processes. `reportedCommit` is the
+ * commit index from the same report as the matches.
+ */
+export function syncedOf(
+  own: Progress,
+  disks: ReadonlyMap<MemberId, DiskReport>,
+  reportedCommit = 0,
+): [MemberId, number][] {
+  const committed = Math.max(own.applied, reportedCommit);
   const matches = new Map(own.matches);
   const synced = [...disks].map(([id, { syncsFirst, indexes }]): [MemberId, number] => [
     id,
-    Math.max(indexes[own.shard] ?? 0, syncsFirst ? Math.min(matches.get(id) ?? 0, own.applied) : 0),
+    Math.max(indexes[own.shard] ?? 0, syncsFirst ? Math.min(matches.get(id) ?? 0, committed) : 0),
   ]);
   return own.syncedIndex === undefined ? synced : [[own.id, committedPart(own)], ...synced];
 }

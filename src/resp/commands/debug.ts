@@ -6,7 +6,7 @@ import { wallMsOf } from '../../native/keyspace-clock.js';
 import { withoutTouch } from '../../native/no-touch.js';
 import { digest } from '../../rdb/index.js';
 import * as encode from '../../resp-codec/encode.js';
-import { decodeReply } from '../../resp-codec/reply.js';
+import { decodeOrThrow, decodeReply } from '../../resp-codec/reply.js';
 import { nextTurn, sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import { type CommandTable, excerpt, integerOf, NOT_INTEGER, nameOf, wrongSubcommand } from '../command.js';
@@ -55,15 +55,19 @@ async function digestOfShards(
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
 }
 
-function digestsOfValues(
+async function digestsOfValues(
   [, , ...keys]: readonly Buffer[],
   { database }: Client,
-  { keyspaces }: ServerContext,
-): string {
-  const digests = keys.map((key) =>
-    keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0'),
-  );
-  return encode.array(digests.map((hex = '') => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
+  { keyspaces, executor }: ServerContext,
+): Promise<string> {
+  const digestOf = async (key: Buffer): Promise<string> => {
+    if (executor.leaderReads === undefined)
+      return keyspaces.map((id) => native.valueDigest(id, database, key)).find((hex) => hex !== '0') ?? '';
+    const request = { ...requestOf(['HOLDFAST.DIGESTVALUE', key]), database };
+    return String(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
+  };
+  const digests = await Promise.all(keys.map(digestOf));
+  return encode.array(digests.map((hex) => encode.status(hex.padStart(DIGEST_DIGITS, '0'))));
 }
 
 function reload(_: readonly Buffer[], __: Client, { keyspaces }: ServerContext): string {
@@ -91,12 +95,13 @@ async function describeValue(
   { database }: Client,
   { executor, keyspaces }: ServerContext,
 ): Promise<string> {
-  const commands = [['DUMP'], ['OBJECT', 'ENCODING'], ['OBJECT', 'IDLETIME']];
+  // With spread data, the leader can run these reads, and `DUMP` then marks the key as used. So it comes last.
+  const commands = [['OBJECT', 'IDLETIME'], ['OBJECT', 'ENCODING'], ['DUMP']];
   const requests = commands.map((words) => ({ ...requestOf([...words, key]), database }));
   const reply = await withoutTouch(() => executor.transaction(requests, 0, 'quickest'));
   const values = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
   if (!Array.isArray(values)) return String(reply);
-  const [payload, encoding, idleTime] = values;
+  const [idleTime, encoding, payload] = values;
   if (!Buffer.isBuffer(payload)) return encode.error('ERR no such key');
   // LFU policies record no idle time.
   const idle = typeof idleTime === 'number' ? idleTime : 0;

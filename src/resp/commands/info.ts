@@ -6,7 +6,6 @@ import { hostname, machine, release, type } from 'node:os';
 import { keyId } from '../../commands/api/watch.js';
 import { parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { StoreStatus } from '../../engine/engine.js';
-import { native } from '../../native/addon.js';
 import { wallMsOf } from '../../native/keyspace-clock.js';
 import { array, bulk, integer } from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
@@ -15,10 +14,11 @@ import { nameOf, storeCommandOf } from '../command.js';
 import { redisReplicas, replicaFields } from '../replication/info.js';
 import { type Node, topologyOf } from '../topology/view.js';
 import { withDefaults } from './info-defaults.js';
+import { keyspaceFields } from './keyspace-info.js';
 import { memoryFields } from './memory.js';
 import { persistenceFields } from './persistence.js';
 import { upstreamOf, withUpstream } from './replicaof.js';
-import { commandFields, errorFields, type Field, latencyFields, sum, totalFields } from './statistics.js';
+import { commandFields, errorFields, type Field, latencyFields, totalFields } from './statistics.js';
 
 /**
  * The announced version of Redis, by which clients choose their commands. It is the newest one that has no commands beyond
@@ -28,11 +28,13 @@ export const REDIS_VERSION = '8.8.0';
 /** The runs of the cron thread in a second. */
 const CRON_HZ = 10;
 
+/** Returns the fields, or `undefined` to omit the section. `isNamed`: whether the client has asked for it by its name. */
 type Section = (
   server: ServerContext,
   status: StoreStatus,
   client: Client,
-) => readonly Field[] | Promise<readonly Field[]>;
+  isNamed: boolean,
+) => readonly Field[] | Promise<readonly Field[] | undefined>;
 
 /**
  * The role of this peer in the terms of Redis: see {@link topologyOf}. Unlike in Redis, replicas accept writes. A peer
@@ -50,17 +52,19 @@ export interface RedisRole {
 
 /** Returns the role of the peer with this status. */
 export function roleOf(server: ServerContext, status: StoreStatus): RedisRole {
-  const { self, peers } = topologyOf(server, status);
+  const { self, peers, hasCopy } = topologyOf(server, status);
   const [shard] = status.shards;
   const leader = self.master ?? peers.find(({ name }) => name === shard?.leader);
+  const isReplica = (node: Node): boolean =>
+    node.shards.length === 0 &&
+    (node.master ?? self) === self &&
+    self.shards.every((own) => hasCopy(node, own));
   return {
     master: shard?.role === 'leader' || self.shards.length > 0,
     leaderHost: leader?.host ?? '',
     leaderPort: leader?.port ?? 0,
     offset: self.offset,
-    replicas: peers.filter(
-      (node) => node !== self && node.up && node.shards.length === 0 && (node.master ?? self) === self,
-    ),
+    replicas: peers.filter((node) => node !== self && node.up && isReplica(node)),
   };
 }
 
@@ -178,17 +182,6 @@ function replication(server: ServerContext, status: StoreStatus): Field[] {
   ];
 }
 
-function keyspace({ keyspaces }: ServerContext): Field[] {
-  const shards = keyspaces.map((id) => native.databaseSizes(id));
-  const ttls = keyspaces.map((id) => native.averageTtls(id));
-  return (shards[0] ?? []).flatMap((_, database): Field[] => {
-    const [keys, expires] = [0, 1].map((at) => sum(shards.map((sizes) => sizes[database]?.[at] ?? 0)));
-    const totalMs = sum(shards.map((sizes, at) => (sizes[database]?.[1] ?? 0) * (ttls[at]?.[database] ?? 0)));
-    const averageMs = Math.round(totalMs / (expires || 1));
-    return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expires},avg_ttl=${averageMs}`]];
-  });
-}
-
 /** Counts the keys that clients wait for. Readers of a consumer group also stop waiting when their key is deleted. */
 function blockingKeyFields(clients: readonly Client[]): Field[] {
   const [all, ofGroups] = [new Set<string>(), new Set<string>()];
@@ -241,7 +234,7 @@ const SECTIONS: ReadonlyMap<string, Section> = new Map<string, Section>([
   ['Errorstats', errorFields],
   ['Latencystats', latencyFields],
   ['Cluster', (_, __, client) => [['cluster_enabled', Number(client.cluster.isEnabled)]]],
-  ['Keyspace', keyspace],
+  ['Keyspace', keyspaceFields],
 ]);
 
 const NOT_DEFAULT = ['Commandstats', 'Latencystats'];
@@ -260,10 +253,10 @@ export async function infoText(
       : ['all', 'everything', title.toLowerCase()].includes(name);
   const chosen = [...SECTIONS].filter(([title]) => names.some(selects(title)));
   const texts = chosen.map(async ([title, section]) => {
-    const lines = withDefaults(title, await section(server, status, client)).map(
-      ([name, value]) => `${name}:${value}\r\n`,
-    );
+    const fields = await section(server, status, client, names.includes(title.toLowerCase()));
+    if (fields === undefined) return [];
+    const lines = withDefaults(title, fields).map(([name, value]) => `${name}:${value}\r\n`);
     return `# ${title}\r\n${lines.join('')}`;
   });
-  return (await Promise.all(texts)).join('\r\n');
+  return (await Promise.all(texts)).flat().join('\r\n');
 }

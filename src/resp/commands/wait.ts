@@ -1,5 +1,7 @@
 /** `WAIT` and `WAITAOF`. A majority already has each acknowledged write, so `WAIT` only adds safety for larger numbers. */
+import type { LeaderReads } from '../../commands/executor.js';
 import type { ShardStatus, StoreStatus } from '../../engine/engine.js';
+import { limits } from '../../limits.js';
 import * as encode from '../../resp-codec/encode.js';
 import { sleep } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
@@ -7,44 +9,86 @@ import { integerOf, NOT_INTEGER, timeoutOf } from '../command.js';
 
 const POLL_MS_MAX = 100;
 
-/** Returns the names of the connected processes with data. During a deployment, two processes can have the same name. */
-function copiesOf({ peers }: StoreStatus): string[] {
-  return [...new Set(peers.filter(({ up, isWitness }) => up && !isWitness).map(({ name }) => name))];
+/**
+ * Returns the names of the connected processes with the data of a shard. During a deployment, two processes can have the
+ * same name. With spread data only the voters count, because another follower can drop the shard at any time.
+ */
+function copiesOf({ peers }: StoreStatus, { copies }: ShardStatus): string[] {
+  const names = new Set(peers.filter(({ up, isWitness }) => up && !isWitness).map(({ name }) => name));
+  return [...names].filter((name) => copies?.includes(name) ?? true);
 }
 
 /** Returns how many followers have the log of each shard up to its index. */
 function followersWith(indexes: readonly number[], status: StoreStatus): number {
-  const counts = status.shards.map(({ shard, leader = status.name, followers }) => {
-    const hasWrites = (name: string) =>
-      name === status.name || (followers?.[name] ?? -1) >= (indexes[shard] ?? 0);
-    return copiesOf(status).filter((name) => name !== leader && hasWrites(name)).length;
+  const counts = status.shards.map((own) => {
+    const { shard, leader = status.name, followers, applied, isHeld = true } = own;
+    const indexOf = (name: string) => (name === status.name && isHeld ? applied : (followers?.[name] ?? -1));
+    return copiesOf(status, own).filter((name) => name !== leader && indexOf(name) >= (indexes[shard] ?? 0))
+      .length;
   });
   return Math.min(...counts);
 }
 
-/** Returns whether this peer has synced the log of each shard up to its index, as 0 or 1, and how many others have. */
+/**
+ * Returns whether this peer has synced the log of each shard up to its index, as 0 or 1, and how many others have. With
+ * spread data, the others differ between the shards, and the leader stands for this peer if that has no copy.
+ */
 function disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number] {
-  const hasSynced = (name: string, { shard, synced }: ShardStatus) =>
-    (synced?.[name] ?? -1) >= (indexes[shard] ?? 0);
-  const names = copiesOf(status).filter((name) => status.shards.every((shard) => hasSynced(name, shard)));
-  const local = Number(names.includes(status.name));
-  return [local, names.length - local];
+  const counts = status.shards.map((own) => {
+    const { shard, leader, synced, copies } = own;
+    const local = copies === undefined || copies.includes(status.name) ? status.name : leader;
+    const names = copiesOf(status, own).filter((name) => (synced?.[name] ?? -1) >= (indexes[shard] ?? 0));
+    return {
+      isLocal: names.some((name) => name === local),
+      others: names.filter((name) => name !== local).length,
+    };
+  });
+  return [Number(counts.every(({ isLocal }) => isLocal)), Math.min(...counts.map(({ others }) => others))];
 }
 
 /** What a client waits for. `T` is the progress, which the command returns. */
 interface Goal<T> {
   /** 0 for no limit. */
   readonly timeoutMs: number;
-  /** `indexes` are the entries that this peer had applied at the start, by shard. */
+  /** `indexes` are the entries that include the earlier writes, by shard. */
   progressOf(indexes: readonly number[], status: StoreStatus): T;
   isEnough(progress: T): boolean;
+}
+
+/**
+ * With spread data, this peer may not have applied the writes of its client, so it asks each leader for its last entry.
+ * Resolves to `undefined` if the wait ends first, and rejects with the error of a shard that is unavailable.
+ */
+async function leaderIndexes(
+  reads: LeaderReads,
+  { shards }: StoreStatus,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<number[] | undefined> {
+  const indexes = Promise.all(
+    shards.map(async ({ shard }) => Number(await reads.request(shard, ['HOLDFAST.APPLIED']))),
+  );
+  if (signal === undefined) return indexes;
+  const done = new AbortController();
+  const delayMs = Math.min(timeoutMs || limits.timerMsMax, limits.timerMsMax);
+  const options = { signal: AbortSignal.any([signal, done.signal]) };
+  const timeout = sleep(delayMs, undefined, options).catch(() => undefined);
+  return Promise.race([indexes, timeout]).finally(() => done.abort());
 }
 
 /** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
 async function awaitGoal<T>(goal: Goal<T>, server: ServerContext, signal?: AbortSignal): Promise<T> {
   const deadlineMs = server.nowMs() + (goal.timeoutMs || Number.POSITIVE_INFINITY);
+  const { leaderReads } = server.executor;
   let status = await server.status();
-  const indexes = status.shards.map(({ applied }) => applied);
+  const indexes = leaderReads
+    ? await leaderIndexes(leaderReads, status, goal.timeoutMs, signal)
+    : status.shards.map(({ applied }) => applied);
+  if (indexes === undefined)
+    return goal.progressOf(
+      status.shards.map(() => Number.POSITIVE_INFINITY),
+      status,
+    );
   for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
     const progress = goal.progressOf(indexes, status);
     const remainingMs = deadlineMs - server.nowMs();
@@ -55,7 +99,7 @@ async function awaitGoal<T>(goal: Goal<T>, server: ServerContext, signal?: Abort
   }
 }
 
-/** Runs `WAIT`. This peer must have applied the earlier writes of the client. */
+/** Runs `WAIT`. The earlier writes of the client must have their replies. */
 export async function wait(
   argv: readonly Buffer[],
   _: Client,

@@ -4,15 +4,9 @@
  */
 
 import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
-import {
-  addressedArgv,
-  type EncodedExecutor,
-  type ReadStrategy,
-  type Request,
-} from '../../commands/executor.js';
+import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../../errors.js';
-import { limits } from '../../limits.js';
 import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { TRUSTED } from '../acl/users.js';
@@ -28,6 +22,7 @@ import { noteDebugRequest } from './debugger-gate.js';
 import { GATES } from './gates.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
+import { ReplyBudget } from './reply-budget.js';
 import { type Dispatched, Supervisor } from './supervisor.js';
 import { TransactionQueue } from './transaction-queue.js';
 import { GOODBYE, Waits } from './waits.js';
@@ -66,14 +61,16 @@ export class Dispatcher {
   readonly #server: ServerContext;
   readonly #watched: WatchedKeys;
   readonly #messageBarrier: MessageBarrier;
+  readonly #budget: ReplyBudget;
   #queue: TransactionQueue | undefined;
-  /** Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`. */
+  /**
+   * Numbers of pending requests in the log, and of pending reads that wait for a barrier. One of them is 0, see `#run`.
+   * With spread data, a read that the leader runs counts as one that waits for a barrier.
+   */
   #logRequests = 0;
   #barrierReads = 0;
   /** Whether a read has begun to wait for a barrier in this turn. Further reads of the turn share that barrier. */
   #hasNewBarrier = false;
-  /** The estimated size of the replies to reads since no request was pending. */
-  #reservedBytes = 0;
   #blocked: Blocked | undefined;
   /** Whether a command of the server is running, alone or in a transaction. No other request runs meanwhile. */
   #exclusive = false;
@@ -85,7 +82,10 @@ export class Dispatcher {
     this.#messageBarrier = new MessageBarrier(client, server);
     this.#client = client;
     this.#server = server;
-    this.#pipelines = new Pipelines(executor, client, (shard) => redirectionOf(shard, client, server));
+    this.#budget = new ReplyBudget(executor);
+    this.#pipelines = new Pipelines(executor, client, this.#budget, (shard, onlyReads) =>
+      redirectionOf(shard, onlyReads, client, server),
+    );
     this.#supervisor = new Supervisor(client, server, (name, argv) => this.#dispatch(name, argv));
   }
 
@@ -142,7 +142,10 @@ export class Dispatcher {
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
       this.#count(isLogged, 1);
-      void pipeline.replies.then(() => this.#count(isLogged, -1));
+      void pipeline.replies.then((replies) => {
+        this.#budget.received(replies);
+        this.#count(isLogged, -1);
+      });
     }
     return pipeline;
   };
@@ -345,7 +348,8 @@ export class Dispatcher {
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
     const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
-    if (!command.write && !this.#reserveReply(request)) return undefined;
+    const isFirst = this.#logRequests === 0 && this.#barrierReads === 0;
+    if (!command.write && !isFirst && !this.#budget.reserve(request)) return undefined;
     if (this.#client.cluster.isEnabled && command.isPerNode)
       return this.#run(command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
@@ -359,14 +363,6 @@ export class Dispatcher {
     const { tracking, monitor } = this.#client;
     const client = `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
     return withCaller(this.#server.users.restrict(request, this.#client), { client });
-  }
-
-  /** Returns whether a read may start. Pending reads run even if the client reads no replies. */
-  #reserveReply(request: Request): boolean {
-    if (this.#logRequests === 0 && this.#barrierReads === 0) this.#reservedBytes = 0;
-    else if (this.#reservedBytes >= limits.respPendingBytesMax) return false;
-    else this.#reservedBytes += this.#executor.handle.expectedBytes(addressedArgv(request));
-    return true;
   }
 
   /** Runs `RESTORE` in another database, for a light client that loads a file. */
@@ -422,7 +418,9 @@ export class Dispatcher {
   async #counted(reply: Promise<Encoded>, logged: boolean): Promise<Encoded> {
     this.#count(logged, 1);
     try {
-      return await reply;
+      const encoded = await reply;
+      this.#budget.received(encoded);
+      return encoded;
     } catch (thrown) {
       return encode.failure(thrown);
     } finally {
@@ -433,6 +431,7 @@ export class Dispatcher {
   #count(isLogged: boolean, change: number): void {
     if (isLogged) this.#logRequests += change;
     else this.#barrierReads += change;
+    if (this.#logRequests === 0 && this.#barrierReads === 0) this.#budget.release();
     if (isLogged || change < 0 || this.#hasNewBarrier) return;
     this.#hasNewBarrier = true;
     void Promise.resolve().then(() => {

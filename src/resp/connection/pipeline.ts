@@ -1,10 +1,10 @@
 /**
  * The fast path for requests of Redis clients. One native call parses and runs consecutive requests if they need no log
- * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier. The
- * dispatcher runs all other requests one by one.
+ * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier. With
+ * spread data, such reads become one batch for the leader instead. The dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
-import type { EncodedExecutor } from '../../commands/executor.js';
+import type { EncodedExecutor, LeaderReads } from '../../commands/executor.js';
 import { HoldfastError } from '../../errors.js';
 import { type CommandFact, type Encoded, type NativeHandle, native } from '../../native/addon.js';
 import { PipelineState } from '../../native/pipeline.js';
@@ -12,6 +12,7 @@ import * as encode from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf } from '../command.js';
 import type { Node } from '../topology/view.js';
+import type { ReplyBudget } from './reply-budget.js';
 
 /** Requests that were started together. */
 export interface Pipeline {
@@ -20,7 +21,7 @@ export interface Pipeline {
   readonly bytes: number;
   /** All replies together, or a promise of each reply. It never rejects. */
   readonly replies: Encoded | Promise<Encoded[]>;
-  /** Whether the promise waits for a read barrier instead of the log. */
+  /** Whether the promise waits for a read barrier or for reads of the leader, instead of the log. */
   readonly awaitsBarrier: boolean;
 }
 
@@ -31,7 +32,10 @@ export interface PendingCounts {
 }
 
 /** Returns `undefined` if this peer serves the requests for a shard. Otherwise the dispatcher redirects or refuses them. */
-type RedirectionOf = (shard: number) => Node | 'down' | undefined;
+type RedirectionOf = (shard: number, onlyReads: boolean) => Node | 'down' | undefined;
+
+/** Takes encoded requests for a shard: the log, or the leader if they only read. */
+type Target = Partial<Pick<LeaderReads, 'batch'>>;
 
 const COMMANDS = native.commandTable();
 
@@ -53,6 +57,11 @@ function isPlain(command: CommandFact): boolean {
 const WITH_PUSHES = stateFor(isPlain);
 /** Blocked clients of this thread are served between a push and the next request. */
 const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push === null);
+/** While the budget allows no batches, the dispatcher takes each read that cannot run at once. */
+const ONLY_WRITES = {
+  withPushes: stateFor((command) => isPlain(command) && command.write),
+  withoutPushes: stateFor((command) => isPlain(command) && command.write && command.push === null),
+};
 
 const isError = (reply: Encoded): boolean => reply[0] === '-' || reply[0] === 0x2d;
 
@@ -91,9 +100,11 @@ function runReads(handle: NativeHandle, { requests, count, database, protocol, l
 export class Pipelines {
   readonly #executor: EncodedExecutor;
   readonly #client: Client;
+  readonly #budget: ReplyBudget;
   readonly #redirectionOf: RedirectionOf;
 
-  constructor(executor: EncodedExecutor, client: Client, redirectionOf: RedirectionOf) {
+  constructor(executor: EncodedExecutor, client: Client, budget: ReplyBudget, redirectionOf: RedirectionOf) {
+    this.#budget = budget;
     this.#redirectionOf = redirectionOf;
     this.#executor = executor;
     this.#client = client;
@@ -108,7 +119,7 @@ export class Pipelines {
   start(input: Buffer, start: number, { inLog, atBarrier }: PendingCounts): Pipeline | undefined {
     const { handle, blockedClients } = this.#executor;
     const client = this.#client;
-    const state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
+    let state = blockedClients.awaitPushes ? WITHOUT_PUSHES : WITH_PUSHES;
     state[PipelineState.start] = start;
     state[PipelineState.database] = client.database;
     state[PipelineState.protocol] = client.protocol;
@@ -116,8 +127,14 @@ export class Pipelines {
     const label = `${client.address} ${client.name}`;
     const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
     let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
-    if (atBarrier === 0) replies ??= this.#send(input, state, label, inLog);
-    const awaitsBarrier = replies === undefined && inLog === 0;
+    const { allowsBatches } = this.#budget;
+    if (replies === undefined && !allowsBatches) {
+      const forWrites = blockedClients.awaitPushes ? ONLY_WRITES.withoutPushes : ONLY_WRITES.withPushes;
+      forWrites.set(state.subarray(0, PipelineState.allowed));
+      state = forWrites;
+    }
+    if (atBarrier === 0) replies ??= this.#send(this.#executor, input, state, label, inLog);
+    const awaitsBarrier = replies === undefined && inLog === 0 && allowsBatches;
     if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
     if (replies === undefined) return undefined;
     client.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
@@ -129,17 +146,24 @@ export class Pipelines {
     };
   }
 
-  /** Lets the reads at the start of the input wait for one barrier, if there is a log. */
+  /** Lets the reads at the start of the input wait for one barrier, if there is a log. With spread data, sends them. */
   #readAfterBarrier(input: Buffer, state: Int32Array, label: string): Promise<Encoded[]> | undefined {
     const executor = this.#executor;
     if (executor.afterBarrier === undefined) return undefined;
     executor.handle.measureReads(input, state);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    const redirection = count === 0 ? undefined : this.#redirectionOf(shard);
-    const isRefused =
-      state[PipelineState.needsLeader] === 1 ? redirection !== undefined : redirection === 'down';
-    if (count === 0 || isRefused) return undefined;
+    if (count === 0 || this.#redirectionOf(shard, true) !== undefined) return undefined;
+    if (executor.leaderReads !== undefined) {
+      // The input ends after the reads, because `encodePipeline` would also take the writes that follow them.
+      return this.#send(
+        executor.leaderReads,
+        input.subarray(0, state[PipelineState.end]),
+        state,
+        label,
+        count,
+      );
+    }
     // Later input needs a barrier of its own, because a write can be acknowledged between this barrier and its arrival.
     const requests = input.subarray(state[PipelineState.start], state[PipelineState.end]);
     const { database, protocol } = this.#client;
@@ -149,18 +173,24 @@ export class Pipelines {
       .catch((error) => failures(count, error));
   }
 
-  /** Sends the requests through the log, if there is one. */
-  #send(input: Buffer, state: Int32Array, label: string, pending: number): Promise<Encoded[]> | undefined {
+  /** Sends the requests as one batch, if there is a log. If `pending` is 0, the first one must be a write. */
+  #send(
+    target: Target,
+    input: Buffer,
+    state: Int32Array,
+    label: string,
+    pending: number,
+  ): Promise<Encoded[]> | undefined {
     const executor = this.#executor;
-    if (executor.batch === undefined) return undefined;
+    if (target.batch === undefined) return undefined;
     const requests = executor.handle.encodePipeline(input, state, pending);
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
-    if (count === 0 || this.#redirectionOf(shard) !== undefined) return undefined;
+    if (count === 0 || this.#redirectionOf(shard, target !== executor) !== undefined) return undefined;
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();
     const batch = { requests, count, failure: encode.failure };
-    return executor.batch(shard, batch, this.#client.protocol)?.then((replies) => {
+    return target.batch(shard, batch, this.#client.protocol)?.then((replies) => {
       const errors = replies.some(isError)
         ? replies.map((reply) => (isError(reply) ? String(reply) : ''))
         : [];

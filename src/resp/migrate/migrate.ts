@@ -40,9 +40,13 @@ class MovingKey {
     this.#watched = new WatchedKeys(executor);
   }
 
-  /** The present size of the value. */
-  get bytes(): number {
-    return this.#executor.handle.expectedBytes(addressedArgv(this.#request('DUMP')));
+  /** Returns the present size of the value. With spread data, only other peers may have it. */
+  async bytes(): Promise<number> {
+    const executor = this.#executor;
+    if (executor.leaderReads === undefined)
+      return executor.handle.expectedBytes(addressedArgv(this.#request('DUMP')));
+    const request = { ...requestOf(['MEMORY', 'USAGE', this.key]), database: this.#database };
+    return Number(decodeOrThrow(await executor.execute(request, 2, 'quickest')));
   }
 
   /** Returns the request that creates the key in the target, or `undefined` if the key does not exist. */
@@ -170,21 +174,25 @@ async function allOf<T>(promises: readonly Promise<T>[]): Promise<T[]> {
 }
 
 /** Divides keys into batches. The payloads of a batch are in memory at the same time, so their size has a limit. */
-function* batchesOf(
-  keys: readonly Buffer[],
+async function* batchesOf(
+  names: readonly Buffer[],
   database: number,
   executor: EncodedExecutor,
-): Generator<MovingKey[]> {
-  let [batch, bytes]: [MovingKey[], number] = [[], 0];
-  for (const name of keys) {
-    const key = new MovingKey(name, database, executor);
-    batch.push(key);
-    bytes += key.bytes;
-    if (batch.length < BATCH_KEYS && bytes < limits.respPendingBytesMax) continue;
-    yield batch;
-    [batch, bytes] = [[], 0];
+): AsyncGenerator<MovingKey[]> {
+  for (let first = 0; first < names.length; first += BATCH_KEYS) {
+    const keys = names
+      .slice(first, first + BATCH_KEYS)
+      .map((name) => new MovingKey(name, database, executor));
+    const sizes = await allOf(keys.map((key) => key.bytes()));
+    let [batch, bytes]: [MovingKey[], number] = [[], 0];
+    for (const [at, key] of keys.entries()) {
+      batch.push(key);
+      bytes += sizes[at] ?? 0;
+      if (bytes < limits.respPendingBytesMax && at < keys.length - 1) continue;
+      yield batch;
+      [batch, bytes] = [[], 0];
+    }
   }
-  if (batch.length > 0) yield batch;
 }
 
 /** Runs `MIGRATE`. It ends with the first batch in which a key fails. As in Redis, it continues if its client leaves. */
@@ -201,7 +209,7 @@ export async function migrate(
   const keys = new Map(migration.keys.map((key) => [keyId(key), key]));
   return server.migrations.run(async () => {
     let found = 0;
-    for (const batch of batchesOf([...keys.values()], database, server.executor))
+    for await (const batch of batchesOf([...keys.values()], database, server.executor))
       found += await new Transfer(batch, migration, server).run();
     return found === 0 ? encode.status('NOKEY') : encode.OK;
   });

@@ -15,7 +15,14 @@ import {
 } from '../command.js';
 import { sum } from '../commands/statistics.js';
 import { keysInSlot } from './per-node.js';
-import { confirmedTopology, type Node, presentTopology, type Topology, whyNoMaster } from './view.js';
+import {
+  confirmedTopology,
+  type Node,
+  presentTopology,
+  substituteOf,
+  type Topology,
+  whyNoMaster,
+} from './view.js';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 
@@ -24,15 +31,18 @@ interface SlotRange {
   readonly first: number;
   last: number;
   readonly master: Node;
+  /** The shard of the first slot. */
+  readonly shard: number;
 }
 
-function rangesOf({ masters }: Topology, only?: Node): SlotRange[] {
+/** `continues`: whether a shard may be in one range with the previous one, if both have the same master. */
+function rangesOf({ masters }: Topology, only?: Node, continues = (_shard: number) => true): SlotRange[] {
   const ranges: SlotRange[] = [];
   for (const [shard, master] of masters.entries()) {
     if (master === undefined || master !== (only ?? master)) continue;
     const [previous, last] = [ranges.at(-1), firstSlotOf(shard + 1, masters.length) - 1];
-    if (previous !== undefined && masters[shard - 1] === master) previous.last = last;
-    else ranges.push({ first: firstSlotOf(shard, masters.length), last, master });
+    if (previous !== undefined && masters[shard - 1] === master && continues(shard)) previous.last = last;
+    else ranges.push({ first: firstSlotOf(shard, masters.length), last, master, shard });
   }
   return ranges;
 }
@@ -44,11 +54,26 @@ const mastersOf = ({ nodes }: Topology): Node[] => nodes.filter(({ shards }) => 
 /** Returns a number that grows with each election. */
 const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term }) => term));
 
-/** The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node has all keys. */
+/**
+ * The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node serves all keys.
+ *
+ * With spread data, the replicas of a range are the copies that are no master of other slots. node-redis and redis-py keep
+ * the role with which a node appears first, so their `FLUSHALL` and scans would skip a master that is also a replica. The
+ * metadata `holdfast-copies` names all copies.
+ */
 const slots: Describe = (topology, { protocol }, { discovery }) => {
-  const metadata = record({ holdfast: bulk(discovery?.isCluster ? 'redirecting' : 'forwarding') }, protocol);
-  const replies = rangesOf(topology).map(({ first, last, master }) => {
-    const nodes = [master, ...replicasOf(topology, master).filter(({ up }) => up)];
+  const copiesOf = (shard: number): string | undefined =>
+    discovery?.isCluster ? topology.status.shards[shard]?.copies?.toSorted().join() : undefined;
+  const ranges = rangesOf(topology, undefined, (shard) => copiesOf(shard) === copiesOf(shard - 1));
+  const replies = ranges.map(({ first, last, master, shard }) => {
+    const copies = copiesOf(shard);
+    const mode = bulk(discovery?.isCluster ? 'redirecting' : 'forwarding');
+    const metadata = record({ holdfast: mode, ...(copies && { 'holdfast-copies': bulk(copies) }) }, protocol);
+    const replicas =
+      copies === undefined
+        ? replicasOf(topology, master)
+        : topology.nodes.filter((node) => node.shards.length === 0 && topology.hasCopy(node, shard));
+    const nodes = [master, ...replicas.filter(({ up }) => up)];
     const places = nodes.map(({ host, port, id }) => array([bulk(host), integer(port), bulk(id), metadata]));
     return array([integer(first), integer(last), ...places]);
   });
@@ -98,10 +123,13 @@ function nodeLine(topology: Topology, node: Node): string {
 const nodes: Describe = (topology, { protocol }) =>
   verbatim(topology.nodes.map((node) => `${nodeLine(topology, node)}\n`).join(''), protocol);
 
-const info: Describe = (topology, { protocol }) => {
+const info: Describe = (topology, { protocol }, { executor }) => {
   const served = sum(rangesOf(topology).map(({ first, last }) => last - first + 1));
+  // With spread data, a shard fails alone, as in Redis with `cluster-require-full-coverage no`. ioredis does not connect
+  // while the state is `fail`.
+  const isOk = executor.leaderReads === undefined ? served === SLOTS : served > 0;
   const fields = {
-    cluster_state: served === SLOTS ? 'ok' : 'fail',
+    cluster_state: isOk ? 'ok' : 'fail',
     cluster_slots_assigned: SLOTS,
     cluster_slots_ok: served,
     cluster_slots_pfail: 0,
@@ -123,11 +151,30 @@ function present(describe: Describe): Run {
   return async (_, client, server) => describe(await presentTopology(client, server), client, server);
 }
 
+/**
+ * With spread data, one shard can fail while the others work. Clients do not start with a gap in the slots, so a
+ * substitute is named as the master of such a shard. It refuses the requests, and redirects them after a recovery.
+ */
+function withSubstitutes(topology: Topology): Topology {
+  if (topology.masters.every((master) => master === undefined)) return topology;
+  const masters = topology.masters.map((master, shard) => {
+    if (master !== undefined) return master;
+    const substitute = substituteOf(topology, shard);
+    if (substitute !== undefined) Object.assign(substitute, { master: undefined }).shards.push(shard);
+    return substitute;
+  });
+  for (const node of topology.nodes) {
+    if (!node.master?.shards.every((shard) => topology.hasCopy(node, shard))) node.master = undefined;
+  }
+  return { ...topology, masters };
+}
+
 /** Returns a subcommand for clients. It fails unless all slots have a master, so that they ask another node. */
 function confirmed(describe: Describe): Run {
   return async (_, client, server) => {
     const isCluster = server.discovery?.isCluster === true;
-    const topology = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
+    const known = await confirmedTopology(client, server, isCluster ? 'all shards' : 'first shard');
+    const topology = server.executor.leaderReads === undefined ? known : withSubstitutes(known);
     if (!topology.masters.includes(undefined)) return describe(topology, client, server);
     // After `ERR`, tools treat the port as a single server.
     return error(`${isCluster ? 'CLUSTERDOWN' : 'ERR'} ${whyNoMaster(topology)}`);

@@ -16,7 +16,7 @@ import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
 import { nextTurn } from '../../timers.js';
 import type { Client, ServerContext } from '../client.js';
 import type { ClientRequest } from '../connection/blocked.js';
-import { whyNoMaster } from './view.js';
+import { lacksMajority, readableShards, whyNoMaster } from './view.js';
 
 /** A cursor of `SCAN` is a position times this number, plus the shard. See `native/src/command/route.rs`. */
 const CURSOR_SHARDS = BigInt(limits.shardsMax);
@@ -39,17 +39,20 @@ export function executeOnOwnShards(
     server.executor.execute({ ...request, ...changes }, client.protocol, strategy);
   const topology = server.recentTopology?.();
   if (topology === undefined || topology.self.shards.length === topology.masters.length) return run();
-  const { self, masters, reached, quorum } = topology;
+  const { self, masters, status } = topology;
   // No master would include the keys of a shard without a leader.
-  if (masters.includes(undefined))
-    return encode.error(`${reached < quorum ? 'CLUSTERDOWN' : 'TRYAGAIN'} ${whyNoMaster(topology)}`);
+  if (masters.includes(undefined)) {
+    const lost = masters.findIndex((master, shard) => master === undefined && lacksMajority(status, shard));
+    const reason = whyNoMaster(topology, lost < 0 ? masters.indexOf(undefined) : lost);
+    return encode.error(`${lost < 0 ? 'TRYAGAIN' : 'CLUSTERDOWN'} ${reason}`);
+  }
   if (command.write) {
     if (self.shards.length > 0) return run({ shards: self.shards });
     // `FUNCTION` goes through the log, but a master without shards can run its subcommands that only read.
     const changes = command.subcommands.length === 0 || subcommandOf(command, argv[1])?.write;
     return changes ? NO_SHARDS : run();
   }
-  const { shards } = (client.cluster.readsAnyShard && self.master) || self;
+  const shards = readableShards(topology, client);
   if (shards.length === masters.length) return run();
   if (command.name !== 'scan') return readShards(request, shards, client, server);
   const cursor = nextCursor(argv[1]?.toString('latin1', 0, 32) ?? '', shards);
@@ -98,6 +101,8 @@ async function readShards(
     const { name } = request.command;
     return name === 'keys' ? encode.array([]) : name === 'dbsize' ? encode.integer(0) : encode.nil(protocol);
   }
+  if (executor.leaderReads !== undefined)
+    return executor.execute({ ...request, shards }, protocol, 'barrier');
   const barrier = await executor.execute(requestOf(['DBSIZE']), protocol, 'barrier');
   if (String(barrier).startsWith('-')) return barrier;
   const handle = native.attach(

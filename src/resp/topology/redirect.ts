@@ -10,7 +10,7 @@ import type { Client, ServerContext } from '../client.js';
 import { descriptionOf, keysOf } from '../command.js';
 import type { Gate } from '../connection/gates.js';
 import type { Description } from '../reference/catalog.js';
-import { type Node, whyNoMaster } from './view.js';
+import { lacksMajority, type Node, whyNoMaster } from './view.js';
 
 /**
  * Each peer receives the messages of all shards. So a subscription need not move with the leader. `MIGRATE` handles
@@ -18,17 +18,31 @@ import { type Node, whyNoMaster } from './view.js';
  */
 const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe', 'migrate'];
 
+/**
+ * After `READONLY`, a client receives `MOVED` for shards without a copy here at most once in this time. It needs one
+ * `MOVED` to reload its slots. Until that is done, ioredis repeats the read on the same replica, and gives up after 16
+ * redirections. So this peer forwards the reads meanwhile.
+ */
+const READ_REDIRECTION_MS = 1_000;
+
 /** Returns the node that `client` has to use for a shard, `'down'`, or `undefined` if this peer serves the request. */
 export function redirectionOf(
   shard: number,
+  onlyReads: boolean,
   client: Client,
   server: ServerContext,
 ): Node | 'down' | undefined {
   const topology = client.cluster.isEnabled ? server.recentTopology?.() : undefined;
   if (topology === undefined) return undefined;
-  const master = topology.masters[shard];
-  if (master === undefined) return topology.reached < topology.quorum ? 'down' : undefined;
-  return master === topology.self ? undefined : master;
+  const { masters, status, self, isOutdated } = topology;
+  const master = masters[shard];
+  if (master === undefined) return lacksMajority(status, shard) ? 'down' : undefined;
+  if (master === self || isOutdated) return undefined;
+  if (!onlyReads || !client.cluster.readsAnyShard) return master;
+  const isLacked = status.shards[shard]?.isHeld === false;
+  return isLacked && server.nowMs() - client.cluster.readMovedAtMs >= READ_REDIRECTION_MS
+    ? master
+    : undefined;
 }
 
 const onlyReads = ({ name, flags }: Description): boolean => flags.includes('readonly') || name === 'watch';
@@ -44,9 +58,11 @@ export const REDIRECT_GATE: Gate = {
     const [shard, ...others] = new Set(slots.map((slot) => shardOfSlot(slot, topology.masters.length)));
     // For keys of several shards, the executor returns `CROSSSLOT`.
     if (shard === undefined || others.length > 0) return undefined;
-    const node = redirectionOf(shard, client, server);
-    if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology)}`);
-    if (node === undefined || (client.cluster.readsAnyShard && onlyReads(command))) return undefined;
+    const isRead = onlyReads(command);
+    const node = redirectionOf(shard, isRead, client, server);
+    if (node === undefined) return undefined;
+    if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology, shard)}`);
+    if (isRead && client.cluster.readsAnyShard) client.cluster.readMovedAtMs = server.nowMs();
     return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);
   },
 };

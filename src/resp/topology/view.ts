@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { isIP } from 'node:net';
 import { onePerName } from '../../cluster/app/store-status.js';
 import { requestOf } from '../../commands/client-api.js';
-import type { ReadStrategy } from '../../commands/executor.js';
+import type { LeaderReads, ReadStrategy } from '../../commands/executor.js';
 import type { StoreStatus } from '../../engine/engine.js';
 import type { PeerStatus } from '../../events.js';
 import { type Address, parseAddress, splitAddress } from '../../net/address.js';
@@ -27,7 +27,7 @@ export interface Node extends Address {
   readonly offset: number;
   /** The shards of which it is the master. */
   readonly shards: number[];
-  /** Set if it is a replica, and there is a master. */
+  /** Set if it is a replica, and there is a master. With spread data, it needs a copy of each shard of that master. */
   master?: Node | undefined;
 }
 
@@ -44,11 +44,19 @@ export interface Topology {
   readonly reached: number;
   readonly quorum: number;
   readonly status: StoreStatus;
+  /** Whether a node has a copy of a shard. Without the option `cluster`, each node serves all shards and counts as one. */
+  hasCopy(node: Node, shard: number): boolean;
+  /**
+   * With spread data: set while the status is read again after a change. During a move, the old leader could otherwise
+   * redirect a client to the new one, and the new one back, until the client gives up.
+   */
+  readonly isOutdated?: boolean;
 }
 
 /**
  * Returns the topology for a status. The master of a shard is its leader. Without the option `cluster`, the leader of
  * shard 0 is the master of all shards. If a leader has no port, the first member with a port forwards for it.
+ * A member with a copy of the shard comes first.
  */
 export function topologyOf(server: ServerContext, status: StoreStatus, client?: Client): Topology {
   const known = onePerName(status.peers);
@@ -59,26 +67,57 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   const peers = [self, ...others.flatMap((peer) => (peer.isWitness ? [] : nodeOf(peer, server, status)))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
-  const substitute = nodes.find(({ isMember, up }) => isMember && up) ?? nodes.find((node) => node === self);
+  const hasCopy = ({ name }: Node, shard: number): boolean =>
+    !server.discovery?.isCluster || (status.shards[shard]?.copies?.includes(name) ?? true);
   const masters = status.shards.map((own) => {
     const { leader } = (server.discovery?.isCluster ? own : status.shards[0]) ?? own;
     if (![ownPeer, ...others].some(({ name, up }) => name === leader && up)) return undefined;
-    return nodes.find(({ name, up }) => name === leader && up) ?? substitute;
+    return (
+      nodes.find(({ name, up }) => name === leader && up) ?? substituteOf({ nodes, self, hasCopy }, own.shard)
+    );
   });
   for (const [shard, master] of masters.entries()) master?.shards.push(shard);
-  assignReplicas(peers);
-  const voters = status.peers.filter(({ hasVote }) => hasVote);
-  const reached = voters.filter(({ up }) => up).length;
-  return { self, peers, nodes, masters, reached, quorum: majority(voters.length), status };
+  assignReplicas(peers, hasCopy);
+  return { self, peers, nodes, masters, ...votesOf(status, 0), status, hasCopy };
+}
+
+/** Returns the node that takes the requests for a shard in the place of its leader. */
+export function substituteOf(
+  { nodes, self, hasCopy }: Pick<Topology, 'nodes' | 'self' | 'hasCopy'>,
+  shard: number,
+): Node | undefined {
+  const members = nodes.filter(({ isMember, up }) => isMember && up);
+  return members.find((node) => hasCopy(node, shard)) ?? members[0] ?? nodes.find((node) => node === self);
+}
+
+/** Returns the shards that reads of all keys use for a cluster client. After `READONLY`, a replica uses those of its master. */
+export function readableShards({ self }: Topology, client: Client): readonly number[] {
+  return ((client.cluster.readsAnyShard && self.master) || self).shards;
+}
+
+/** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
+function votesOf({ peers, shards }: StoreStatus, shard: number): Pick<Topology, 'reached' | 'quorum'> {
+  const voters = peers.filter(({ hasVote }) => hasVote);
+  const copies = shards[shard]?.copies;
+  const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
+  return { reached, quorum: majority((copies ?? voters).length) };
+}
+
+/** Whether this peer reaches too few voters of a shard, so that waiting for an election is useless. */
+export function lacksMajority(status: StoreStatus, shard: number): boolean {
+  const { reached, quorum } = votesOf(status, shard);
+  return reached < quorum;
 }
 
 /** In Redis, a replica has one master. Members come first, because replicas do not know each other. */
-function assignReplicas(peers: readonly Node[]): void {
+function assignReplicas(peers: readonly Node[], hasCopy: Topology['hasCopy']): void {
   const masters = peers.filter(({ shards }) => shards.length > 0);
   const replicas = peers.filter(({ shards }) => shards.length === 0);
-  for (const [at, replica] of replicas.filter(({ isMember }) => isMember).entries())
-    replica.master = masters[at % masters.length];
-  for (const replica of replicas) replica.master ??= masters[0];
+  let members = 0;
+  for (const replica of replicas) {
+    const copied = masters.filter(({ shards }) => shards.every((shard) => hasCopy(replica, shard)));
+    replica.master = copied[replica.isMember ? members++ % copied.length : 0];
+  }
 }
 
 function nodeOf(peer: PeerStatus, { discovery }: ServerContext, status: StoreStatus): Node {
@@ -116,7 +155,7 @@ export async function presentTopology(client: Client, server: ServerContext): Pr
 
 /**
  * Returns the topology after a read barrier, so that it names no dead or replaced leader. Waits for an election. If the
- * barrier fails, the topology has no masters.
+ * barrier fails, the topology has no masters. With spread data, shards fail separately, and so lose their masters separately.
  */
 export async function confirmedTopology(
   client: Client,
@@ -125,11 +164,30 @@ export async function confirmedTopology(
 ): Promise<Topology> {
   const before = await presentTopology(client, server);
   const isHopeless = before.reached < before.quorum && before.masters.every((master) => !master);
+  const leaderReads = scope === 'all shards' ? server.executor.leaderReads : undefined;
+  const confirmed = leaderReads && (await confirmEachShard(leaderReads, before.status));
   const isConfirmed =
-    !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
+    !confirmed && !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
   const status = await server.status();
-  const shards = status.shards.map((shard) => (isConfirmed ? shard : { ...shard, leader: undefined }));
+  const shards = status.shards.map((shard, at) =>
+    (confirmed?.[at] ?? isConfirmed) ? shard : { ...shard, leader: undefined },
+  );
   return topologyOf(server, { ...status, shards }, client);
+}
+
+/** Returns for each shard whether its leader has run a read within {@link CONFIRM_MS}. */
+function confirmEachShard(reads: LeaderReads, status: StoreStatus): Promise<boolean[]> {
+  const confirm = async (shard: number): Promise<boolean> =>
+    !lacksMajority(status, shard) && (await confirmedInTime(reads.request(shard, ['PING']))) !== undefined;
+  return Promise.all(status.shards.map(({ shard }) => confirm(shard)));
+}
+
+/** Resolves to the result of a read, or to `undefined` if it fails or takes longer than {@link CONFIRM_MS}. */
+export function confirmedInTime<T>(read: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(undefined), CONFIRM_MS);
+    void read.then(resolve, () => resolve(undefined)).finally(() => clearTimeout(timer));
+  });
 }
 
 /** Returns whether the read `command` succeeds within {@link CONFIRM_MS}. Returns no promise if it needs no barrier. */
@@ -142,21 +200,19 @@ export function passesBarrier(
   try {
     const reply = executor.execute(requestOf([command]), 2, strategy);
     if (!(reply instanceof Promise)) return isSuccess(reply);
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => resolve(false), CONFIRM_MS);
-      void reply
-        .then(isSuccess, () => false)
-        .then(resolve)
-        .finally(() => clearTimeout(timer));
-    });
+    return confirmedInTime(reply).then((value) => value !== undefined && isSuccess(value));
   } catch {
     return false;
   }
 }
 
-/** Returns why this peer names no master, for the text of an error. */
-export function whyNoMaster({ nodes, reached, quorum }: Topology): string {
+/** Returns why this peer names no master, for the text of an error. `shard`: a shard without a master. */
+export function whyNoMaster({ nodes, status }: Topology, shard = 0): string {
   if (nodes.length === 0) return 'no peer has a port for Redis clients; set resp.port';
+  const { reached, quorum } = votesOf(status, shard);
+  const copies = status.shards[shard]?.copies;
+  if (reached < quorum && copies !== undefined)
+    return `shard ${shard} needs ${quorum} of its members ${copies.join(', ')}, and this peer reaches ${reached}`;
   if (reached < quorum)
     return `this peer reaches ${reached} of the ${quorum} members that it needs; ask another peer`;
   return 'a shard has no leader at the moment; try again';

@@ -22,6 +22,7 @@ export class TopologyWatcher {
   /** The last master of shard 0. */
   #master: Node | undefined;
   #instances = new Map<string, Instance>();
+  #pendingRefreshes = 0;
 
   constructor(context: () => ServerContext) {
     this.#context = context;
@@ -30,8 +31,12 @@ export class TopologyWatcher {
   /** Reads the status again. Never rejects. */
   async refresh(): Promise<void> {
     const server = this.#context();
+    const isSpread = server.executor.leaderReads !== undefined;
+    this.#pendingRefreshes++;
+    if (isSpread) this.topology &&= { ...this.topology, isOutdated: true };
     const status = await server.status().catch(() => undefined);
-    this.topology = status && topologyOf(server, status);
+    const isOutdated = --this.#pendingRefreshes > 0 && isSpread;
+    this.topology = status && { ...topologyOf(server, status), isOutdated };
     if (this.topology === undefined) return;
     for (const [channel, text] of this.#changes(this.topology, masterNameOf(server))) {
       for (const client of server.clients.values()) deliver(client, channel, text);

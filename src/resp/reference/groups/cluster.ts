@@ -50,7 +50,7 @@ export const CLUSTER: Entries = {
   },
   READONLY: {
     since: '3.0.0',
-    summary: 'Lets this client read the keys of all shards without MOVED.',
+    summary: 'Lets this client read all shards that this peer holds without MOVED.',
     flags: ['loading', 'stale', 'fast'],
     categories: ['connection'],
   },

@@ -107,8 +107,8 @@ export const SERVER: Entries = {
     flags: ['admin', 'noscript', 'loading', 'stale'],
     dispatch: ['ordered'],
   },
-  'DEBUG|DIGEST': { summary: 'Returns a digest of the data in this process.' },
-  'DEBUG|DIGEST-VALUE [key...]': { summary: 'Returns a digest of each value in this process.' },
+  'DEBUG|DIGEST': { summary: 'Returns a digest of all data.' },
+  'DEBUG|DIGEST-VALUE [key...]': { summary: 'Returns a digest of each value.' },
   'DEBUG|ERROR text': { summary: 'Returns the text as an error.' },
   'DEBUG|OBJECT key': {
     summary: 'Returns the encoding and the serialized size of a value.',

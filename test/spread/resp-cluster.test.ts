@@ -1,0 +1,147 @@
+/** The port as a node of a Redis Cluster, with spread data. */
+import type { Store } from 'holdfast';
+import { Cluster, type ClusterOptions, type Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { firstSlotOf } from '../../dist/engine/router.js';
+import { native } from '../../dist/native/addon.js';
+import { ask, infoOf } from '../resp/ask.js';
+import { addressOf, allKnow, connect, ending, lead, portOf } from '../resp/topology.js';
+import type { TestCluster } from '../support/cluster.js';
+import { PATIENT, portsKnown } from '../support/discovery.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
+
+const resp = { port: 0, cluster: true };
+const KEYS = Array.from({ length: 100 }, (_, n) => `key:${n}`).sort();
+
+type Place = [host: string, port: number, id: string, metadata: string[]];
+type Range = [first: number, last: number, ...places: Place[]];
+
+const clientOf = (store: Store, options: Omit<ClusterOptions, 'redisOptions'> = {}) =>
+  ending(new Cluster([addressOf(store)], { slotsRefreshTimeout: 20_000, ...options }));
+
+/** Returns the places of each shard in `CLUSTER SLOTS`. The first one is the master. */
+async function placesOf(redis: Redis, shards: number): Promise<Place[][]> {
+  const ranges = (await redis.call('CLUSTER', 'SLOTS')) as Range[];
+  return Array.from({ length: shards }, (_, shard) => {
+    const slot = firstSlotOf(shard, shards);
+    const [, , ...places] = ranges.find(([first, last]) => first <= slot && slot <= last) ?? [0, 0];
+    return places;
+  });
+}
+
+// Two shards and four members: at least two members lead nothing, and two lack shard 1.
+describe('two shards with two copies', () => {
+  let cluster: TestCluster;
+  let guest: Store;
+  /** `master` and `copy` hold shard 1. `first` leads shard 0, and `other` only follows it. */
+  let master: Store;
+  let copy: Store;
+  let first: Store;
+  let other: Store;
+  const key = tagOf(1, 2);
+  const slot = native.slotOf(key);
+  beforeAll(async () => {
+    cluster = await openSpread({ shards: 2, copies: 2, resp, timeoutMs: 60_000 });
+    guest = await openGuest(cluster, { resp: undefined });
+    const held = await Promise.all(cluster.stores.map(heldShards));
+    const holding = (count: number) => cluster.stores.filter((_, at) => held[at]?.length === count);
+    [master, copy, first, other] = [...holding(2), ...holding(1)] as [Store, Store, Store, Store];
+    await portsKnown(() => [guest, ...cluster.stores].map((store) => store.status()), 4);
+    await lead(cluster, first.name + master.name);
+    await Promise.all([...KEYS, key].map((each) => guest.set(each, each)));
+  });
+  afterAll(async () => {
+    await guest.close();
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  test('CLUSTER SLOTS lists only the copies of a range, and no master as a replica', async () => {
+    for (const redis of cluster.stores.map((store) => connect(store))) {
+      const ports = async () => (await placesOf(redis, 2)).map((places) => places.map(([, port]) => port));
+      const followers = cluster.stores.filter((store) => store === copy || store === other);
+      await expect
+        .poll(ports, PATIENT)
+        .toEqual([
+          [first, ...followers.toSorted((a, b) => a.name.localeCompare(b.name))].map(portOf),
+          [master, copy].map(portOf),
+        ]);
+      const names = [master.name, copy.name].sort().join();
+      expect((await placesOf(redis, 2))[1]?.[0]?.[3]).toEqual([
+        'holdfast',
+        'redirecting',
+        'holdfast-copies',
+        names,
+      ]);
+    }
+  });
+
+  test('a node is the replica of a master only if it has all its shards', async () => {
+    const redis = connect(other);
+    const idOf = (store: Store) => ask(connect(store), 'CLUSTER MYID');
+    const [masterId, otherId] = [await idOf(master), await idOf(other)];
+    const nodes = String(await ask(redis, 'CLUSTER NODES'));
+    expect(nodes).toMatch(new RegExp(`${otherId} \\S+ myself,slave ${await idOf(first)} `));
+    expect(nodes).toMatch(new RegExp(`${masterId} \\S+ master .* 8192-16383\n`));
+    expect(String(await ask(redis, `CLUSTER REPLICAS ${masterId}`))).not.toContain(otherId);
+    const shards = (await ask(redis, 'CLUSTER SHARDS')) as unknown[];
+    expect(String(shards.find((shard) => String(shard).includes('8192,16383')))).not.toContain(otherId);
+    expect(await ask(redis, 'CLUSTER INFO')).toMatch(/cluster_state:ok.*cluster_size:2/s);
+    expect(String(await ask(connect(master), 'ROLE'))).not.toContain(`,${portOf(other)},`);
+  });
+
+  test('after READONLY, a copy serves reads and another peer redirects them', async () => {
+    const moved = `MOVED ${slot} 127.0.0.1:${portOf(master)}`;
+    const firstReplies = (store: Store) => async () => {
+      const redis = connect(store);
+      return [await ask(redis, `GET ${key}`), await redis.readonly(), await ask(redis, `GET ${key}`)];
+    };
+    await expect.poll(firstReplies(copy), PATIENT).toEqual([moved, 'OK', key]);
+    await expect.poll(firstReplies(other), PATIENT).toEqual([moved, 'OK', moved]);
+    const redis = connect(other);
+    await redis.readonly();
+    await expect.poll(() => ask(redis, `GET ${key}`), PATIENT).toBe(key);
+    await expect.poll(() => ask(redis, `GET ${key}`), PATIENT).toBe(moved);
+  });
+
+  test('the masters together have each key once, and each peer finds the keys of a slot', async () => {
+    const client = clientOf(other, { scaleReads: 'slave' });
+    expect(await Promise.all(KEYS.map((each) => client.get(each)))).toEqual(KEYS);
+    const onMasters = <T>(run: (node: Redis) => Promise<T>) => Promise.all(client.nodes('master').map(run));
+    const all = [...KEYS, key];
+    const keys = await onMasters((node) => node.keys('*'));
+    expect(keys.flat().sort()).toEqual(all);
+    expect((await onMasters((node) => node.scanStream({ count: 20 }).toArray())).flat(2).sort()).toEqual(all);
+    expect(await onMasters((node) => node.dbsize())).toEqual(keys.map(({ length }) => length));
+    const counted = keys.map(({ length }) => expect.stringContaining(`db0:keys=${length},`));
+    expect(await onMasters((node) => node.info('keyspace'))).toEqual(counted);
+    const redis = connect(other);
+    expect(await ask(redis, `CLUSTER COUNTKEYSINSLOT ${slot}`)).toBe(1);
+    expect(await ask(redis, `CLUSTER GETKEYSINSLOT ${slot} 9`)).toEqual([key]);
+  });
+});
+
+test('while a shard has no majority, new clients connect and use the other shards', async () => {
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1, durable: true, resp });
+  await allKnow(cluster, 3);
+  const [a, lost = 0] = [cluster.store('a'), (await heldShards(cluster.store('c')))[1]];
+  await cluster.stop('c');
+  const redis = connect(a);
+  const refusal = `CLUSTERDOWN shard ${lost} needs 1 of its members c, and this peer reaches 0`;
+  await expect.poll(() => ask(redis, `GET ${tagOf(lost)}`), PATIENT).toBe(refusal);
+  expect(await ask(redis, 'DBSIZE')).toBe(refusal);
+  expect(await ask(redis, 'CLUSTER INFO')).toMatch(/cluster_state:ok.*cluster_slots_fail:4096/s);
+  const client = clientOf(a);
+  for (const shard of [0, 1, 2, 3]) if (shard !== lost) expect(await client.incr(tagOf(shard))).toBe(1);
+
+  const plain = connect(a);
+  await plain.call('HOLDFAST.FORWARD');
+  expect(await plain.info()).not.toContain('Keyspace');
+  expect(await infoOf(plain)).toMatchObject({ loading: '0' });
+  expect(await ask(plain, 'WAIT 1 20')).toBe(0);
+  expect(await ask(plain, 'INFO keyspace')).toContain(`shard ${lost} (on c)`);
+
+  await cluster.start('c');
+  await expect.poll(() => client.get(tagOf(lost)), PATIENT).toBe(null);
+});

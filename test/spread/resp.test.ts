@@ -1,0 +1,148 @@
+/** Plain Redis clients of a process that lacks shards: the order of pipelines, their memory, and commands that wait. */
+import { open, type Store } from 'holdfast';
+import { createRedis } from 'holdfast/ioredis';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { ask, infoOf } from '../resp/ask.js';
+import { RawClient, request } from '../resp/raw-client.js';
+import { addressOf, connect, ending, portOf } from '../resp/topology.js';
+import type { TestCluster } from '../support/cluster.js';
+import { PATIENT, portsKnown } from '../support/discovery.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
+
+const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
+const TAG = tagOf(1);
+const times = <T>(count: number, make: (n: number) => T): T[] =>
+  Array.from({ length: count }, (_, n) => make(n));
+
+describe('three members with two copies', () => {
+  let cluster: TestCluster;
+  let guest: Store;
+  beforeAll(async () => {
+    const options = { copies: 2, durable: true, timeoutMs: 60_000, resp: { port: 0 } };
+    cluster = await openSpread({ names: ['a', 'b', 'c'], ...options });
+    guest = await openGuest(cluster);
+  });
+  afterAll(async () => {
+    await guest.close();
+    await cluster[Symbol.asyncDispose]();
+  });
+
+  test('reads see the earlier writes of their pipeline, and none of the later ones', async () => {
+    for (const redis of [guest, ...cluster.stores].map((store) => connect(store))) {
+      await Promise.all(TAGS.map((tag) => redis.set(`${tag}n`, 0)));
+      for (let round = 0; round < 10; round++) {
+        const read = () => TAGS.flatMap((tag) => times(3, () => redis.get(`${tag}n`)));
+        const [before, written, after] = [read(), TAGS.map((tag) => redis.incr(`${tag}n`)), read()];
+        const replies = await Promise.all([...before, ...written, ...after]);
+        expect(replies.map(Number)).toEqual([...times(12, () => round), ...times(16, () => round + 1)]);
+      }
+    }
+  });
+
+  test('the reads of a connection never go back while another process writes', async () => {
+    const [redis, key] = [connect(guest), `${TAG}rising`];
+    let isDone = false;
+    const writing = (async () => {
+      while (!isDone) await cluster.store('a').incr(key);
+    })();
+    const values: number[] = [];
+    // `MULTI` takes the way through the dispatcher, and `GET` that of a batch.
+    const read = (n: number) =>
+      n % 9
+        ? redis.get(key)
+        : redis
+            .multi()
+            .get(key)
+            .exec()
+            .then((all) => all?.[0]?.[1]);
+    while (new Set(values).size < 20) values.push(...(await Promise.all(times(100, read))).map(Number));
+    isDone = true;
+    await writing;
+    expect(values).toEqual(values.toSorted((a, b) => a - b));
+  });
+
+  test('reads of large values wait until the client reads its replies', async () => {
+    const [count, redis] = [100, connect(guest)];
+    await guest.set(`${TAG}large`, 'x'.repeat(2 ** 20));
+    await redis.config('RESETSTAT');
+    using client = await RawClient.connect(guest.respAddress);
+    client.socket.pause();
+    client.send(request('GET', `${TAG}large`).repeat(count) + request('SET', 'end', '1'));
+    const calls = async () => Number(/\d+/.exec((await infoOf(redis)).cmdstat_get ?? ''));
+    await expect.poll(calls, PATIENT).toBeGreaterThan(0);
+    // This read follows all that the port has sent to the leader.
+    await redis.strlen(`${TAG}large`);
+    expect(await calls()).toBeLessThan(count / 2);
+    client.socket.resume();
+    await expect.poll(() => guest.get('end'), PATIENT).toBe('1');
+  });
+
+  test('WAIT and WAITAOF count the copies of the shards, not the members', async () => {
+    for (const store of [guest, ...cluster.stores]) {
+      const redis = connect(store);
+      await Promise.all(TAGS.map((tag) => redis.incr(`${tag}w`)));
+      const local = Number(store !== guest);
+      const replies = await Promise.all(['WAIT 1 0', `WAITAOF ${local} 1 0`].map((line) => ask(redis, line)));
+      expect(replies).toEqual([1, [expect.toSatisfy((synced) => synced >= local), 1]]);
+      expect(await ask(redis, 'WAIT 2 50')).toBeLessThan(2);
+    }
+    expect(await cluster.store('a').waitaof({ replicas: 1, timeoutMs: 60_000 })).toEqual({
+      local: true,
+      replicas: 1,
+    });
+  });
+
+  test('MIGRATE moves keys of all shards', async () => {
+    await using target = await open({ resp: { port: 0 } });
+    const keys = times(200, (n) => `moving:${n}`);
+    await Promise.all(keys.map((key) => guest.set(key, key)));
+    expect(await guest.migrate(`redis://127.0.0.1:${portOf(target)}`, [...keys, 'missing'])).toBe(true);
+    expect([await target.mget(keys), await guest.keys('moving:*')]).toEqual([keys, []]);
+  });
+
+  test('the memory of a process is marked as a part, and INFO keyspace counts all keys', async () => {
+    const redis = connect(guest);
+    await Promise.all(TAGS.map((tag) => redis.set(`${tag}e`, 1, 'EX', 100_000)));
+    expect(await infoOf(redis)).toMatchObject({
+      holdfast_held_shards: '1',
+      holdfast_total_shards: '4',
+      loading: '0',
+    });
+    expect(await ask(redis, 'MEMORY DOCTOR')).toContain('the 1 of 4 shards');
+    expect(String(await ask(redis, 'MEMORY STATS'))).toContain('shards.held,1,shards.total,4');
+    expect(await redis.info('keyspace')).toMatch(`db0:keys=${await guest.dbsize()},expires=4,avg_ttl=99`);
+  });
+
+  test('Sentinel clients, in-process clients and light clients use all keys', async () => {
+    await portsKnown(() => [guest.status()], 4);
+    const sentinel = ending(new Redis({ sentinels: [addressOf(guest)], name: 'mymaster' }));
+    const inProcess = ending(createRedis(guest));
+    await using light = await open({ connect: `127.0.0.1:${portOf(guest)}`, timeoutMs: 60_000 });
+    for (const client of [sentinel, inProcess, light]) for (const tag of TAGS) await client.incr(`${tag}s`);
+    for (const client of [sentinel, inProcess, light]) {
+      expect(await Promise.all(TAGS.map((tag) => client.get(`${tag}s`)))).toEqual(TAGS.map(() => '3'));
+      expect(await client.keys('*}s')).toHaveLength(4);
+    }
+  });
+});
+
+test('WAIT does not count a copy that lacks the write', async () => {
+  await using cluster = await openSpread({ durable: true, timeoutMs: 60_000 });
+  await using guest = await openGuest(cluster, { resp: { port: 0 } });
+  const redis = connect(guest);
+  await redis.set(TAG, 1);
+  expect(await ask(redis, 'WAIT 2 0')).toBe(2);
+  expect(await ask(redis, 'WAIT 3 50')).toBeLessThan(3);
+  const index = async () => Number(await guest.call('HOLDFAST.APPLIED'));
+  const before = await index();
+  await redis.set(tagOf(0), 1);
+  expect(await index()).toBeGreaterThan(before);
+  const held = await Promise.all(cluster.stores.map(heldShards));
+  await cluster.stop(cluster.names[held.findIndex((shards) => shards.includes(1))] ?? '');
+  await redis.set(TAG, 2);
+  expect(await ask(redis, 'WAIT 1 0')).toBe(1);
+  expect(await ask(redis, 'WAIT 2 1000')).toBeLessThan(2);
+});
