@@ -249,7 +249,8 @@ export class ShardWorker {
       // snapshot, its own log would show that only much later, so the report of the leader counts instead.
       if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
-      const matches = report?.term === status.term ? report.matches : own;
+      // With spread data, a leader also receives its own reports. If it read them here, it would repeat the first forever.
+      const matches = status.role !== 'leader' && report?.term === status.term ? report.matches : own;
       const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
       // A process that lacks the shard applies nothing, so only the leader knows which of the matches are committed.
       const committed = spread !== undefined && report?.term === status.term ? report.commit : undefined;
