@@ -234,7 +234,6 @@ test('a shard without a majority fails the reads that need it', async () => {
     names: ['a', 'b', 'c'],
     copies: 1,
     durable: true,
-    fsync: 'everysec',
   });
   await using guest = await openGuest(cluster, { failFast: true });
   await fill(guest);

@@ -11,7 +11,8 @@ import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 const MIB = 2 ** 20;
-const VALUE = 'v'.repeat(MIB / 16);
+/** With its key, it fits into an allocation of a sixteenth of a MiB. */
+const VALUE = 'v'.repeat(60_000);
 const SOON = { timeout: 60_000 };
 
 /** Adds about `mebibytes` to a shard, one key after the other. */

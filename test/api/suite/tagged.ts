@@ -44,6 +44,7 @@ function withoutTag(value: unknown, tag: string): unknown {
     value.message = value.message.replaceAll(tag, '');
     return value;
   }
+  if (value instanceof Set) return new Set(withoutTag([...value], tag) as unknown[]);
   if (value instanceof Map) return new Map(withoutTag([...value], tag) as [unknown, unknown][]);
   if (typeof value !== 'object' || value === null) return value;
   const entries = withoutTag(Object.entries(value), tag) as [string, unknown][];
