@@ -13,7 +13,8 @@ const SHARDS = 2;
 /** The tests that cannot pass here, with the reason. */
 const SKIPPED: Readonly<Record<string, string>> = {
   'scan by type': 'a page of SCAN covers only one of several shards',
-  'a script runs in a transaction, with a key that it does not declare': 'a key in the code of a script gets no tag',
+  'a script runs in a transaction, with a key that it does not declare':
+    'a key in the code of a script gets no tag',
 };
 
 async function openTaggedGuest(): Promise<Subject> {

@@ -165,10 +165,10 @@ export function describeBlocking(open: Open): void {
       const end = performance.now() + 20;
       while (performance.now() < end);
       await on.db.rpush('q', 'a');
-      const popped = [await impatient, await Promise.race([patient, sleep(QUIET_MS, undefined)])];
-      expect(popped.filter(Boolean)).toEqual([{ key: 'q', item: 'a' }]);
+      const first = await impatient;
+      expect(first ?? (await patient)).toEqual({ key: 'q', item: 'a' });
       await on.db.rpush('q', 'b');
-      await patient;
+      expect(await patient).toEqual({ key: 'q', item: first === null ? 'a' : 'b' });
     });
 
     test('a signal ends the wait', async () => {
