@@ -213,6 +213,7 @@ describe('the flags of serve', () => {
     file: `${ROOT}LICENSE`,
     size: '2mb',
     ms: '2s',
+    '{tag},...': '{a},{b}',
   };
 
   test.each(FLAGS)('read the variable of $name as optionsFromEnv does', (flag) => {

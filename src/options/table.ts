@@ -15,6 +15,7 @@ import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';
 import type { StatefulSetOptions } from './stateful-set.js';
 import { duration } from './syntax.js';
+import { TIMER_OPTIONS } from './timer-rows.js';
 import type { ClientTlsOptions, PeerTlsOptions, RespTlsOptions } from './tls.js';
 import * as kind from './value-kinds.js';
 
@@ -257,24 +258,6 @@ const BACKUP_OPTIONS = {
     help: 'number of backups of this peer that are kept; older ones are deleted',
   },
 } satisfies RowsOf<BackupOptions>;
-
-/** The Raft core has the defaults, because it also runs without `open()`. */
-const timer = (name: keyof Timers, help: string) =>
-  ({ kind: kind.positiveNumber, default: TIMERS[name], flag: false, help }) as const;
-
-const TIMER_OPTIONS = {
-  heartbeatMs: timer('heartbeatMs', "interval of the leader's heartbeats"),
-  leaseMs: timer(
-    'leaseMs',
-    'duration of a lease; a new leader waits until earlier leases have ended. At least three times `heartbeatMs`',
-  ),
-  electionTimeoutMs: timer(
-    'electionTimeoutMs',
-    'a follower starts an election after a random time between this value and twice this value. At least `leaseMs`',
-  ),
-  stepDownMs: timer('stepDownMs', 'a leader steps down when its lease has been over for this time'),
-  drift: timer('drift', 'largest deviation of a clock from real time, as a fraction below 0.5'),
-} satisfies RowsOf<Timers>;
 
 /** The rows of {@link OpenOptions}, in the order of `--help` and of the reference. */
 export const OPTIONS = {

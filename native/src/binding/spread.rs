@@ -29,7 +29,7 @@ pub struct ScanPosition {
     pub cursor: String,
 }
 
-/// Gives a shard one of `parts` equal parts of the memory limit.
+/// Limits a shard to one of `parts` equal parts of the memory limit.
 #[napi(catch_unwind)]
 pub fn replica_divide_limit(id: u32, parts: u32) -> Result<(), Refused> {
     registered(id)?.keyspace.divide_limit(parts as usize);

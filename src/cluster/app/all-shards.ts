@@ -1,7 +1,7 @@
 /**
  * Reads of all keys in a cluster with spread data: `SCAN`, `KEYS`, `DBSIZE` and `RANDOMKEY`. The leader of each shard runs
  * its part, and this file joins the replies as `native/src/command/route.rs` does for shards in one process. If a shard
- * fails, the whole read fails, because the caller could not tell a part of the keys from all of them.
+ * fails, the whole read fails, because the caller would take a part of the keys for all of them.
  *
  * Each function sends its requests before it first waits. So they keep their place among the reads of a Redis client.
  */
@@ -10,6 +10,7 @@ import { HoldfastError } from '../../errors.js';
 import { native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReply, splitArray } from '../../resp-codec/reply.js';
+import { processClock } from '../clock.js';
 import type { Decode, ShardClient } from './client.js';
 
 /** The clients for reads of the shards that a request covers, in the order of the shards. */
@@ -71,13 +72,13 @@ const randomkey: Read = async (request, readers) => {
     // The key may have been deleted between the two requests.
     const size = Math.max(1, countOf(sizes[at] ?? key));
     seen += size;
-    if (Math.random() * seen < size) chosen = key;
+    if ((processClock.random32() / 2 ** 32) * seen < size) chosen = key;
   }
   return chosen;
 };
 
 /**
- * One call reads one shard. All copies of a shard order its keys by the same hash, so a cursor stays valid on any process,
+ * One call reads one shard. All copies of a shard order its keys by the same hash. So a cursor stays valid on any process,
  * after an election, and after a move.
  */
 const scan: Read = async (request, readers) => {

@@ -7,7 +7,7 @@ import type { Configuration, Member, PlacementTable } from '../../raft/configura
 import type { LeaderReports } from './leader-reports.js';
 import { type Placed, plannedMoves, withMove } from './placement-table.js';
 
-/** Returns the largest number of shards that the table gives to one member, including shard 0. */
+/** Returns the largest number of shards that the table assigns to one member, including shard 0. */
 export function partsOf(table: PlacementTable): number {
   const counts = new Map<string, number>();
   for (const name of table.slice(1).flat()) counts.set(name, (counts.get(name) ?? 0) + 1);

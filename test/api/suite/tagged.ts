@@ -1,6 +1,6 @@
 /**
  * Runs the command suites on one shard of a store with several. The suites use plain keys such as `a` and `b` in one
- * command, so this executor puts a hash tag in front of each key, and removes it from the replies.
+ * command. So this executor puts a hash tag in front of each key, and removes it from the replies.
  */
 import { HoldfastError } from 'holdfast';
 import { valueRunner } from '../../../dist/commands/blocking/blocked-clients.js';
