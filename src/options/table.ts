@@ -9,7 +9,6 @@ import type { BackupOptions } from '../backups/schedule.js';
 import { limits } from '../limits.js';
 import { checkLimits } from '../native/collection-limits.js';
 import { TIMERS } from '../raft/limits.js';
-import type { Timers } from '../raft/types.js';
 import type { OpenOptions } from './open.js';
 import type { RespOptions } from './resp.js';
 import type { RowsOf, StoreKind } from './rows.js';

@@ -22,8 +22,13 @@ async function openTaggedGuest(): Promise<Subject> {
   const guest = await openGuestEngine(cluster);
   const { engine } = guest;
   expect((await engine.status()).shards.map(({ isHeld }) => isHeld)).toEqual([true, false]);
-  const commands = (bytes: boolean) =>
-    new AsyncCommands(taggedExecutor(engine.executor(bytes), bytes, tagOf(1, SHARDS)), bytes, new Meter());
+  // The declarations omit the internal constructor.
+  const commands = (bytes: boolean): object =>
+    Reflect.construct(AsyncCommands, [
+      taggedExecutor(engine.executor(bytes), bytes, tagOf(1, SHARDS)),
+      bytes,
+      new Meter(),
+    ]);
   return {
     strings: surfaceOf(commands(false)),
     buffers: surfaceOf(commands(true)),
