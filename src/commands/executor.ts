@@ -116,6 +116,7 @@ export type ReadOnLeader = (shard: number, argv: readonly Argument[]) => Promise
 export interface LeaderReads {
   /** Runs a read on the keyspace of this shard alone. Bulk strings in the reply are strings. */
   request(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
+  readonly requestBytes: ReadOnLeader;
   /** Like {@link EncodedExecutor.batch}, for requests that only read. */
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
 }
@@ -126,8 +127,6 @@ export interface EncodedExecutor {
   readonly handle: NativeHandle;
   /** The callers that are blocked by commands such as `BLPOP`. */
   readonly blockedClients: BlockedClients;
-  /** Set with spread data. */
-  readonly readOnLeader?: ReadOnLeader | undefined;
   /** Set if the data is spread. The keyspace of a shard in this process is then empty unless the process holds it. */
   readonly leaderReads?: LeaderReads | undefined;
   /** Runs a command. Returns the reply without a promise if it is available at once. */

@@ -247,19 +247,18 @@ function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
     request: (shard, argv) =>
       clients[shard]?.reads.request(argv, decodeText) ??
       Promise.reject(new RangeError(`there is no shard ${shard}`)),
+    requestBytes: readOnLeaderOf(clients),
     batch: (shard, batch, encoding) => clients[shard]?.reads.batch(batch, encodeReplyAs(encoding)),
   };
 }
 
 /** Runs the commands of Redis clients. Replies stay encoded. */
 export class ReplicatedEncodedExecutor implements EncodedExecutor {
-  readonly readOnLeader: ReadOnLeader | undefined;
   readonly leaderReads: LeaderReads | undefined;
   readonly #deps: ExecutorDeps;
 
   constructor(deps: ExecutorDeps) {
     this.#deps = deps;
-    this.readOnLeader = deps.isSpread ? readOnLeaderOf(deps.clients) : undefined;
     if (deps.isSpread) this.leaderReads = leaderReadsOf(deps.clients);
   }
 

@@ -121,7 +121,7 @@ export async function changesPage(
   _: Client,
   { keyspaces, executor }: ServerContext,
 ): Promise<string> {
-  const reader = new Reader(keyspaces, executor.readOnLeader);
+  const reader = new Reader(keyspaces, executor.leaderReads?.requestBytes);
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
   const read = async () => (await reader.wholePage(pattern, after?.toString('latin1'))).toString('latin1');
   try {

@@ -134,7 +134,7 @@ export class Tracking {
   }
 
   get #isSpread(): boolean {
-    return this.#server.executor.readOnLeader !== undefined;
+    return this.#server.executor.leaderReads !== undefined;
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * Runs the command suites on one shard of a store with several. The suites use plain keys such as `a` and `b` in one
- * command, so this executor puts a hash tag in front of each key, and removes it from the replies.
+ * command. So this executor puts a hash tag in front of each key, and removes it from the replies.
  */
 import { HoldfastError } from 'holdfast';
 import { valueRunner } from '../../../dist/commands/blocking/blocked-clients.js';
@@ -44,6 +44,7 @@ function withoutTag(value: unknown, tag: string): unknown {
     value.message = value.message.replaceAll(tag, '');
     return value;
   }
+  if (value instanceof Set) return new Set(withoutTag([...value], tag) as unknown[]);
   if (value instanceof Map) return new Map(withoutTag([...value], tag) as [unknown, unknown][]);
   if (typeof value !== 'object' || value === null) return value;
   const entries = withoutTag(Object.entries(value), tag) as [string, unknown][];
