@@ -159,8 +159,8 @@ export type {
 export { type ShardStatus, StoreReads, type StoreStatus } from './engine/engine.js';
 export type { LoadProgress, StoreLoadOptions, StoreLoadResult } from './engine/load.js';
 export type { Members, RecoveredShard, RecoverOptions, Recovery } from './engine/members.js';
-export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
 export type { MoveProgress } from './engine/moves.js';
+export type { StoreSaveOptions, StoreSaveResult } from './engine/saves.js';
 export type { UpstreamStatus } from './engine/upstream-status.js';
 export { type ErrorCode, HoldfastError } from './errors.js';
 export type { CertificateStatus, Logger, RespPort, StoreEvents } from './events.js';

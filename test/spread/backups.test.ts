@@ -13,7 +13,14 @@ import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support
 import { nextFailure, startPrimary } from '../upstream/support.js';
 
 const LONG = { timeout: 30_000, interval: 50 };
-const SMALL = { names: ['a', 'b', 'c'], copies: 1, timeoutMs: 60_000, openTimeoutMs: 100_000, closeTimeoutMs: 100, on: { unsafeClose: () => {} } };
+const SMALL = {
+  names: ['a', 'b', 'c'],
+  copies: 1,
+  timeoutMs: 60_000,
+  openTimeoutMs: 100_000,
+  closeTimeoutMs: 100,
+  on: { unsafeClose: () => {} },
+};
 const KEYS = Array.from({ length: 200 }, (_, n) => `key:${n}`);
 const hasRedis = redisVersion() !== undefined;
 const library = (reply: number) =>

@@ -32,8 +32,8 @@ import type {
 import type { ShardHost } from '../shard/shard-host.js';
 import { Snapshots } from '../snapshot/snapshots.js';
 import { LeaderReports } from '../spread/leader-reports.js';
-import { logEndOf } from '../spread/survivor-shard.js';
 import { MoveEvents } from '../spread/move-events.js';
+import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';

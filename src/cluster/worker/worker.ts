@@ -135,7 +135,7 @@ async function stop(othersClean: boolean): Promise<void> {
  * exists.
  */
 function withSockets(sockets: SocketsSetup): WorkerThread {
-  const { self, role, peers, dir, shards, timers, copies, zone } = settings;
+  const { self, dir, shards, timers, copies, zone } = settings;
   const limits: FoundingLimits = { ...settings.limits };
   identity = sockets.lostData ? undefined : openIdentity(limits);
   const restarted = identity?.founding !== undefined;
@@ -143,20 +143,12 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
   const incarnation = identity?.incarnation ?? newId();
   const id = memberIdOf(incarnation);
   const membership = new Membership({
-    self,
-    role,
-    peers,
-    shards,
-    copies,
-    zone,
+    ...describeProcess(),
     limits,
     incarnation,
     founding: identity?.founding,
     lostData: sockets.lostData,
-    runId: setup.runId,
-    peersDigest: digestOf(peers),
     members: () => network.known.members ?? [],
-    versions: native.clusterVersions,
     // The fault closes the connections. It is deferred, so that the other process still receives the reason
     // for its refusal.
     fail: (error) => queueMicrotask(() => worker.fault(failureOf(error))),
@@ -199,6 +191,23 @@ function withSockets(sockets: SocketsSetup): WorkerThread {
     begun.catch((error) => worker.fault(failureOf(error)));
   }
   return threadWithSockets(worker, network);
+}
+
+/** Returns what this process states about its options and its release in a handshake. */
+function describeProcess() {
+  const { self, role, peers, shards, copies, zone } = settings;
+  const { runId } = setup;
+  return {
+    self,
+    role,
+    peers,
+    shards,
+    copies,
+    zone,
+    runId,
+    peersDigest: digestOf(peers),
+    versions: native.clusterVersions,
+  };
 }
 
 /** Connects the requests of the application's thread to the worker that owns the sockets and the identity. */
