@@ -7,8 +7,8 @@ import { native } from '../../dist/native/addon.js';
 import { ask, infoOf } from '../resp/ask.js';
 import { addressOf, allKnow, connect, ending, lead, portOf } from '../resp/topology.js';
 import type { TestCluster } from '../support/cluster.js';
-import { PATIENT, portsKnown } from '../support/discovery.js';
-import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
+import { PATIENT } from '../support/discovery.js';
+import { heldShards, openSpread, tagOf } from '../support/spread.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
 
@@ -34,7 +34,6 @@ async function placesOf(redis: Redis, shards: number): Promise<Place[][]> {
 // Two shards and four members: at least two members lead nothing, and two lack shard 1.
 describe('two shards with two copies', () => {
   let cluster: TestCluster;
-  let guest: Store;
   /** `master` and `copy` hold shard 1. `first` leads shard 0, and `other` only follows it. */
   let master: Store;
   let copy: Store;
@@ -44,18 +43,14 @@ describe('two shards with two copies', () => {
   const slot = native.slotOf(key);
   beforeAll(async () => {
     cluster = await openSpread({ shards: 2, copies: 2, resp, timeoutMs: 60_000 });
-    guest = await openGuest(cluster, { resp: undefined });
     const held = await Promise.all(cluster.stores.map(heldShards));
     const holding = (count: number) => cluster.stores.filter((_, at) => held[at]?.length === count);
     [master, copy, first, other] = [...holding(2), ...holding(1)] as [Store, Store, Store, Store];
-    await portsKnown(() => [guest, ...cluster.stores].map((store) => store.status()), 4);
+    await allKnow(cluster, 4);
     await lead(cluster, first.name + master.name);
-    await Promise.all([...KEYS, key].map((each) => guest.set(each, each)));
+    await Promise.all([...KEYS, key].map((each) => other.set(each, each)));
   });
-  afterAll(async () => {
-    await guest.close();
-    await cluster[Symbol.asyncDispose]();
-  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
 
   test('CLUSTER SLOTS lists only the copies of a range, and no master as a replica', async () => {
     for (const redis of cluster.stores.map((store) => connect(store))) {

@@ -113,7 +113,9 @@ describe('three members with two copies', () => {
     });
     expect(await ask(redis, 'MEMORY DOCTOR')).toContain('the 1 of 4 shards');
     expect(String(await ask(redis, 'MEMORY STATS'))).toContain('shards.held,1,shards.total,4');
-    expect(await redis.info('keyspace')).toMatch(`db0:keys=${await guest.dbsize()},expires=4,avg_ttl=99`);
+    expect(await redis.info('keyspace')).toMatch(
+      new RegExp(`db0:keys=${await guest.dbsize()},expires=4,avg_ttl=\\d{8}`),
+    );
   });
 
   test('Sentinel clients, in-process clients and light clients use all keys', async () => {

@@ -72,7 +72,8 @@ async function leaderIndexes(
   const done = new AbortController();
   const delayMs = Math.min(timeoutMs || limits.timerMsMax, limits.timerMsMax);
   const options = { signal: AbortSignal.any([signal, done.signal]) };
-  const timeout = sleep(delayMs, undefined, options).catch(() => undefined);
+  const end = (): undefined => undefined;
+  const timeout = sleep(delayMs, undefined, options).then(end, end);
   return Promise.race([indexes, timeout]).finally(() => done.abort());
 }
 

@@ -58,7 +58,7 @@ const epochOf = ({ status }: Topology): number => sum(status.shards.map(({ term 
  * The metadata `holdfast` lets `redis-client/redis-slots.ts` recognize that each node serves all keys.
  *
  * With spread data, the replicas of a range are the copies that are no master of other slots. node-redis and redis-py keep
- * the role with which a node appears first, so their `FLUSHALL` and scans would skip a master that is also a replica. The
+ * the role with which a node appears first. Their `FLUSHALL` and scans would skip a master that is also a replica. The
  * metadata `holdfast-copies` names all copies.
  */
 const slots: Describe = (topology, { protocol }, { discovery }) => {

@@ -20,7 +20,7 @@ const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe', 'migrate'];
 
 /**
  * After `READONLY`, a client receives `MOVED` for shards without a copy here at most once in this time. It needs one
- * `MOVED` to reload its slots. Until that is done, ioredis repeats the read on the same replica, and gives up after 16
+ * `MOVED` to reload its slots. Until that is done, ioredis repeats the read on the same replica, and fails after 16
  * redirections. So this peer forwards the reads meanwhile.
  */
 const READ_REDIRECTION_MS = 1_000;

@@ -48,7 +48,7 @@ export interface Topology {
   hasCopy(node: Node, shard: number): boolean;
   /**
    * With spread data: set while the status is read again after a change. During a move, the old leader could otherwise
-   * redirect a client to the new one, and the new one back, until the client gives up.
+   * redirect a client to the new one, and the new one back, until the call fails.
    */
   readonly isOutdated?: boolean;
 }
