@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 /// Smaller values are dropped by the caller, which takes less than 0.1 ms.
-const BACKGROUND_BYTES_MIN: usize = 128 * 1024;
+pub const BACKGROUND_BYTES_MIN: usize = 128 * 1024;
 /// Maximum number of values in the queue. Above this limit, callers drop their values.
 const QUEUE_LEN_MAX: usize = 4096;
 /// Maximum size of the values in the queue. A single value may be larger.

@@ -23,14 +23,18 @@ export function isCurrent(raft: View, id: MemberId): boolean {
  * Returns a view of `raft` without the replicas. The log is kept, and writes slow down, only for members and
  * for processes that may become members. Any number of replicas can connect, and a slow one must not delay
  * the cluster (rule C9).
+ *
+ * @param except - Replicas that stay in the view. The log is kept for those that were sent a snapshot, because
+ * they would otherwise need the next one as soon as they have loaded it.
  */
 export function withoutReplicas(
   raft: Raft,
   transport: Pick<ShardTransport, 'isReplica'>,
+  except?: ReadonlyMap<MemberId, unknown>,
 ): Pick<Raft, 'followers' | 'lowestIndexWithin' | 'bytesAfter' | 'members'> {
   return {
     members: raft.members,
-    followers: () => raft.followers().filter(({ id }) => !transport.isReplica(id)),
+    followers: () => raft.followers().filter(({ id }) => !transport.isReplica(id) || except?.has(id)),
     lowestIndexWithin: (index, bytes) => raft.lowestIndexWithin(index, bytes),
     bytesAfter: (index) => raft.bytesAfter(index),
   };

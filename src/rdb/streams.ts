@@ -27,7 +27,7 @@ export interface SaveStream extends Stream<unknown> {
 
 /** Loads bytes as they arrive. The keyspace changes only after {@link LoadStream.commit}. */
 export interface LoadStream extends Stream<Pick<NativeLoaded, 'aux'>> {
-  /** Resolves when the loader is ready for more. After a failure of the job, the bytes are dropped. */
+  /** Resolves when the loader is ready for more. Rejects if the job has failed on earlier bytes. */
   write(bytes: Uint8Array): Promise<void>;
   /** Lets the job replace the keys, if the bytes are a complete file. {@link Stream.ended} has the result. */
   commit(): void;
@@ -62,11 +62,14 @@ export function saveStream(snapshot: NativeSnapshot): SaveStream {
 export function loadStream(keyspace: number, sizeBytes: number, name: string): LoadStream {
   const pipe = new native.RdbPipe();
   const job = translated(() => native.loadPipeJob(keyspace, pipe, sizeBytes));
+  const stream = streamOf(job, pipe, name);
   const write = async (bytes: Uint8Array): Promise<void> => {
-    if (job.isRunning) pipe.write(bytes);
+    // Before the commit, the job ends only if it fails or is cancelled.
+    if (!job.isRunning) await stream.ended;
+    pipe.write(bytes);
     while (pipe.bytes > UNREAD_BYTES_MAX && job.isRunning) await pause(undefined);
   };
-  return { ...streamOf(job, pipe, name), write, commit: () => pipe.end() };
+  return { ...stream, write, commit: () => pipe.end() };
 }
 
 function streamOf<T extends object>(

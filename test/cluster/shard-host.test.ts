@@ -1,5 +1,5 @@
 /** A shard's host on the real core and the real keyspace; time, peers and disk are the test's. */
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DivergenceError } from '../../src/cluster/comparison.js';
 import {
   decodeProposal,
@@ -410,8 +410,11 @@ describe('a host', () => {
     expect(host.raft.status().lastIndex).toBe(lastIndex + 1);
   });
 
-  it('keeps the log after a snapshot that is being sent to a follower', async () => {
+  it.each(['member', 'replica'])('keeps the log after a snapshot that is sent to a %s', async (role) => {
     const { host, raft, tick } = open([1, 2, 3]);
+    const isReplica = vi.spyOn(ShardTransport.prototype, 'isReplica');
+    onTestFinished(() => isReplica.mockRestore());
+    isReplica.mockImplementation((id) => id === 3 && role === 'replica');
     host.campaign();
     const envelope = { from: 2, to: 1, term: 1 } as const;
     host.message({ type: 'voteReply', ...envelope, granted: true, promiseRemaining: 0 });

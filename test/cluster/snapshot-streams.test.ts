@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { Keyspace } from 'holdfast';
 import { afterEach, expect, test, vi } from 'vitest';
+import { ACK_TIMEOUT_MS } from '../../dist/cluster/snapshot/outgoing-transfer.js';
 import type { SnapshotsDeps } from '../../dist/cluster/snapshot/snapshot-deps.js';
 import { SnapshotStore } from '../../dist/cluster/snapshot/snapshot-store.js';
 import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
@@ -25,7 +26,11 @@ const configuration = { members: [], outgoing: [] };
 const LONG = { timeout: 50_000 };
 vi.setConfig({ testTimeout: 120_000 });
 
-const clock = new TestClock();
+const realTimers = new TestClock();
+/** Tests stall transfers on purpose, so the timeout for acknowledgements never fires, however slow the machine is. */
+const clock = Object.assign(new TestClock(), {
+  after: (ms: number, work: () => void) => (ms >= ACK_TIMEOUT_MS ? () => {} : realTimers.after(ms, work)),
+});
 const peers = new Map<number, Peer>();
 afterEach(async () => {
   for (const peer of peers.values()) await peer.snapshots.close();
@@ -41,6 +46,10 @@ class Peer {
   role: 'leader' | 'follower';
   isReplica = false;
   applied: number;
+  /** The log starts after this entry. */
+  readonly base = { index: 0, term: 0 };
+  /** The followers for which writes may slow down, with the indexes of their snapshots. */
+  sent: [number, number][] = [];
   /** Number of bytes that have arrived, and the number from which frames are held back. */
   receivedBytes = 0;
   stopsAtBytes = Number.POSITIVE_INFINITY;
@@ -85,11 +94,12 @@ class Peer {
       applying: false,
       holdApply: async () => {},
       releaseApply: () => {},
-      compact: () => {},
-      limitWrites: () => {},
+      compact: () => note('compacted'),
+      limitWrites: (sent) => void Object.assign(this, { sent: [...sent] }),
       snapshotLoaded: () => note('loaded'),
       raft: {
         holding: { isSpread: false, isDropped: false } as Holding,
+        base: this.base,
         followers: () => [],
         status: () => ({ ...status, role: this.role }),
         bytesAfter: () => 0,
@@ -178,7 +188,7 @@ async function passUntil(leader: Peer, event: string): Promise<void> {
     clock.pass(1_000);
     return leader.events;
   };
-  await expect.poll(pass, { interval: 5 }).toContain(event);
+  await expect.poll(pass, { ...LONG, interval: 5 }).toContain(event);
 }
 
 test('a follower keeps its keys until the end, and then has those of the start of the snapshot', async () => {
@@ -311,6 +321,91 @@ test('a member does not wait for the transfer to a replica', async () => {
   leader.snapshots.send(3);
   await passUntil(leader, 'failed 2');
   await loaded(member);
+});
+
+test('a member does not share a snapshot with a replica, and comes before one that has waited longer', async () => {
+  const leader = leaderWithData(1);
+  const backup = takeSnapshot([leader.keyspace.id], {});
+  const replica = Object.assign(new Peer(2), { isReplica: true });
+  // Without acknowledgements, the snapshot of the member keeps its first chunk, so others could join it.
+  const member = Object.assign(new Peer(3), { stopsAtBytes: 0 });
+  leader.snapshots.send(2);
+  leader.snapshots.send(3);
+  backup?.drop();
+  await expect.poll(() => member.held.length, LONG).toBeGreaterThan(0);
+  leader.applied = 11;
+  member.resume();
+  await Promise.all([loaded(member), loaded(replica)]);
+  expect([member.applied, replica.applied]).toEqual([9, 11]);
+});
+
+test('a new snapshot leaves the log that follows the previous one', async () => {
+  const leader = leaderWithData(1);
+  for (const id of [2, 3]) {
+    const replica = Object.assign(new Peer(id), { isReplica: true });
+    leader.applied += 100;
+    leader.snapshots.send(id);
+    await loaded(replica);
+  }
+  expect(leader.events).toEqual(['sent 2', 'sent 3']);
+});
+
+/** Lets time pass until the next tick has reported for which followers writes may slow down. */
+function sentAfter(leader: Peer, ms = 1_000): Peer['sent'] {
+  clock.pass(ms);
+  leader.snapshots.tick();
+  return leader.sent;
+}
+
+test('the log is not kept for a follower after its transfer has failed', async () => {
+  const leader = leaderWithData();
+  const follower = await stalled(leader, 2);
+  expect(sentAfter(leader)).toEqual([[2, 9]]);
+  follower.snapshots.peerDown(LEADER);
+  follower.resume();
+  await expect.poll(() => leader.events, LONG).toEqual(['failed 2']);
+  expect(sentAfter(leader)).toEqual([]);
+});
+
+test('the log is not kept for a follower that waits for its next snapshot', async () => {
+  const leader = leaderWithData(1);
+  const follower = new Peer(2);
+  leader.snapshots.send(2);
+  await loaded(follower);
+  // The last acknowledgement is on its way for one turn of the event loop.
+  await new Promise(setImmediate);
+  expect(sentAfter(leader)).toEqual([[2, 9]]);
+  const backup = takeSnapshot([leader.keyspace.id], {}) ?? expect.fail('no other snapshot exists');
+  leader.snapshots.send(2);
+  expect(sentAfter(leader)).toEqual([]);
+  backup.drop();
+});
+
+test('a transfer ends when the log no longer continues it, and the next one leaves time for backups', async () => {
+  const leader = leaderWithData();
+  const follower = await stalled(leader, 2);
+  leader.base.index = 9;
+  expect(sentAfter(leader)).toEqual([[2, 9]]);
+  leader.applied = 10;
+  leader.base.index = 10;
+  leader.snapshots.tick();
+  await expect.poll(() => leader.events, LONG).toEqual(['failed 2']);
+  leader.keyspace.flushall();
+  leader.snapshots.send(2);
+  await expect.poll(() => leader.events, LONG).toEqual(['failed 2', 'failed 2']);
+  expect([leader.isSaving, leader.snapshots.statistics.counts.count]).toEqual([false, 1]);
+  sentAfter(leader, 10_000);
+  leader.snapshots.send(2);
+  follower.resume();
+  await loaded(follower);
+  expect(follower.applied).toBe(10);
+});
+
+test('a load that has failed refuses further bytes', async () => {
+  const stream = systemIo.loadStream(new Peer(2).keyspace.id, MIB, 'the bytes');
+  await stream.write(Buffer.alloc(MIB));
+  await expect(stream.ended).rejects.toThrow();
+  await expect(stream.write(Buffer.alloc(1))).rejects.toMatchObject({ code: 'CORRUPT' });
 });
 
 test('a transfer waits for a backup', async () => {

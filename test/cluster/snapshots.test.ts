@@ -13,6 +13,7 @@ import { systemIo } from '../../src/cluster/worker/platform.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import {
   decodeSnapshotAck,
+  decodeSnapshotChunk,
   decodeSnapshotOffer,
   encodeSnapshotAck,
   encodeSnapshotChunk,
@@ -55,6 +56,7 @@ interface Overrides {
   /** Refuses every snapshot. */
   diskError?: Error;
   store?: Partial<SnapshotsDeps['store']>;
+  clock?: Partial<SnapshotsDeps['clock']>;
 }
 
 const setUp = (overrides: Overrides = {}) => {
@@ -96,6 +98,7 @@ const setUp = (overrides: Overrides = {}) => {
       snapshotLoaded: () => note('loaded'),
       raft: {
         holding: { isSpread: false, isDropped: false } as Holding,
+        base: { index: 0, term: 0 },
         followers: () => [],
         status: () => status,
         bytesAfter: (index) => (Math.max(0, status.lastIndex - index) * logBytes) / status.lastIndex,
@@ -177,6 +180,7 @@ const setUp = (overrides: Overrides = {}) => {
       wall: () => 0,
       isWallAccepted: () => true,
       random32: () => 0,
+      ...overrides.clock,
     },
     fault: ({ message }) => note(`fault: ${message}`),
     failed: ({ message }) => note(`failed: ${message}`),
@@ -208,7 +212,7 @@ const setUp = (overrides: Overrides = {}) => {
     frames
       .filter(({ to, kind }) => kind === FrameKind.snapshotAck && (from === undefined || to === from))
       .map(({ body }) => decodeSnapshotAck(body));
-  return { snapshots, events, frames, way, acks, state, saving, loading, offer, chunk };
+  return { snapshots, events, frames, way, acks, state, status, saving, loading, offer, chunk };
 };
 
 const aWhile = () => sleep(30);
@@ -294,6 +298,40 @@ describe('snapshots', () => {
     snapshots.tick();
     expect(acks().at(-1)?.state).toBe('refused');
     expect(events).toEqual(['save']);
+  });
+
+  it('send empty chunks while the next one is not ready, until the transfer ends', async () => {
+    const open: typeof systemIo.open = async (...args) =>
+      Object.assign(await systemIo.open(...args), { read: () => new Promise<never>(() => {}) });
+    const { snapshots, events, frames } = setUp({
+      leads: true,
+      store: { io: { ...systemIo, open } },
+      clock: { after: (_, work) => processClock.after(1, work) },
+    });
+    snapshots.send(2);
+    await until(() => frames.length > 2);
+    const chunks = frames.slice(1, 3).map(({ body }) => decodeSnapshotChunk(body));
+    for (const { offset, data, last } of chunks) expect([offset, data.length, last]).toEqual([0, 0, false]);
+    snapshots.peerDown(2);
+    await until(() => events.includes('failed'));
+  });
+
+  it('are given up when a later term has begun', () => {
+    const { snapshots, status, offer, acks } = setUp();
+    offer(1, 20, 100);
+    Object.assign(status, { term: 2 });
+    snapshots.tick();
+    expect(acks().at(-1)?.state).toBe('refused');
+  });
+
+  it('are given up when the connection to the follower stays full', async () => {
+    const { snapshots, events, way, state } = setUp({ leads: true });
+    way.isFull = true;
+    snapshots.send(2);
+    await until(() => {
+      state.nowMs += 10_000;
+      return events.includes('failed');
+    });
   });
 
   it('are given up when the log has brought as much', () => {

@@ -340,7 +340,7 @@ export class ShardHost {
 
   /** A snapshot covers the log up to `mark`. Removes the entries that no follower needs. */
   compact(mark: SnapshotMark, logBytesMax: number, sent: SentSnapshots): void {
-    const followed = withoutReplicas(this.raft, this.#deps.transport);
+    const followed = withoutReplicas(this.raft, this.#deps.transport, sent);
     const index = this.raft.holding.isDropped ? mark.index : compactIndex(followed, mark, logBytesMax, sent);
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }

@@ -19,6 +19,7 @@ export interface SnapshotsHost
   readonly raft: Pick<
     Raft,
     | 'status'
+    | 'base'
     | 'holding'
     | 'followers'
     | 'bytesAfter'

@@ -1,4 +1,4 @@
-import type { LogIndex } from '../../raft/types.js';
+import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
 import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.js';
@@ -6,41 +6,67 @@ import { describeApplied, type SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import type { SnapshotStatistics } from './snapshot-statistics.js';
 
+/** How long a follower gets no stream after the log has overtaken its last one. */
+const BACK_OFF_MS = 10_000;
+
 /**
  * Takes the snapshots that a leader without a directory sends (rule S4).
  *
  * A keyspace has one snapshot at a time. So a follower joins the current one if its first chunk still exists.
  * Otherwise it waits, and shares the next one with all other followers that have waited.
+ *
+ * Members and replicas never share a snapshot, and members come first. The slowest follower sets the pace of a
+ * snapshot, and a slow replica must not delay a member that the majority may depend on (rule C9).
  */
 export class StreamQueue {
   readonly #deps: SnapshotsDeps;
   readonly #statistics: SnapshotStatistics;
   #current: SharedStream | undefined;
+  /** The transfers that wait in {@link open}. */
+  readonly #waiting = new Set<OutgoingTransfer>();
+  /** For each follower that has to back off, when it may get a stream again. */
+  readonly #retryAtMs = new Map<MemberId, Milliseconds>();
 
   constructor(deps: SnapshotsDeps, statistics: SnapshotStatistics) {
     this.#deps = deps;
     this.#statistics = statistics;
   }
 
-  /** A former leader sends nothing more. Its transfers would notice that only with their next chunk. */
+  /**
+   * Ends transfers that have become useless. Those of a former leader would notice that only with their next chunk.
+   *
+   * If the log no longer continues a snapshot, its followers would need the next one right after it. They would
+   * occupy the only snapshot of the keyspace almost all the time. So they back off, and backups can run meanwhile.
+   */
   tick(): void {
-    if (this.#current?.isOver !== false || this.#leads) return;
-    for (const transfer of this.#current.transfers) transfer.end();
+    const { clock, host } = this.#deps;
+    for (const [id, atMs] of this.#retryAtMs) if (clock.now() >= atMs) this.#retryAtMs.delete(id);
+    if (this.#current?.isOver !== false) return;
+    const isOvertaken = host.raft.base.index > this.#current.mark.index;
+    if (this.#leads && !isOvertaken) return;
+    for (const transfer of this.#current.transfers) {
+      if (isOvertaken) this.#retryAtMs.set(transfer.to, clock.now() + BACK_OFF_MS);
+      transfer.end();
+    }
   }
 
-  /** Waits for a snapshot at `indexMin` or later. Returns undefined if the transfer or the leadership ends before. */
+  /**
+   * Waits for a snapshot at `indexMin` or later. Returns undefined if the transfer or the leadership ends before,
+   * or if the follower has to back off.
+   */
   async open(transfer: OutgoingTransfer, indexMin: LogIndex): Promise<SnapshotSource | undefined> {
-    const { clock, log, store, machine, guard } = this.#deps;
+    if (this.#retryAtMs.has(transfer.to)) return undefined;
+    const { clock, store, machine, guard } = this.#deps;
     const beganAtMs = clock.now();
     let pause: ApplyPause | undefined;
+    this.#waiting.add(transfer);
     try {
       // A former leader may be installing a snapshot itself. Its keys then belong to another index than its mark.
       while (!transfer.hasEnded && this.#leads) {
         const current = this.#current;
-        // After a later compaction, the log may lack the entries that follow the current snapshot.
-        if (current?.canJoin && current.mark.index >= Math.max(indexMin, log.mark.index))
+        if (current !== undefined && this.#mayJoin(current, transfer, indexMin))
           return current.join(transfer);
-        if (current?.isOver === false || store.io.isSaving(machine.id)) {
+        if (current?.isOver === false || store.io.isSaving(machine.id) || this.#yields(transfer)) {
           // The wait can be long, so entries must not be held back meanwhile.
           pause?.end();
           pause = undefined;
@@ -54,8 +80,24 @@ export class StreamQueue {
       }
       return undefined;
     } finally {
+      this.#waiting.delete(transfer);
       pause?.end();
     }
+  }
+
+  #mayJoin(stream: SharedStream, transfer: OutgoingTransfer, indexMin: LogIndex): boolean {
+    // After a later compaction, the log may lack the entries that follow the snapshot.
+    if (!stream.canJoin || stream.mark.index < Math.max(indexMin, this.#deps.log.mark.index)) return false;
+    return stream.transfers.every((other) => this.#isReplica(other) === this.#isReplica(transfer));
+  }
+
+  /** Whether `transfer` is for a replica, and must leave the next snapshot to a waiting member. */
+  #yields(transfer: OutgoingTransfer): boolean {
+    return this.#isReplica(transfer) && [...this.#waiting].some((other) => !this.#isReplica(other));
+  }
+
+  #isReplica({ to }: OutgoingTransfer): boolean {
+    return this.#deps.transport.isReplica(to);
   }
 
   get #leads(): boolean {
@@ -75,9 +117,8 @@ export class StreamQueue {
 
   /** The majority may depend on a member, so it does not wait for a snapshot that only replicas receive. */
   #overtakeReplicas(waiting: OutgoingTransfer): void {
-    const isReplica = ({ to }: OutgoingTransfer) => this.#deps.transport.isReplica(to);
     const running = this.#current?.isOver === false ? this.#current.transfers : [];
-    if (isReplica(waiting) || !running.every(isReplica)) return;
+    if (this.#isReplica(waiting) || !running.every((other) => this.#isReplica(other))) return;
     for (const transfer of running) transfer.end();
   }
 }

@@ -5,6 +5,7 @@ use super::{FrozenEntry, KeyspaceSnapshot, Record, RemovedSegment, SnapshotItem,
 use crate::clock;
 use crate::keyspace::table::segment::Segment;
 use crate::keyspace::{Database, Entry, EntryView, Keyspace, drop_entry};
+use crate::lazy_free::{BACKGROUND_BYTES_MIN, drop_lazily};
 use parking_lot::{Condvar, Mutex};
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -127,6 +128,15 @@ impl Queues {
         live.or_else(|| self.others.pop_front())
     }
 
+    /// Returns the size of the removed segments, which does not count for the capacity of the queue.
+    fn segment_bytes(&self) -> usize {
+        let sizes = self.others.iter().map(|preimage| match &preimage.0 {
+            Content::Segment(segment) => segment.used(),
+            _ => 0,
+        });
+        sizes.sum()
+    }
+
     fn is_empty(&self) -> bool {
         self.live.is_empty() && self.others.is_empty()
     }
@@ -243,17 +253,22 @@ impl PreimageQueue {
         }
     }
 
-    /// Drops all pre-images and wakes all waiting threads.
+    /// Drops all pre-images, in the background if they are large, and wakes all waiting threads.
     pub(super) fn clear(&self) {
         let mut queues = self.queues.lock();
         let dropped = std::mem::take(&mut *queues);
         // An encoded snapshot can be released long after the next one has begun, which uses the same counter.
-        if !dropped.is_empty() {
-            self.bytes.store(0, Ordering::Relaxed);
+        if dropped.is_empty() {
+            return;
         }
+        let bytes = self.bytes.swap(0, Ordering::Relaxed);
         self.has_capacity.notify_all();
-        // Freeing many entries takes time, and writers need this lock while they hold their segments.
+        // Writers need this lock while they hold their segments.
         drop(queues);
-        drop(dropped);
+        // The caller may be the worker of a shard, which must send heartbeats. After a FLUSHALL, the queue
+        // has all data of the keyspace. A frozen collection may be the last owner of a value of unknown size.
+        let live_bytes = dropped.live.len() * BACKGROUND_BYTES_MIN;
+        let bytes = bytes + live_bytes + dropped.segment_bytes();
+        drop_lazily(dropped, bytes);
     }
 }

@@ -1,0 +1,296 @@
+/**
+ * Receives and installs the snapshots that a leader sends (rules S3 and S4). Committed entries wait while a
+ * snapshot is loaded, but heartbeats and votes continue.
+ */
+
+import { codeOf, messageOf } from '../../kinds.js';
+import { SHORTAGE_RETRY_MS } from '../../log/waiting-disk.js';
+import {
+  encodeSnapshotAck,
+  type SnapshotAck,
+  type SnapshotChunk,
+  type SnapshotOffer,
+} from '../../net/codec/snapshot-codec.js';
+import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import { createDraft, type Draft } from './draft.js';
+import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
+import type { SnapshotsDeps } from './snapshot-deps.js';
+import { CHUNK_BYTES } from './snapshot-source.js';
+import type { SnapshotState } from './snapshot-store.js';
+
+/** Bytes that may be sent before the follower has written them. */
+const CREDIT_BYTES = 8 * CHUNK_BYTES;
+
+/** The transfer of a snapshot from a leader. */
+interface IncomingTransfer {
+  readonly from: MemberId;
+  readonly offer: SnapshotOffer;
+  readonly draft: Draft;
+  /** Number of bytes received, and number of bytes written. */
+  received: number;
+  written: number;
+  /** The last chunk has arrived. */
+  isComplete: boolean;
+  /** Writes the received bytes in order. */
+  work: Promise<void>;
+  /** When the last chunk arrived. */
+  heardAtMs: number;
+  /** The Raft core has accepted the snapshot, so it is loaded even if the leader disconnects. */
+  installing: boolean;
+  ended: boolean;
+}
+
+/** What a {@link SnapshotReceiver} needs besides the parts of the shard. */
+export interface ReceiverDeps extends SnapshotsDeps {
+  /** Registers work that may use files, so that closing waits for it. */
+  readonly track: (work: Promise<void>) => void;
+  /** Returns the snapshot that this peer is taking itself, if any. */
+  readonly taking: () => Promise<unknown> | undefined;
+}
+
+/** The receiving side of the transfers of one shard. It handles one transfer at a time. */
+export class SnapshotReceiver {
+  readonly #deps: ReceiverDeps;
+  #incoming: IncomingTransfer | undefined;
+  /** The newest reply to each peer that could not be sent because its connection was full. */
+  readonly #unsentReplies = new Map<MemberId, Uint8Array>();
+  #closed = false;
+
+  constructor(deps: ReceiverDeps) {
+    this.#deps = deps;
+  }
+
+  /** Whether a snapshot is being received or loaded. */
+  get isReceiving(): boolean {
+    return this.#incoming !== undefined;
+  }
+
+  /** Ends a stale transfer, and sends the replies that have waited for their connection. */
+  tick(): void {
+    this.#endStaleTransfer();
+    for (const [to, frame] of this.#unsentReplies) this.#reply(to, frame);
+  }
+
+  /** The connections to a peer are closed, so its transfer ends. */
+  peerDown(peer: MemberId): void {
+    const incoming = this.#incoming;
+    if (incoming?.from === peer && !incoming.installing) this.#abandon(incoming);
+  }
+
+  /** Ends the transfer. The removal of its draft is passed to {@link ReceiverDeps.track}. */
+  close(): void {
+    this.#closed = true;
+    if (this.#incoming !== undefined) this.#abandon(this.#incoming);
+  }
+
+  /**
+   * A newer offer replaces the current transfer. While a snapshot is being loaded, all offers are refused.
+   */
+  onOffer(from: MemberId, offer: SnapshotOffer): void {
+    const { clock } = this.#deps;
+    const before = this.#incoming;
+    if (before?.isComplete) {
+      this.#refuse(from, offer.transfer, 'another snapshot is being loaded');
+      return;
+    }
+    // A delayed offer of an earlier leader must not end the transfer of the current one.
+    if (!this.#isNewer(offer)) {
+      this.#refuse(from, offer.transfer, 'this peer already has its entries');
+      return;
+    }
+    if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
+    let draft: Draft;
+    try {
+      draft = createDraft(this.#deps, offer);
+    } catch (error) {
+      // Without a directory, the draft needs a thread, which the system may refuse. The leader offers again.
+      this.#refuse(from, offer.transfer, messageOf(error));
+      return;
+    }
+    this.#incoming = {
+      from,
+      offer,
+      draft,
+      received: 0,
+      written: 0,
+      isComplete: false,
+      work: Promise.resolve(),
+      heardAtMs: clock.now(),
+      installing: false,
+      ended: false,
+    };
+    this.#acknowledge(this.#incoming, 'going');
+  }
+
+  /**
+   * Whether the offer comes from a current leader, and contains entries that this peer has not applied. For
+   * an outdated snapshot, `installSnapshot` is called only for its refusal. That reports the position of this
+   * peer, so the leader continues with entries.
+   */
+  #isNewer({ term, mark }: SnapshotOffer): boolean {
+    const { host, clock } = this.#deps;
+    if (term < host.raft.status().term) return false;
+    if (this.#isNeeded(mark)) return true;
+    host.raft.installSnapshot(clock.now(), mark);
+    return false;
+  }
+
+  #isNeeded({ index }: SnapshotMark): boolean {
+    const { host, machine } = this.#deps;
+    return index > machine.applied || (index === machine.applied && host.raft.holding.isDropped);
+  }
+
+  /**
+   * Ends a transfer if its sender is silent or deposed, or if this peer has meanwhile applied the entries of
+   * the snapshot. An open transfer keeps this peer from taking its own snapshots, so its log would grow without
+   * a limit.
+   */
+  #endStaleTransfer(): void {
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.isComplete) return;
+    const silent = this.#deps.clock.now() - incoming.heardAtMs > ACK_TIMEOUT_MS;
+    const isDeposed = incoming.offer.term < this.#deps.host.raft.status().term;
+    if (!silent && !isDeposed && this.#isNeeded(incoming.offer.mark)) return;
+    this.#reject(incoming, 'the transfer is stale');
+  }
+
+  /** Handles the next bytes of a transfer. */
+  onChunk(from: MemberId, chunk: SnapshotChunk): void {
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.from !== from || incoming.offer.transfer !== chunk.transfer) {
+      this.#refuse(from, chunk.transfer, 'the transfer has ended');
+      return;
+    }
+    if (chunk.offset !== incoming.received) {
+      this.#reject(incoming, `bytes from ${incoming.received} on are missing`);
+      return;
+    }
+    // The chunk is written later, and the socket reuses its buffer before that, so the bytes are copied.
+    const data = Buffer.from(chunk.data);
+    incoming.received += data.length;
+    incoming.isComplete ||= chunk.last;
+    incoming.heardAtMs = this.#deps.clock.now();
+    incoming.work = incoming.work.then(async () => {
+      if (incoming.ended) return;
+      if (data.length > 0) await this.#write(incoming, data);
+      incoming.written += data.length;
+      if (chunk.last) await this.#finish(incoming);
+      else this.#acknowledge(incoming, 'going');
+    });
+    this.#deps.track(incoming.work);
+    incoming.work.catch((error) => this.#reject(incoming, String(error)));
+  }
+
+  async #write(incoming: IncomingTransfer, data: Buffer): Promise<void> {
+    try {
+      await incoming.draft.write(data);
+    } catch (error) {
+      // Without a directory, the bytes are loaded when they arrive. Another transfer would fail in the same way.
+      if (!incoming.ended && codeOf(error) === 'VERSION')
+        this.#deps.fault({ code: 'VERSION', message: messageOf(error) });
+      throw error;
+    }
+  }
+
+  /** All bytes are received. Makes them durable, then loads the snapshot and records its mark in the log. */
+  async #finish(incoming: IncomingTransfer): Promise<void> {
+    const { host, log, store, clock } = this.#deps;
+    const { mark } = incoming.offer;
+    await incoming.draft.sync();
+    // A snapshot that this peer is taking still reads the old keys. When it ends, it records its own mark and
+    // removes all other snapshots, so it must end before this one is installed.
+    await this.#deps.taking()?.catch(() => {});
+    if (incoming.ended || host.raft.installSnapshot(clock.now(), mark) === 'refused') {
+      this.#reject(incoming, 'the log already has its entries');
+      return;
+    }
+    incoming.installing = true;
+    const unchanging = host.holdApply();
+    try {
+      await unchanging;
+      await this.#install(incoming, mark);
+    } finally {
+      this.#incoming = undefined;
+      this.#deps.guard(() => host.releaseApply());
+    }
+    log.compact(mark.index);
+    await store.keepOnly(mark);
+    this.#acknowledge(incoming, 'done');
+  }
+
+  /**
+   * Loads the snapshot, publishes its file and records its mark, in this order.
+   *
+   * The load comes first, because it verifies the file. A damaged file changes nothing, and the leader sends
+   * another one. After the load, the keys no longer fit the log, so there is no way back. A shortage is then
+   * waited for, and any other error faults the store.
+   */
+  async #install({ draft }: IncomingTransfer, mark: SnapshotMark): Promise<void> {
+    const { host, log, machine, clock, fault } = this.#deps;
+    let state: SnapshotState;
+    let isReplaced = false;
+    try {
+      await log.drained();
+      state = await draft.load(() => {
+        isReplaced = true;
+      });
+    } catch (error) {
+      this.#deps.guard(() => host.raft.snapshotAbandoned(clock.now()));
+      if (codeOf(error) === 'VERSION') fault({ code: 'VERSION', message: messageOf(error) });
+      else if (isReplaced)
+        fault({ code: 'FAULTED', message: `a wrong snapshot was loaded: ${messageOf(error)}` });
+      throw error;
+    }
+    try {
+      await draft.publish(async () => {
+        await new Promise<void>((resolve) => clock.after(SHORTAGE_RETRY_MS, resolve));
+        return !this.#closed;
+      });
+      await log.setMark(mark);
+      this.#deps.guard(() => {
+        machine.restore(mark, state);
+        host.snapshotLoaded(mark, state);
+      });
+    } catch (error) {
+      fault({ code: 'FAULTED', message: `a snapshot was loaded but could not be kept: ${String(error)}` });
+      throw error;
+    }
+  }
+
+  /** Ends a transfer and informs the sender. */
+  #reject(incoming: IncomingTransfer, reason: string): void {
+    this.#abandon(incoming);
+    this.#refuse(incoming.from, incoming.offer.transfer, reason);
+  }
+
+  /** Ends a transfer, and removes its draft after the writes that are in progress. */
+  #abandon(incoming: IncomingTransfer): void {
+    if (incoming.ended) return;
+    incoming.ended = true;
+    if (this.#incoming === incoming) this.#incoming = undefined;
+    const { remove } = incoming.draft;
+    incoming.work = incoming.work.then(remove, remove).catch(() => {});
+    this.#deps.track(incoming.work);
+  }
+
+  #acknowledge({ from, offer, written }: IncomingTransfer, state: SnapshotAck['state']): void {
+    const { transfer } = offer;
+    const ack = { transfer, offset: written, creditBytes: CREDIT_BYTES, state, reason: '' };
+    this.#reply(from, encodeSnapshotAck(this.#deps.shard, ack));
+  }
+
+  #refuse(to: MemberId, transfer: number, reason: string): void {
+    const ack = { transfer, offset: 0, creditBytes: 0, state: 'refused' as const, reason };
+    this.#reply(to, encodeSnapshotAck(this.#deps.shard, ack));
+  }
+
+  /**
+   * Sends a reply, or keeps it for the next tick if the connection is full. The sender waits for credit, so a
+   * lost acknowledgement would stop the transfer until its timeout.
+   */
+  #reply(to: MemberId, frame: Uint8Array): void {
+    const { transport } = this.#deps;
+    if (transport.snapshot(to, frame) || !transport.isUp(to)) this.#unsentReplies.delete(to);
+    else this.#unsentReplies.set(to, frame);
+  }
+}
