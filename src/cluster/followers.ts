@@ -24,8 +24,8 @@ export function isCurrent(raft: View, id: MemberId): boolean {
  * for processes that may become members. Any number of replicas can connect, and a slow one must not delay
  * the cluster (rule C9).
  *
- * @param except - Replicas that stay in the view. The log is kept for those that were sent a snapshot, because
- * they would otherwise need the next one as soon as they have loaded it.
+ * @param except - Replicas that stay in the view. The log is kept for those that were sent a snapshot.
+ * They would otherwise need the next one as soon as they have loaded it.
  */
 export function withoutReplicas(
   raft: Raft,

@@ -324,7 +324,7 @@ export class Snapshots {
   /**
    * Sends one frame of a transfer, and waits while the connection is full. A `snapshotChunk` message precedes
    * each attempt, so that the follower renews its promise (rule E4). Returns false if this peer is no longer
-   * the leader, if the follower is not connected, if the transfer has ended, or if the connection stays full.
+   * the leader, or if the transfer has ended. A connection that is closed or stays full has the same result.
    */
   async #sendFrame(outgoing: OutgoingTransfer, mark: SnapshotMark, frame: Buffer): Promise<boolean> {
     const { transport, host, clock } = this.#deps;

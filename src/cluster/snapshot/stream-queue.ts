@@ -16,7 +16,7 @@ const BACK_OFF_MS = 10_000;
  * Otherwise it waits, and shares the next one with all other followers that have waited.
  *
  * Members and replicas never share a snapshot, and members come first. The slowest follower sets the pace of a
- * snapshot, and a slow replica must not delay a member that the majority may depend on (rule C9).
+ * snapshot. A slow replica must not delay a member that the majority may depend on (rule C9).
  */
 export class StreamQueue {
   readonly #deps: SnapshotsDeps;
