@@ -73,12 +73,13 @@ export interface StoreEvents {
   ];
   /**
    * A shard has had no leader for 2 s or three election timeouts (`lost: true`), or all shards have leaders again.
-   * `missing`: the members that are not connected. With `copies`, only shard 0 counts, in which all members vote.
+   * `missing`: the members that are not connected. With `copies`, another shard than 0 counts only while this
+   * process is cut off from members that others reach.
    */
   quorum: [{ readonly lost: boolean; readonly missing: readonly PeerStatus[] }];
   /**
    * With `copies`: another shard than 0 has had no leader for the same time (`lost: true`), or has one again. Only the
-   * calls that need this shard fail, and the process stays ready. `members`: the names of the members that hold the
+   * calls that need this shard fail, and the process stays ready unless it is cut off. `members`: the names of the members that hold the
    * shard. `missing`: those of them that are not connected.
    */
   shardQuorum: [

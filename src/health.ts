@@ -8,7 +8,7 @@ import { object, trueOrFalse, unknownNames } from './option-checks.js';
  * - `'opening'`: `open()` has not resolved yet, or the option `isStarted` returns false.
  * - `'ready'`: the store serves calls. A member has the data and its vote, so a deployment may stop the next one.
  * - `'no quorum'`: a shard has had no leader for longer than an election takes, or a light client has no connection.
- *   With `copies`, only shard 0 counts: see {@link Health.unavailableShards}.
+ *   With `copies`, another shard than 0 counts only if this process is cut off: see {@link Health.unavailableShards}.
  * - `'draining'`: {@link Health.drain} was called, but `close()` was not.
  * - `'closing'`: `close()` was called or has finished, or `open()` was aborted by its signal.
  * - `'faulted'`: the store has failed, or `open()` has rejected.
@@ -114,8 +114,9 @@ export class Health {
   }
 
   /**
-   * With `copies`: the numbers of the shards that have lost their majority, as in the event `shardQuorum`. Calls for their
-   * keys fail on every process, so another process would serve a request no better, and this one stays ready.
+   * With `copies`: the numbers of the shards without a leader that this process reaches, as in the event `shardQuorum`.
+   * If their members have failed, another process would serve a request no better, so this one stays ready. But if another
+   * member reaches more members than this process, the cause is probably its own network, and the state is `'no quorum'`.
    *
    * @example
    * const isComplete = store.health.isReady && store.health.unavailableShards.length === 0;

@@ -3,6 +3,7 @@
 import type { PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { type RecoveredShard, type RecoverOptions, recoverOn, untilDone } from '../engine/members.js';
+import { codeOf, messageOf } from '../kinds.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
@@ -21,6 +22,8 @@ export interface MembersOptions extends CredentialFlags {
 const RECOVER_MS = 60_000;
 /** The shortest time between two lines about the same move. */
 const PROGRESS_EVERY_MS = 2_000;
+/** The errors of a peer that ends or starts. */
+const PEER_IS_AWAY: ReadonlySet<unknown> = new Set(['IO', 'CLOSED', 'TIMEOUT', 'NOT_READY', 'FAULTED']);
 
 /** Connects to the first peer that replies. */
 async function connectAny(
@@ -36,6 +39,41 @@ async function connectAny(
     }
   }
   throw errors[0];
+}
+
+/** A change can take hours, during which a deployment can restart the peer. So a failed connection is replaced. */
+class AnyPeer {
+  readonly #credentials: PeerCredentials;
+  #options: MembersOptions;
+  #client: StatusClient | undefined;
+
+  constructor(options: MembersOptions, credentials: PeerCredentials) {
+    this.#options = options;
+    this.#credentials = credentials;
+  }
+
+  async status(request?: unknown): Promise<unknown> {
+    this.#client ??= await connectAny(this.#options, this.#credentials);
+    return this.#client.status(request);
+  }
+
+  /** Like {@link status}, but a peer that has ended is only a reason to wait. The next request prefers the next address. */
+  async ask(members: MemberRequest): Promise<MemberReply> {
+    try {
+      return (await this.status({ members })) as MemberReply;
+    } catch (error) {
+      if (!PEER_IS_AWAY.has(codeOf(error))) throw error;
+      await this.close();
+      const { peer } = this.#options;
+      this.#options = { ...this.#options, peer: [...peer.slice(1), ...peer.slice(0, 1)] };
+      return { done: false, reason: messageOf(error) };
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#client?.close();
+    this.#client = undefined;
+  }
 }
 
 function roleOf(
@@ -116,17 +154,13 @@ function leaveMoves(signal: EndSignal): never {
 }
 
 /** Makes a change of the members, and prints the progress if it moves shards. */
-async function change(
-  client: StatusClient,
-  request: MemberRequest,
-  { timeoutMs }: MembersOptions,
-): Promise<void> {
+async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: MembersOptions): Promise<void> {
   let shown:
     | { readonly left: number | undefined; readonly reason: string; readonly atMs: number }
     | undefined;
   let listening: { stop(): void } | undefined;
   const ask = async (members: MemberRequest): Promise<MemberReply> => {
-    const reply = (await client.status({ members })) as MemberReply;
+    const reply = await client.ask(members);
     if (reply.done || reply.moves === undefined) return reply;
     if (reply.moves.left !== undefined) listening ??= onInterrupt(leaveMoves);
     const now = { left: reply.moves.left, reason: reply.reason, atMs: performance.now() };
@@ -140,13 +174,12 @@ async function change(
   await untilDone(request, ask, timeoutMs).finally(() => listening?.stop());
 }
 
-async function peersOf(client: StatusClient): Promise<readonly PeerInfo[]> {
+async function peersOf(client: AnyPeer): Promise<readonly PeerInfo[]> {
   return ((await client.status()) as { peers: readonly PeerInfo[] }).peers;
 }
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
-async function warnUnlessMember(client: StatusClient, name: string): Promise<void> {
-  const peers = await peersOf(client);
+function warnUnlessMember(peers: readonly PeerInfo[], name: string): void {
   if (!peers.some((peer) => peer.isMember && peer.name === name)) warn(`${name} is not a member`);
 }
 
@@ -155,12 +188,14 @@ export async function membersCommand(
   request: MemberRequest | undefined,
   options: MembersOptions,
 ): Promise<number> {
-  const client = await connectAny(options, await readCredentials(options));
+  const client = new AnyPeer(options, await readCredentials(options));
   try {
-    if (request?.action === 'remove') await warnUnlessMember(client, request.name);
+    // This request is not repeated, so a wrong address fails at once.
+    const before = await peersOf(client);
+    if (request?.action === 'remove') warnUnlessMember(before, request.name);
     if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
-    printLine(membersTable(await peersOf(client)));
+    printLine(membersTable(request === undefined ? before : await peersOf(client)));
     return 0;
   } finally {
     await client.close();

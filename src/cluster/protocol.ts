@@ -119,6 +119,8 @@ export interface HostStatus extends RaftStatus {
   readonly usedBytes?: number | undefined;
   /** With spread data: the names of the voters. */
   readonly copies?: readonly string[] | undefined;
+  /** With spread data: those of `copies` with a voting process that is connected, or is this one. */
+  readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. */
@@ -192,6 +194,8 @@ export type HostEvent =
       readonly unavailableMs: number;
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
+  /** With spread data: whether another member reaches more members than this process. */
+  | { readonly event: 'cutOff'; readonly isCutOff: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
   | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)

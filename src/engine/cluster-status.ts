@@ -74,7 +74,7 @@ export interface SpreadMetrics {
 export interface ClusterMetrics {
   /**
    * False before all shards have had a leader, while the event `quorum` reports a loss, and after a fault. With `copies`,
-   * only shard 0 counts.
+   * other shards than 0 count only as in that event.
    */
   readonly hasQuorum: boolean;
   /** Missing without `copies`. */

@@ -72,6 +72,11 @@ export interface ShardStatus {
   readonly isHeld?: boolean;
   /** With `copies`: the names of the members that vote in this shard now. */
   readonly copies?: readonly string[] | undefined;
+  /**
+   * With `copies`: those of these members that this peer reaches, including itself. A member that was restarted without
+   * its data is missing until it has copied the shard. Missing before this peer knows the voters.
+   */
+  readonly connectedCopies?: readonly string[] | undefined;
 }
 
 /** The state of a store on one peer. */
@@ -205,7 +210,7 @@ export interface Cluster {
   readonly dir: string | undefined;
   /** Set if each shard is kept on only some of the members. */
   readonly spread?: Spread | undefined;
-  /** Whether this peer is connected to a working majority. With spread data, only shard 0 counts. */
+  /** Whether this peer is connected to a working majority. With spread data, see the event `quorum`. */
   readonly hasQuorum: boolean;
   /** With spread data: the other shards that have lost their majority. */
   readonly unavailableShards: readonly number[];

@@ -85,8 +85,13 @@ interface TransferRequest {
   readonly name: string;
 }
 
-/** A change that an operator requests. It can be repeated. */
-export type MemberChange =
+/**
+ * A change that an operator requests. It can be repeated. `hasBegun`: a reply has shown that the change is committed. The
+ * leader then only observes it, because it would otherwise undo a later change that cancels this one.
+ */
+export type MemberChange = MemberAction & { readonly hasBegun?: boolean };
+
+type MemberAction =
   /** Adds a member. The process with this name gets the vote as soon as it has the data. */
   | { readonly action: 'add'; readonly name: string; readonly address?: string | undefined }
   /** Like `add`, but changes nothing until the process is connected and has the data. */
@@ -105,6 +110,7 @@ export type MemberChange =
  * The state of a requested change. `reason`: why it has not been made yet. `version`: the result of an upgrade.
  * `revision`: the change is complete when all shards have this revision of the members. `stalenessMs`: the greatest
  * possible age of the data with which a recovery continues. `moves`: set while the change waits for moves of shards.
+ * `hasBegun`: see {@link MemberChange}.
  */
 export type MemberReply =
   | {
@@ -115,7 +121,12 @@ export type MemberReply =
       readonly plan?: readonly PlannedRecovery[];
       readonly survey?: Survey;
     }
-  | { readonly done: false; readonly reason: string; readonly moves?: PendingMoves };
+  | {
+      readonly done: false;
+      readonly reason: string;
+      readonly moves?: PendingMoves;
+      readonly hasBegun?: boolean;
+    };
 
 /** Ends the rollback window. `without`: names of members that need not be connected. */
 export interface UpgradeRequest {

@@ -3,6 +3,7 @@
 import { checkNames } from '../commands/options.js';
 import { HoldfastError } from '../errors.js';
 import type { PeerStatus } from '../events.js';
+import { stopwatchMs } from '../histogram.js';
 import { parseAddress } from '../net/address.js';
 import { text } from '../option-checks.js';
 import { clearTimeout, setTimeout, sleep } from '../timers.js';
@@ -10,10 +11,11 @@ import type { MemberChange, MemberReply, MemberRequest } from './member-requests
 import { MoveWatch } from './moves.js';
 
 const ASK_EVERY_MS = 100;
+const BEGUN = { hasBegun: true };
 
 /**
  * Repeats a request until it is complete. Rejects with `TIMEOUT` and the last reason after `timeoutMs`, and
- * with `ERR` if the change can never be made. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
+ * with `ERR` if the change can never be made or was cancelled. Moving gigabytes takes longer than any sensible `timeoutMs`, so the time
  * starts again whenever the moves of shards advance.
  */
 export async function untilDone(
@@ -22,16 +24,17 @@ export async function untilDone(
   timeoutMs: number,
 ): Promise<Extract<MemberReply, { done: true }>> {
   const watch = new MoveWatch();
-  let [isExpired, hasMoves] = [false, false];
+  let [isExpired, hasMoves, hasBegun] = [false, false, false];
   const timer = setTimeout(() => {
     isExpired = true;
   }, timeoutMs).unref();
   try {
     for (; ; await sleep(ASK_EVERY_MS)) {
-      const reply = await ask(request);
+      const reply = await ask(hasBegun && 'name' in request ? { ...request, ...BEGUN } : request);
       if (reply.done) return reply;
+      hasBegun ||= reply.hasBegun === true;
       hasMoves ||= reply.moves?.left !== undefined;
-      if (reply.moves !== undefined && watch.advances(reply.moves)) {
+      if (reply.moves !== undefined && watch.advances(reply.moves, stopwatchMs())) {
         isExpired = false;
         timer.refresh();
       }
@@ -110,7 +113,8 @@ export async function recoverOn(
 /**
  * The members of a cluster. A member is a name with a vote. Every process can call these methods, and the leader
  * makes the changes. Each method resolves when the change is complete in all shards. If it is not after
- * `timeoutMs` (see {@link open}), it rejects with `TIMEOUT` and the reason, and can be called again.
+ * `timeoutMs` (see {@link open}), it rejects with `TIMEOUT` and the reason, and can be called again. It rejects
+ * with `ERR` if another change cancels it, as `remove` does with a waiting `add` of the same name.
  *
  * With `copies`, a change is complete when all of its shards have moved, which can take minutes. Then `timeoutMs` limits
  * only the time without progress. The event `move` and {@link Store.status} show the progress.

@@ -17,12 +17,18 @@ export interface PendingMoves {
   readonly left?: number;
   /** Identifies the transfer of a snapshot that is under way. Each repetition has another id. */
   readonly transfer?: string | undefined;
+  /** See {@link MoveProgress.sentBytes}. */
+  readonly sentBytes?: number | undefined;
   /** See {@link MoveProgress.lag}. */
   readonly lag?: number | undefined;
 }
 
 /** A transfer is repeated after a change of the leader or a lost connection. More repetitions mean that it always fails. */
 const TRANSFERS_PER_MOVE_MAX = 3;
+/** How long a transfer may send nothing. The leader needs such a pause to write a large snapshot, and the member to sync it. */
+const PAUSE_MS_MAX = 300_000;
+/** The number of moves rises by another change, or by a restart without data. More rises without a new low mean a crash loop. */
+const RISES_MAX = 3;
 const MB = 1_000_000;
 
 /** Returns a text such as `shard 3 from a to d`. */
@@ -31,11 +37,11 @@ export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' 
   return [`shard ${shard}`, ...ends].join(' ');
 }
 
-/** Returns a text such as `120 of 480 MB sent`, or `undefined` if nothing is known. */
+/** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
 export function progressText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
   if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;
   if (totalBytes === undefined) return 'the leader prepares a snapshot';
-  return `${Math.floor(sentBytes / MB)} of ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;
+  return `${Math.floor(sentBytes / MB)} of about ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;
 }
 
 /**
@@ -43,37 +49,46 @@ export function progressText({ sentBytes, totalBytes, lag }: MoveProgress): stri
  * fail without an end. If that member is too slow, it copies entries all the time, but its lag never falls.
  */
 export class MoveWatch {
-  #left: number | undefined;
+  #left = Number.POSITIVE_INFINITY;
+  #leftMin = Number.POSITIVE_INFINITY;
+  #rises = 0;
   #lagMin = Number.POSITIVE_INFINITY;
-  readonly #transfers = new Set<string>();
+  #sentBytesMax = 0;
+  /** The transfers of the present move that count, each with the time at which it has last sent bytes. */
+  readonly #transfers = new Map<string, { readonly sentBytes: number; readonly atMs: number }>();
 
   /** Returns whether `moves` shows progress since the previous call. */
-  advances({ left, transfer, lag }: PendingMoves): boolean {
-    const before = this.#left;
-    this.#left = left;
-    if (left !== before) this.#forgetMove();
-    // The number rises if another change of the members adds moves. That is no progress, but each later fall is.
-    if (left !== undefined && left < (before ?? Number.POSITIVE_INFINITY)) return true;
-    if (transfer !== undefined) return this.#isUsefulTransfer(transfer);
+  advances({ left, transfer, sentBytes = 0, lag }: PendingMoves, nowMs: number): boolean {
+    if (left !== undefined && this.#hasFallen(left)) return true;
+    if (transfer !== undefined) return this.#isUsefulTransfer(transfer, sentBytes, nowMs);
     if (lag === undefined || lag >= this.#lagMin) return false;
     this.#lagMin = lag;
     return true;
   }
 
-  #forgetMove(): void {
+  /** Records the number of moves. A rise is no progress, but each later fall is. */
+  #hasFallen(left: number): boolean {
+    const before = this.#left;
+    this.#left = left;
+    if (left > before) this.#rises++;
+    if (left < this.#leftMin) [this.#leftMin, this.#rises] = [left, 0];
+    if (left === before || this.#rises > RISES_MAX) return false;
     this.#lagMin = Number.POSITIVE_INFINITY;
+    this.#sentBytesMax = 0;
     this.#transfers.clear();
+    return left < before;
   }
 
-  /**
-   * No bytes are sent while the leader writes a snapshot, or while the member syncs it. So an open transfer counts as
-   * progress by itself. It ends when the member stops acknowledging it.
-   */
-  #isUsefulTransfer(transfer: string): boolean {
-    if (this.#transfers.size < TRANSFERS_PER_MOVE_MAX) this.#transfers.add(transfer);
-    if (!this.#transfers.has(transfer)) return false;
+  /** The first transfers of a move count from their start. A later one counts when it has come further than all before. */
+  #isUsefulTransfer(transfer: string, sentBytes: number, nowMs: number): boolean {
+    let last = this.#transfers.get(transfer);
+    const isRepeated = this.#transfers.size >= TRANSFERS_PER_MOVE_MAX && sentBytes <= this.#sentBytesMax;
+    if (last === undefined && isRepeated) return false;
+    if (last === undefined || sentBytes > last.sentBytes) last = { sentBytes, atMs: nowMs };
+    this.#transfers.set(transfer, last);
+    this.#sentBytesMax = Math.max(this.#sentBytesMax, sentBytes);
     // The writes during the transfer have added to the lag.
     this.#lagMin = Number.POSITIVE_INFINITY;
-    return true;
+    return nowMs - last.atMs < PAUSE_MS_MAX;
   }
 }

@@ -32,31 +32,32 @@ interface PlacedShard {
   readonly leader: string | undefined;
   /** The names of the voters. */
   readonly copies?: readonly string[];
+  /** Those of `copies` that run with their data. */
+  readonly running: readonly string[] | undefined;
 }
 
 /** A problem of one shard. `has` continues the words "shard 3 has". */
 type Finding = Pick<PlacementWarning, 'kind' | 'detail'> & { readonly has: string };
 
 function ofCopies(
-  { leader, copies = [] }: PlacedShard,
+  { leader, copies = [], running = [] }: PlacedShard,
   wanted: number,
   isUp: (name: string) => boolean,
 ): Finding[] {
   const down = copies.filter((name) => !isUp(name));
-  const running = copies.length - down.length;
   if (leader === undefined) {
     const step = down.length === 0 ? 'Check their connections' : `Start ${down.join(', ')}`;
     const detail = `Calls that need these keys fail until a majority of these members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`;
     return [{ kind: 'unavailable', has: `no leader among ${copies.join(', ')}`, detail }];
   }
-  if (running >= wanted) return [];
-  const step =
-    down.length === 0
-      ? 'Start the members without a vote, or add members'
-      : `Start or replace ${down.join(', ')}`;
-  const missing = down.length === 0 ? '' : `, without ${down.join(', ')}`;
+  if (running.length >= wanted) return [];
+  const lacking = copies.filter((name) => !running.includes(name)).join(', ');
+  let step = 'Start the members without a vote, or add members';
+  if (down.length > 0) step = `Start or replace ${down.join(', ')}`;
+  else if (lacking !== '') step = `Wait until the data is copied to ${lacking} again`;
+  const missing = lacking === '' ? '' : `, without ${lacking}`;
   const detail = `Fewer failures are tolerated, so postpone deployments. ${step}.`;
-  return [{ kind: 'copies', has: `${running} of ${wanted} copies${missing}`, detail }];
+  return [{ kind: 'copies', has: `${running.length} of ${wanted} copies${missing}`, detail }];
 }
 
 /** Five copies in three zones must share zones. That is only a problem if the loss of one zone would stop the shard. */

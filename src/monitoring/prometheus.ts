@@ -152,15 +152,20 @@ function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
 }
 
 function addPlacement(
-  { shard, isHeld, copies = [], data }: ShardMetrics,
+  { shard, isHeld, connectedCopies, data }: ShardMetrics,
   cluster: ClusterMetrics,
   add: Add,
 ): void {
-  const isAvailable = shard === 0 ? cluster.hasQuorum : !cluster.spread?.unavailableShards.includes(shard);
-  const connected = cluster.peers.filter(({ name, hasVote, up }) => hasVote && up && copies.includes(name));
+  // Without a quorum, the losses of the other shards are not recorded, so their state is unknown.
+  const isKnown = shard === 0 || cluster.hasQuorum;
+  const isAvailable = cluster.hasQuorum && !cluster.spread?.unavailableShards.includes(shard);
   add('shard_held', 'Whether this process has the keys of the shard.', isHeld);
-  add('shard_available', 'Whether the members of the shard have a majority.', isAvailable);
-  add('shard_copies', 'Voters of the shard that are connected to this peer.', connected.length);
+  add(
+    'shard_available',
+    'Whether the members of the shard have a majority.',
+    isKnown ? isAvailable : undefined,
+  );
+  add('shard_copies', 'Voters of the shard that are connected to this peer.', connectedCopies?.length);
   add('shard_keys', 'Keys of a shard that this process holds.', data?.keys);
   add('shard_memory_bytes', 'Memory of a shard that this process holds.', data?.memoryBytes);
 }

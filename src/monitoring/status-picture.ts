@@ -16,6 +16,8 @@ export interface ShardView {
   isHeld?: boolean | undefined;
   /** With spread data: the names of the voters. */
   copies?: readonly string[] | undefined;
+  /** With spread data: those of `copies` that the peer reaches, and that have kept their data. */
+  connectedCopies?: readonly string[] | undefined;
 }
 
 /** The status that a peer has returned. */
@@ -141,15 +143,14 @@ export function ownAnswer(status: StoreStatus, isWitness: boolean): PeerStatus {
     links: peers,
     appliedVersion: shards[0]?.version,
     peers: peers.filter(({ address }) => address !== ''),
-    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied, isHeld, copies }) => ({
+    shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied, ...holding }) => ({
       shard,
       role: isWitness ? 'witness' : role,
       leader: silentMs > LEADER_SILENT_MS_MAX ? undefined : leader,
       term,
       commit,
       applied,
-      isHeld,
-      copies,
+      ...parseHolding(holding),
     })),
   };
 }
@@ -166,9 +167,14 @@ function membersOf(
     }));
 }
 
-function parseHolding({ isHeld, copies }: Json): Pick<ShardView, 'isHeld' | 'copies'> {
+function parseHolding({
+  isHeld,
+  copies,
+  connectedCopies,
+}: Json): Pick<ShardView, 'isHeld' | 'copies' | 'connectedCopies'> {
   if (typeof isHeld !== 'boolean') return {};
-  return { isHeld, copies: Array.isArray(copies) ? copies.map(String) : undefined };
+  const namesOf = (names: unknown) => (Array.isArray(names) ? names.map(String) : undefined);
+  return { isHeld, copies: namesOf(copies), connectedCopies: namesOf(connectedCopies) };
 }
 
 function parseSpread({ copiesWanted, moves }: Json = {}, peers: readonly Json[]): SpreadView | undefined {
@@ -212,7 +218,13 @@ export function pictureOf(answers: readonly Answer[]): ClusterPicture {
   // A member that this command cannot reach may still serve the others.
   const isUp = (name: string) =>
     statuses.some((status) => status.name === name || status.links?.some((to) => to.name === name && to.up));
-  return { ...picture, spread: { ...spread, warnings: placementWarnings(spread, shards, isUp) } };
+  const views = statuses.flatMap((status) => status.shards).filter((view) => view.connectedCopies);
+  const placed = shards.map((one) => {
+    const known = views.filter(({ shard }) => shard === one.shard);
+    const isConnected = (name: string) => known.some((view) => view.connectedCopies?.includes(name));
+    return { ...one, running: one.copies?.filter(known.length === 0 ? isUp : isConnected) };
+  });
+  return { ...picture, spread: { ...spread, warnings: placementWarnings(spread, placed, isUp) } };
 }
 
 function shardsOf(answers: readonly Answer[]): ClusterPicture['shards'] {

@@ -99,6 +99,14 @@ test('with spread data, a lost shard is reported by itself, unless the process i
   expect(await pass(2_000, { 0: false, 1: false, 2: false })).toEqual(['all lost']);
   expect(await pass(1_999, { 0: true })).toEqual(['all back']);
   expect(await pass(1, { 1: true })).toEqual(['2 lost']);
+
+  watch.cutOffChanged(true);
+  expect(await pass(1_999)).toEqual([]);
+  expect([await pass(1), watch.hasQuorum]).toEqual([['all lost'], false]);
+  expect(await pass(0, { 2: true })).toEqual(['2 back', 'all back']);
+  expect(await pass(2_000, { 1: false })).toEqual(['1 lost', 'all lost']);
+  watch.cutOffChanged(false);
+  expect([await pass(9_000), watch.hasQuorum]).toEqual([['all back'], true]);
 });
 
 describe('the text for Prometheus', () => {

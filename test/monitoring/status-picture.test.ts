@@ -70,7 +70,7 @@ describe('picture of the cluster', () => {
 
 describe('picture of spread data', () => {
   /** `zones` has a letter for each of the members a to e. Only `a` replies, and it is connected to `up`. */
-  function pictureWith(rows: string[], { zones = 'vwxyz', up = 'abcde', copies = 3 } = {}) {
+  function pictureWith(rows: string[], { zones = 'vwxyz', up = 'abcde', copies = 3, empty = '' } = {}) {
     const members = [...'abcde'].map((name, at) => ({ name, zone: zones[at], isLeaving: false }));
     const shards = rows.map((row, at) => {
       const [applied, isHeld] = row.includes('a') ? [90, true] : [0, false];
@@ -83,6 +83,7 @@ describe('picture of spread data', () => {
         applied,
         isHeld,
         copies: [...row],
+        connectedCopies: [...row].filter((name) => up.includes(name) && !empty.includes(name)),
       };
     });
     const links = members.map(({ name }) => ({ name, address: '', up: up.includes(name) }));
@@ -101,6 +102,7 @@ describe('picture of spread data', () => {
 
   it('warns about missing copies', () => {
     expect(titles(['abc', 'bcd'])).toEqual([]);
+    expect(titles(['abc', 'bcd'], { empty: 'd' })).toEqual(['shard 2 has 2 of 3 copies, without d']);
     expect(titles(['abc', 'bcd', 'abd', 'ab'], { up: 'abde' })).toEqual([
       'shards 1, 2 have 2 of 3 copies, without c',
       'shard 4 has 2 of 3 copies',

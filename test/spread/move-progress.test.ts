@@ -11,7 +11,7 @@ import type { Configuration } from '../../src/raft/configuration.js';
 
 function advances(...states: PendingMoves[]): boolean[] {
   const watch = new MoveWatch();
-  return states.map((state) => watch.advances(state));
+  return states.map((state) => watch.advances(state, 0));
 }
 
 describe('moves', () => {
@@ -25,6 +25,32 @@ describe('moves', () => {
     expect(advances(...transfers)).toEqual([true, true, true, true, true, false, false]);
     const next = { left: 1, transfer: '5' };
     expect(advances(...transfers, next, next).at(-1)).toBe(true);
+  });
+
+  it('advance in a fourth transfer that comes further than the others', () => {
+    const failed = [...'123'].map((transfer) => ({ left: 2, transfer, sentBytes: 50 }));
+    const fourth = [40, 60, 70, 70].map((sentBytes) => ({ left: 2, transfer: '4', sentBytes }));
+    const fifth = { left: 2, transfer: '5', sentBytes: 70 };
+    expect(advances(...failed, ...fourth, fifth).slice(3)).toEqual([false, true, true, true, false]);
+  });
+
+  it('do not advance in a transfer that has sent nothing for minutes', () => {
+    const watch = new MoveWatch();
+    const at = (minutes: number, sentBytes: number) =>
+      watch.advances({ left: 1, transfer: '1', sentBytes }, minutes * 60_000);
+    expect([at(0, 0), at(0, 5), at(4, 5), at(6, 5), at(7, 6)]).toEqual([true, true, true, false, true]);
+  });
+
+  it.each([
+    [
+      'starts again with shard 0',
+      (run: number) => [{ transfer: `0.${run}` }, { left: 2, transfer: `1.${run}` }],
+    ],
+    ['copies its other shards again', () => [{ left: 3 }, { left: 2 }]],
+  ])('do not advance while a target crashes in a loop, and %s', (_, statesOf) => {
+    const runs = [...Array(9).keys()].flatMap<PendingMoves>(statesOf);
+    expect(advances(...runs).slice(-6)).not.toContain(true);
+    expect(advances(...runs, { left: 1 }).at(-1)).toBe(true);
   });
 
   it('advance only while the lag reaches new lows, which begin again after a transfer', () => {
@@ -97,9 +123,35 @@ describe('the reports of a leader', () => {
     ]);
     expect(moves.replyWhileMoving(placed('b'), 'b', () => true)).toEqual({
       done: false,
-      reason: 'moving shard 1 from a to b (120 of 480 MB sent, 1 move left)',
-      moves: { left: 1, transfer: '1.7.5' },
+      reason: 'moving shard 1 from a to b (120 of about 480 MB sent, 1 move left)',
+      moves: { left: 1, transfer: '1.7.5', sentBytes: 120e6 },
     });
+  });
+
+  it('show a member that copies its shards again, while its previous process has the vote', () => {
+    const reports = reportsOf();
+    const moves = new Moves(reports);
+    const copying = [{ id: 1, transfer: 2, sentBytes: 1e6, totalBytes: 9e6 }];
+    reports.add(report({ voters: [99], copying }));
+    expect(moves.status(placed('a'))).toEqual([]);
+    expect(moves.replyWhileMoving(placed('a'), 'c', () => true)).toEqual({
+      done: false,
+      reason: 'a copies shard 1 again after its restart (1 of about 9 MB sent, 1 move left)',
+      moves: { left: 1, transfer: '1.7.2', sentBytes: 1e6 },
+    });
+    reports.add(report({}));
+    expect(moves.replyWhileMoving(placed('a'), 'c', () => true)).toBeUndefined();
+  });
+
+  it('show a restart, unless the row has gained the member', () => {
+    const reports = reportsOf();
+    const [events, moves] = [new MoveEvents(reports, () => {}), new Moves(reports)];
+    const gain = { shard: 1, to: 'b', isRunning: true };
+    reports.add(report({}));
+    events.observe(placed('a'), moves);
+    expect(events.isRestart(gain)).toBe(true);
+    events.observe({ ...placed('a'), copies: 2, placement: [[], ['a', 'b']] }, moves);
+    expect(events.isRestart(gain)).toBe(false);
   });
 
   it('finish a move, unless the table has changed its target before', () => {

@@ -1,11 +1,14 @@
 /** What an operator sees of a cluster with spread data: the command line, events, probes, metrics and the diagnosis. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
+import { freeAddress } from '../support/cluster.js';
 import { heldShards, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 180_000 };
+const metricsOf = async (store: Store) => formatPrometheus(await store.metrics());
 const copiesOf = async (store: Store) => (await store.status()).shards.map(({ copies = [] }) => copies);
 
 function eventsOf<E extends keyof StoreEvents>(store: Store, event: E): StoreEvents[E][0][] {
@@ -24,9 +27,10 @@ it('shows a removal that waits for a stopped member, and completes it later', LO
   const statusOf = async () => JSON.parse((await run(['status', '--json', ...peer])).stdout);
   const { shards } = await statusOf();
   expect(shards[1].replicas.map((one: { peer: string }) => one.peer).sort()).toEqual(row.toSorted());
-  const metrics = formatPrometheus(await cluster.store(target).metrics());
-  expect(metrics).toContain(`holdfast_shard_held{peer="${target}",shard="1"} 0`);
-  expect(metrics).not.toMatch(/^holdfast_shard_(keys|unapplied_entries)\{.*shard="1"/m);
+  const metrics = () => metricsOf(cluster.store(target));
+  await eventually(metrics).toContain(`holdfast_shard_held{peer="${target}",shard="1"} 0`);
+  await eventually(metrics).toContain(`holdfast_shard_copies{peer="${target}",shard="1"} 3`);
+  await eventually(metrics).not.toMatch(/^holdfast_shard_(keys|unapplied_entries)\{.*shard="1"/m);
 
   const events = eventsOf(store, 'move');
   await cluster.stop(target);
@@ -51,9 +55,7 @@ it('shows a removal that waits for a stopped member, and completes it later', LO
     { ...move, state: 'finished' },
   ]);
   expect(await store.status()).toMatchObject({ copies: 3, moves: [] });
-  expect(formatPrometheus(await cluster.store(target).metrics())).toContain(
-    `holdfast_shard_keys{peer="${target}",shard="1"} 1`,
-  );
+  await eventually(metrics).toContain(`holdfast_shard_keys{peer="${target}",shard="1"} 1`);
 });
 
 it('stays ready when one shard has lost its majority, and names the shard', LONG, async () => {
@@ -80,7 +82,7 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
   await eventually(() => guest.health.state).toBe('ready');
   expect(guest.health.unavailableShards).toEqual([1]);
   await guest.set(`${tagOf(0, 2)}key`, 'value');
-  expect(formatPrometheus(await guest.metrics())).toContain(
+  await eventually(() => metricsOf(guest)).toContain(
     `holdfast_shard_available{peer="${guest.name}",shard="1"} 0`,
   );
   const status = await run(['status', '--peer', cluster.address(guest.name)]);
@@ -93,6 +95,10 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
   );
 
   await cluster.stop(partner);
+  await eventually(() => metricsOf(guest)).toContain(
+    `holdfast_shard_available{peer="${guest.name}",shard="0"} 0`,
+  );
+  expect(await metricsOf(guest)).not.toMatch(/^holdfast_shard_available\{.*shard="1"/m);
   const health = new Health();
   const opening = cluster.start(partner, { health, openTimeoutMs: LONG.timeout });
   const reason = new RegExp(`shard 1 has no leader among .*Start ${stopped} with the previous data`);
@@ -100,4 +106,22 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
   await Promise.all([opening, cluster.start(stopped)]);
   await eventually(() => events[0]?.at(-1)).toMatchObject({ shard: 1, lost: false });
   expect(guest.health.unavailableShards).toEqual([]);
+});
+
+it('ends a waiting addition when a removal cancels it, also after a restart of its peer', LONG, async () => {
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], shards: 2, timeoutMs: 120_000 });
+  const store = cluster.store('a');
+  const peers = ['--peer', cluster.address('c'), '--peer', cluster.address('b'), '--timeout-ms', '120000'];
+  const hasMember = async () => (await store.members.list()).some(({ name }) => name === 'd');
+  const addition = startInTest(['members', 'add', 'd', await freeAddress(), ...peers]);
+  await eventually(hasMember).toBe(true);
+  await cluster.stop('c');
+  // The command must have seen that its change has begun. If it has not, it adds the member once more.
+  await eventually(async () => {
+    await store.members.remove('d').catch(() => {});
+    await sleep(500);
+    return addition.child.exitCode;
+  }).not.toBeNull();
+  expect((await addition.ended).stderr).toContain('the request to add d was cancelled by another change');
+  expect(await hasMember()).toBe(false);
 });

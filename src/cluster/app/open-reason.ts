@@ -21,7 +21,7 @@ export interface Opening {
   readonly id: MemberId;
   /** The members and the running processes, including this one. */
   readonly peers: readonly PeerInfo[];
-  /** Whether all shards have a leader. With spread data, only shard 0 counts. */
+  /** Whether all shards have a leader. With spread data, see the event `quorum`. */
   readonly hasLeaders: boolean;
   /** Whether it has caught up in all shards. */
   readonly hasData: boolean;

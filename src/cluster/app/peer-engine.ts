@@ -363,6 +363,9 @@ export class PeerEngine implements Engine, Cluster {
         this.#deliver('leader', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) });
         this.#quorum.leaderChanged(event.shard, event.leader !== 0);
         break;
+      case 'cutOff':
+        this.#quorum.cutOffChanged(event.isCutOff);
+        break;
       case 'failover':
         this.#deliver('failover', { ...withoutTag(event), leader: this.#peer.nameOf(event.leader) ?? '' });
         break;

@@ -17,10 +17,12 @@ export interface QuorumListeners {
 
 /**
  * Reports the loss of the quorum when a shard has had no leader for longer than an election takes. The quorum
- * returns when all shards have a leader again. There are timers only while a shard has none.
+ * returns when all shards have a leader again. There are timers only while a shard has none, or the process is cut off.
  *
  * With spread data, two failed members can stop one shard while all others work. Every process sees that loss. If it
  * counted as a lost quorum, a load balancer would remove all of them. So only shard 0 counts, in which all members vote.
+ * The exception is a process that is cut off from members which others reach. A lost shard counts there, because its keys
+ * probably work on the other processes.
  */
 export class QuorumWatch {
   readonly #waitMs: number;
@@ -32,6 +34,9 @@ export class QuorumWatch {
   /** Of the other shards: those with a reported loss. */
   readonly #lost = new Set<ShardId>();
   readonly #timers = new Map<ShardId, NodeJS.Timeout>();
+  #cutOffTimer: NodeJS.Timeout | undefined;
+  /** Whether this process has been cut off for `#waitMs`. */
+  #isCutOff = false;
   #isReported = false;
   #isStopped = false;
 
@@ -43,7 +48,11 @@ export class QuorumWatch {
   }
 
   get hasQuorum(): boolean {
-    return !this.#isStopped && this.#unavailable.size === 0;
+    return !this.#isStopped && this.#unavailable.size === 0 && !this.#lacksShardAlone;
+  }
+
+  get #lacksShardAlone(): boolean {
+    return this.#isCutOff && this.#lost.size > 0;
   }
 
   /** The shards with a loss that `onShardChange` has reported, in ascending order. */
@@ -68,6 +77,22 @@ export class QuorumWatch {
     if (shard === 0) for (const waiting of [...this.#timers.keys()]) this.#startOwnTimer(waiting);
   }
 
+  /**
+   * Another member has begun or ceased to reach more members than this process. A member that returns connects to one
+   * process after the other. Without the delay, all but the first would be unready for that moment.
+   */
+  cutOffChanged(isCutOff: boolean): void {
+    if (this.#isStopped) return;
+    clearTimeout(this.#cutOffTimer);
+    this.#isCutOff = false;
+    if (this.hasQuorum) this.#report(false);
+    if (!isCutOff) return;
+    this.#cutOffTimer = setTimeout(() => {
+      this.#isCutOff = true;
+      if (this.#lacksShardAlone) this.#report(true);
+    }, this.#waitMs);
+  }
+
   /** `open()` has resolved. It does not wait for shards that this process lacks, so one may never have had a leader. */
   opened(): void {
     for (const shard of this.#leaderless) this.#startOwnTimer(shard);
@@ -76,6 +101,7 @@ export class QuorumWatch {
   /** The store is faulted or closes. */
   stop(): void {
     this.#isStopped = true;
+    clearTimeout(this.#cutOffTimer);
     for (const timer of this.#timers.values()) clearTimeout(timer);
     this.#timers.clear();
   }
@@ -109,6 +135,7 @@ export class QuorumWatch {
     if (this.#leaderless.has(0) || this.#lost.has(shard)) return;
     this.#lost.add(shard);
     this.#listeners.onShardChange?.(shard, true);
+    if (this.#lacksShardAlone) this.#report(true);
   }
 
   #report(lost: boolean): void {

@@ -163,8 +163,17 @@ export class MemberChanges {
     const reply =
       request.action === 'leave'
         ? this.#leave(configuration, request)
-        : this.#afterMoves(configuration, request, this.#request(configuration, request));
+        : this.#advance(configuration, request);
     return reply.done ? { done: true, revision: revisionOf(configuration) } : reply;
+  }
+
+  /** Only committed members show that a change has begun, because a change of the leader can discard newer ones. */
+  #advance(committed: Configuration, request: MemberChange): MemberReply {
+    const hasBegun = isRecorded(request, committed.members);
+    if (request.hasBegun && !hasBegun)
+      throw refused(`the request to ${request.action} ${request.name} was cancelled by another change`);
+    const reply = this.#afterMoves(committed, request, this.#request(committed, request));
+    return reply.done || !hasBegun ? reply : { ...reply, hasBegun };
   }
 
   /** H11: records the recoveries. The reply contains those that count, because another operator may have been faster. */
@@ -461,6 +470,13 @@ export class MemberChanges {
     const absent = members.filter(({ id }) => id !== this.#deps.self.id && !this.#deps.network.isUp(id));
     return absent.map(({ name }) => name).join(', ') || 'a majority';
   }
+}
+
+/** Whether `members` contain the change, although votes and shards may still have to follow. */
+function isRecorded(change: MemberChange, members: readonly Member[]): boolean {
+  const stays = (name: string) => members.some((member) => member.name === name && !member.isLeaving);
+  if (change.action === 'replace') return !stays(change.name) && stays(change.by);
+  return change.action === 'remove' ? !stays(change.name) : stays(change.name);
 }
 
 const waiting = (reason: string): MemberReply => ({ done: false, reason });

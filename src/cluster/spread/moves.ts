@@ -139,15 +139,40 @@ export class Moves {
     const move =
       moves.find((one) => obstacleOf(one) === undefined) ??
       moves.find(({ from, to }) => from === name || to === name);
+    const refills = this.#refills(configuration, moves, isAvailable);
+    const left = moves.length + refills.length;
+    const replyOf = (text: string, copy: PlannedMove): MemberReply => {
+      const { progress, transfer } = this.#progressOf(configuration, copy);
+      const details = [progressText(progress) ?? [], `${left} ${left === 1 ? 'move' : 'moves'} left`].flat();
+      const pending = { left, transfer, sentBytes: progress.sentBytes, lag: progress.lag };
+      return { done: false, reason: `${text} (${details.join(', ')})`, moves: pending };
+    };
+    const obstacle = move && obstacleOf(move);
+    const refill = refills.find((one) => this.#progressOf(configuration, one).transfer) ?? refills[0];
+    if (refill !== undefined && !(move?.isRunning && obstacle === undefined))
+      return replyOf(`${refill.to} copies shard ${refill.shard} again after its restart`, refill);
     if (move === undefined) return undefined;
-    const left = moves.length;
-    const obstacle = obstacleOf(move);
-    if (obstacle !== undefined)
-      return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
-    const { progress, transfer } = this.#progressOf(configuration, move);
-    const details = [progressText(progress) ?? [], `${left} ${left === 1 ? 'move' : 'moves'} left`].flat();
-    const reason = `moving ${moveText(move)} (${details.join(', ')})`;
-    return { done: false, reason, moves: { left, transfer, lag: progress.lag } };
+    if (obstacle === undefined) return replyOf(`moving ${moveText(move)}`, move);
+    return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
+  }
+
+  /**
+   * Returns the copies that members fetch again after they have lost their data. Their previous process still has the
+   * vote, so the names show no move. But {@link next} starts no move until they are complete.
+   */
+  #refills(
+    configuration: Configuration,
+    moves: readonly MoveStatus[],
+    isAvailable: IsAvailable,
+  ): PlannedMove[] {
+    return shardsOf(configuration).flatMap((shard) => {
+      const voters = this.#reports.get(shard)?.voters;
+      if (voters === undefined || this.#reports.isSilent(shard)) return [];
+      return membersOfRow(configuration, shard)
+        .filter((member) => !voters.includes(member.id) && isAvailable(member) && !member.isLeaving)
+        .filter(({ name }) => !moves.some((one) => one.isRunning && one.shard === shard && one.to === name))
+        .map(({ name }) => ({ shard, from: undefined, to: name }));
+    });
   }
 
   /** A new member copies shard 0 before any move is planned, which can take as long as a move. Adds that progress to `reason`. */
@@ -155,7 +180,8 @@ export class Moves {
     const { progress, transfer } = this.#progressOfProcess(0, id);
     const text = progressText(progress);
     if (text === undefined) return { done: false, reason };
-    return { done: false, reason: `${reason} (${text})`, moves: { transfer, lag: progress.lag } };
+    const { sentBytes, lag } = progress;
+    return { done: false, reason: `${reason} (${text})`, moves: { transfer, sentBytes, lag } };
   }
 
   #progressOf({ members }: Configuration, { shard, to }: PlannedMove) {

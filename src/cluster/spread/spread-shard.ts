@@ -236,7 +236,12 @@ export class SpreadShard implements ShardListener {
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
       const usedBytes = native.replicaMemory(this.#deps.machine.id)?.usedBytes;
-      return { isHeld: host.ready, copies: [...new Set(copies)], usedBytes };
+      return {
+        isHeld: host.ready,
+        copies: [...new Set(copies)],
+        connectedCopies: this.#connectedOf(voters),
+        usedBytes,
+      };
     }
     const {
       voters = [],
@@ -249,10 +254,20 @@ export class SpreadShard implements ShardListener {
       voters,
       revision,
       copies,
+      connectedCopies: voters.length === 0 ? undefined : this.#connectedOf(voters),
       usedBytes,
       ready: isLacked || this.#isReadyReported,
       hasMajority: !this.#isIsolated,
     };
+  }
+
+  /** Returns the names of the connected voters. Ids decide, because an empty process can have the name of a voter. */
+  #connectedOf(voters: readonly MemberId[]): string[] {
+    const { self, settings, network } = this.#deps;
+    const names = voters.flatMap(
+      (id) => (id === self ? settings.self : network.connected.get(id))?.name ?? [],
+    );
+    return [...new Set(names)];
   }
 
   /** Returns the shard and its members, for the error of a call. */

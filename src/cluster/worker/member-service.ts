@@ -70,7 +70,9 @@ export class MemberService {
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
     // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
-    return reply.version === undefined ? this.#isComplete(reply.revision) : this.#hasVersion(reply.version);
+    if (reply.version !== undefined) return this.#hasVersion(reply.version);
+    const ofAllShards = this.#isComplete(reply.revision);
+    return ofAllShards.done ? ofAllShards : { ...ofAllShards, hasBegun: true };
   }
 
   async #ask(request: MemberRequest): Promise<MemberReply> {

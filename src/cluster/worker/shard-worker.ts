@@ -272,7 +272,9 @@ export class ShardWorker {
         ...(spread && { ...spread.status(), logEnd: logEndOf(host) }),
         ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
         ...(moves && {
-          moves: moves.status(host.raft.configurationAt(status.commit)),
+          moves: moves
+            .status(host.raft.configurationAt(status.commit))
+            .filter((move) => !this.#moveEvents.isRestart(move)),
           copiesWanted: this.#setup.settings.copies,
         }),
       };

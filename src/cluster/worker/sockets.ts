@@ -63,6 +63,8 @@ export interface SocketsOwner {
   reported(from: MemberId, shards: readonly ShardReport[], disk: DiskReport | undefined): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
+  /** With spread data: another member has begun or ceased to reach more members than this process. */
+  cutOff(isCutOff: boolean): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;
 }
@@ -89,6 +91,8 @@ export class Sockets implements Network {
   readonly service: MemberService;
   #announced = '';
   #leaving = false;
+  #isCutOff = false;
+  readonly #isReplica: boolean;
   /** What all connected processes have received. */
   #reportedState: string | undefined;
   /** Missing without a directory. */
@@ -105,6 +109,7 @@ export class Sockets implements Network {
     this.#self = memberOf(self, setup.settings.role);
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#membership = membership;
+    this.#isReplica = setup.settings.role === 'replica';
     this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
@@ -299,6 +304,9 @@ export class Sockets implements Network {
     // polled here.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
+    const isCutOff = this.members?.placement !== undefined && this.#placement.isCutOff(this.#isReplica);
+    if (isCutOff !== this.#isCutOff) this.#owner.cutOff(isCutOff);
+    this.#isCutOff = isCutOff;
     for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
       const relay = this.#relayOf.get(move.shard);
       if (relay === undefined) this.#owner.transfer(move);

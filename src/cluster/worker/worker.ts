@@ -245,6 +245,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     status: () => thread.worker.status(),
     reported: (from, shards, disk) => thread.worker.reported(from, shards, disk),
     transfer: (move) => thread.worker.transfer(move),
+    cutOff: (isCutOff) => post({ type: 'event', event: { event: 'cutOff', isCutOff } }),
     failed: (error) => thread.worker.fault(failureOf(error)),
   };
 }

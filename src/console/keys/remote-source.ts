@@ -24,6 +24,8 @@ const SCAN_COUNT = 250;
 export const PAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** The id of a stream entry and 32 fields, as in the memory of a peer. */
 const CELLS_MAX = 65;
+/** The codes of an unavailable shard, as Redis sends them and as a peer adds its own. */
+const OUTAGES: ReadonlySet<string> = new Set(['CLUSTERDOWN', 'TRYAGAIN', 'LOADING', 'NO_QUORUM', 'TIMEOUT']);
 
 /** Returns the names of the keys that the user may read. */
 export type NameFilter = (names: readonly Buffer[]) => Promise<readonly Buffer[]>;
@@ -46,6 +48,10 @@ function startingWith(prefix: Buffer): Buffer {
 
 /** The keys of another process, read through a connection that belongs to one request. */
 export class RemoteSource implements KeySource {
+  /** What to do about elements that are too large for a page. */
+  protected readonly sizeAdvice: string = 'only the console of a peer can cut such elements';
+  /** Whether the user may learn the number of all keys, which the progress of a scan reveals. */
+  protected mayCountKeys = true;
   readonly #connection: Connection;
 
   constructor(connection: Connection) {
@@ -68,7 +74,7 @@ export class RemoteSource implements KeySource {
     const connection = this.#connection;
     await connection.select(db);
     const readable = await this.readableFilter();
-    const [size] = await connection.pipeline([['DBSIZE']]);
+    const [size] = this.mayCountKeys ? await this.#facts([['DBSIZE']]) : [];
     const options = [
       'MATCH',
       pattern ?? startingWith(prefix),
@@ -83,12 +89,12 @@ export class RemoteSource implements KeySource {
         .map(bufferOf)
         .filter((name) => prefix.equals(name.subarray(0, prefix.length)));
       const names = await readable(inFolder);
-      const sizes = await connection.pipeline(names.map((name) => ['MEMORY', 'USAGE', name]));
+      const sizes = await this.#facts(names.map((name) => ['MEMORY', 'USAGE', name]));
       for (const [at, name] of names.entries())
         visit(name.toString('latin1', 0, NAME_BYTES_MAX), name.length, numberOf(sizes[at]), undefined, -1);
       cursor = String(next);
       passed += SCAN_COUNT;
-      yield passed / Math.max(numberOf(size), passed + SCAN_COUNT);
+      yield size === undefined ? 0 : passed / Math.max(numberOf(size), passed + SCAN_COUNT);
     } while (cursor !== '0');
   }
 
@@ -103,7 +109,7 @@ export class RemoteSource implements KeySource {
 
   async describe(names: readonly Buffer[]): Promise<Omit<KeyFacts, 'bytes'>[]> {
     const requests = names.flatMap((name) => ['TYPE', 'PTTL'].map((command) => [command, name]));
-    return rowsOf(await this.#connection.pipeline(requests), 2).map(([type, ttlMs]) => ({
+    return rowsOf(await this.#facts(requests), 2).map(([type, ttlMs]) => ({
       type: typeof type === 'string' ? type : 'none',
       ttlMs: typeof ttlMs === 'number' ? ttlMs : -1,
     }));
@@ -114,7 +120,7 @@ export class RemoteSource implements KeySource {
     const type = String(await this.#connection.call('TYPE', name));
     if (type === 'none') throw missingKey();
     const known = KEY_TYPES.find((one) => one === type);
-    const [ttlMs, bytes, encoding, length] = await this.#connection.pipeline([
+    const [ttlMs, bytes, encoding, length] = await this.#facts([
       ['PTTL', name],
       ['MEMORY', 'USAGE', name],
       ['OBJECT', 'ENCODING', name],
@@ -139,10 +145,7 @@ export class RemoteSource implements KeySource {
     }
     const [page, next] = await this.#page(name, type, cursor).catch((error) => {
       if (error.code !== 'TOO_LARGE') throw error;
-      throw new HoldfastError(
-        'TOO_LARGE',
-        `${error.message}; only the console of a peer can cut such elements`,
-      );
+      throw new HoldfastError('TOO_LARGE', `${error.message}; ${this.sizeAdvice}`);
     });
     const cut = (cells: readonly ReplyValue[]): ValueRow => ({
       cells: cells.slice(0, CELLS_MAX).map((cell) => {
@@ -151,6 +154,17 @@ export class RemoteSource implements KeySource {
       omitted: Math.max(0, cells.length - CELLS_MAX),
     });
     return { rows: (row === undefined ? page : page.slice(row, row + 1)).map(cut), next };
+  }
+
+  /**
+   * Returns the replies, where a refused command is only a missing fact. Rejects if a shard is unavailable, because
+   * its keys would otherwise appear to be empty or deleted.
+   */
+  async #facts(requests: Parameters<Connection['pipeline']>[0]): Promise<ReplyValue[]> {
+    const replies = await this.#connection.pipeline(requests);
+    const outage = replies.find((reply) => reply instanceof HoldfastError && OUTAGES.has(reply.code));
+    if (outage !== undefined) throw outage;
+    return replies;
   }
 
   /** The ranges ask for one more element, which shows whether another page follows. */

@@ -20,6 +20,7 @@ import {
  * full copies, and the ACL log gets no entry for each foreign key.
  */
 export class SpreadSource extends RemoteSource {
+  protected override readonly sizeAdvice = 'read single elements with a Redis client';
   readonly #connection: Connection;
   readonly #rules: KeyRules;
 
@@ -27,6 +28,7 @@ export class SpreadSource extends RemoteSource {
     super(connection);
     this.#connection = connection;
     this.#rules = rules;
+    this.mayCountKeys = rules.readsAllKeys;
   }
 
   /** `INFO keyspace` counts only the keys of this process, but `DBSIZE` asks all shards. */
@@ -63,7 +65,7 @@ export class SpreadSource extends RemoteSource {
     if (type !== 'string' && bytes * Math.min(1, PAGE_ROWS / length) > PAGE_BYTES_MAX)
       throw new HoldfastError(
         'TOO_LARGE',
-        `a page of this key would have more than ${PAGE_BYTES_MAX / 2 ** 20} MiB; read single elements with a Redis client`,
+        `a page of this key would have more than ${PAGE_BYTES_MAX / 2 ** 20} MiB; ${this.sizeAdvice}`,
       );
     return super.rows(key, type, window);
   }
