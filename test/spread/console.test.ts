@@ -45,6 +45,9 @@ describe('a console with spread data', { timeout: 120_000 }, () => {
     const client = await consoleOf(guest, { user });
     expect(await client.call('databases')).toEqual({ databases: [{ db: 0 }] });
     expect(await client.folder()).toMatchObject({ count: 2, folders: [{ prefix: 'cart:' }] });
+    // The share of the keys that a scan has passed would reveal their number.
+    for await (const line of await client.stream('tree', { db: 0 }))
+      expect(line).toMatchObject(line.type === 'progress' ? { done: 0 } : { type: 'folder' });
     for (const key of [`big:${LACKED}`, 'missing'])
       for (const call of ['key', 'value'] as const)
         await expect(client.call(call, { db: 0, key })).rejects.toMatchObject({ code: 'NOPERM' });

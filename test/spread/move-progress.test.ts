@@ -31,7 +31,13 @@ describe('moves', () => {
     const failed = [...'123'].map((transfer) => ({ left: 2, transfer, sentBytes: 50 }));
     const fourth = [40, 60, 70, 70].map((sentBytes) => ({ left: 2, transfer: '4', sentBytes }));
     const fifth = { left: 2, transfer: '5', sentBytes: 70 };
-    expect(advances(...failed, ...fourth, fifth).slice(3)).toEqual([false, true, true, true, false]);
+    expect(advances({ left: 2 }, ...failed, ...fourth, fifth).slice(4)).toEqual([
+      false,
+      true,
+      true,
+      true,
+      false,
+    ]);
   });
 
   it('do not advance in a transfer that has sent nothing for minutes', () => {

@@ -1,0 +1,29 @@
+/** A process that cannot reach the members of a shard, while the other processes can. */
+import { open } from 'holdfast';
+import { expect, it, onTestFinished } from 'vitest';
+import { eventually } from '../console/support.js';
+import { TcpProxy } from '../net/tcp-proxy.js';
+import { freeAddress } from '../support/cluster.js';
+
+it('is not ready while it has lost a shard that works for the others', { timeout: 180_000 }, async () => {
+  const members = [];
+  for (const name of 'ab') {
+    const listen = await freeAddress();
+    members.push({ name, listen, proxy: await TcpProxy.open(listen) });
+  }
+  const peers = Object.fromEntries(members.map(({ name, proxy }) => [name, proxy.address]));
+  const options = { peers, shards: 3, copies: 1, openTimeoutMs: 120_000 };
+  const stores = await Promise.all(members.map(({ name, listen }) => open({ ...options, name, listen })));
+  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))), 60_000);
+  await using guest = await open({ ...options, name: 'cut-off-guest', role: 'replica' });
+  const leader = (await guest.status()).shards[0]?.leader;
+  const other = members.find(({ name }) => name !== leader);
+
+  other?.proxy.block(guest.name);
+  await eventually(() => guest.health.unavailableShards).toHaveLength(1);
+  await eventually(() => guest.health.state).toBe('no quorum');
+  for (const store of stores) await eventually(() => store.health.state).toBe('ready');
+
+  other?.proxy.block('another process');
+  await eventually(() => guest.health.state).toBe('ready');
+});
