@@ -129,6 +129,15 @@ export interface HostStatus extends RaftStatus {
   readonly copiesWanted?: number | undefined;
   /** With spread data, on the leader: the followers without a vote, which may receive one. */
   readonly copying?: readonly Copying[] | undefined;
+  /** With spread data: the snapshots that this process has begun to receive. */
+  readonly attempts?: TransferAttempts | undefined;
+}
+
+/** How often a process has begun to receive a snapshot of a shard. */
+export interface TransferAttempts {
+  readonly count: number;
+  /** Why it has ended the last transfer that failed. */
+  readonly refusal: string | undefined;
 }
 
 /** How far a follower without a vote has come. */

@@ -24,7 +24,7 @@ export interface PendingMoves {
 }
 
 /** A transfer is repeated after a change of the leader or a lost connection. More repetitions mean that it always fails. */
-const TRANSFERS_PER_MOVE_MAX = 3;
+export const TRANSFERS_PER_MOVE_MAX = 3;
 /** How long a transfer may send nothing. The leader needs such a pause to write a large snapshot, and the member to sync it. */
 const PAUSE_MS_MAX = 300_000;
 /** The number of moves rises by another change, or by a restart without data. More rises without a new low mean a crash loop. */

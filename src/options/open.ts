@@ -144,7 +144,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   openTimeoutMs?: Duration;
   /**
    * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
-   * `unsafeClose`. Default: 10,000.
+   * `unsafeClose`. With `copies`, the time begins again while another member copies the last copy of a shard. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**

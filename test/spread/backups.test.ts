@@ -1,10 +1,11 @@
 /** With spread data, every way to save or to compare the data covers all shards, from any process. */
-import { readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
 import { Cluster, Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
+import { SnapshotFiles } from '../../src/log/snapshot-files.js';
 import { run } from '../cli/run-cli.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion } from '../support/redis.js';
@@ -41,6 +42,29 @@ async function differences(before: string, after: string): Promise<unknown[]> {
 }
 
 describe('backups with spread data', { timeout: 120_000 }, () => {
+  it('rejects a save if the process cannot store a shard that it lacks, and saves again later', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
+    await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
+    const path = join(dir.path, 'all.rdb');
+    await fill(guest);
+    await guest.save(path);
+    // After it has dropped the shard, the process needs a snapshot.
+    const snapshots = async () => (await guest.status()).shards[1]?.snapshots;
+    await vi.waitFor(async () => expect(await snapshots()).toMatchObject({ count: 1, runningMs: -1 }), LONG);
+    const { term = 0, applied = 0 } = (await cluster.store('a').status()).shards[1] ?? {};
+    // Directories take the names of the drafts for the next indexes.
+    const drafts = Array.from({ length: 100 }, (_, later) => {
+      const files = SnapshotFiles.open(join(dir.path, 'guest', 'shard-1'));
+      return Array.from({ length: 12 }, () => files.draftPath({ term, index: applied + later }));
+    }).flat();
+    for (const draft of drafts) mkdirSync(draft);
+    const message = expect.stringMatching(/cannot copy shard 1 to this process: .*EISDIR/);
+    await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
+    for (const draft of drafts) rmSync(draft, { recursive: true, force: true });
+    expect(await guest.save(path)).toMatchObject({ keys: KEYS.length });
+  });
+
   it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread(SMALL);

@@ -116,4 +116,16 @@ describe('moves', { timeout: 120_000 }, () => {
     await Promise.all(failing.map((call) => expect(call).rejects.toMatchObject(error)));
     for (const tag of TAGS) if (tag !== tagOf(shard)) expect(await a.incr(tag)).toBe(1);
   });
+
+  it('adds and removes a member while a shard of another one has no majority', async () => {
+    await using cluster = await openSpread({ copies: 1, durable: true, timeoutMs: 60_000 });
+    const holders = await copiesOf(cluster.store('a'));
+    const [lost, leaving, staying] = holders.slice(1) as [string, string, string];
+    const store = cluster.store(staying);
+    await store.set(tagOf(2), 'kept');
+    await cluster.stop(lost);
+    await store.members.remove(leaving);
+    await store.members.add(leaving);
+    expect(await store.get(tagOf(2))).toBe('kept');
+  });
 });

@@ -1,11 +1,29 @@
 /** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
 import type { Spread } from '../../engine/engine.js';
+import { TRANSFERS_PER_MOVE_MAX } from '../../engine/moves.js';
+import type { ShardId } from '../../engine/router.js';
 import { unlessAborted } from '../../engine/shard-visits.js';
+import { HoldfastError } from '../../errors.js';
 import { sleep } from '../../timers.js';
 import { decodeText } from './client.js';
 import type { Peer } from './peer.js';
 
-const ASK_EVERY_MS = 20;
+const ASK_EVERY_MS = 50;
+
+/**
+ * Returns a function that rejects when too many transfers of a shard have failed since now. The leader repeats them without
+ * an end, for example while the disk of this process is full. All later backups would wait for this one.
+ */
+async function attemptLimit(peer: Pick<Peer, 'status'>, shard: ShardId): Promise<() => Promise<void>> {
+  const attempts = async () => (await peer.status())[shard]?.attempts ?? { count: 0, refusal: undefined };
+  const before = await attempts();
+  return async () => {
+    const { count, refusal = 'the leader has ended the transfer' } = await attempts();
+    if (count - before.count <= TRANSFERS_PER_MOVE_MAX) return;
+    const advice = 'Check the free space and memory of this machine, or use a process that holds the shard';
+    throw new HoldfastError('IO', `cannot copy shard ${shard} to this process: ${refusal}. ${advice}`);
+  };
+}
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
@@ -20,10 +38,12 @@ export function spreadOf(
       try {
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
         // closes. Its reply also follows all messages that the worker has sent before, so `isHeld` is not outdated.
+        const checkAttempts = await attemptLimit(peer, shard);
         for (;;) {
           // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a backup.
           await unlessAborted(client.reads.request(['PING'], decodeText), signal);
           if (client.isHeld) break;
+          await checkAttempts();
           await sleep(ASK_EVERY_MS);
         }
         await unlessAborted(client.barrier(), signal);

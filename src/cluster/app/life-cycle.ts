@@ -4,6 +4,8 @@
  */
 
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
+import { MoveWatch } from '../../engine/moves.js';
+import type { ShardId } from '../../engine/router.js';
 import type { Departure } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -28,6 +30,8 @@ export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
   /** How long the process may be cut off from the majority before it stops waiting. */
   readonly isolatedMs: Milliseconds;
+  /** Called whenever `timeoutMs` begins again, because another member is copying the last copy of a shard (rule H8). */
+  readonly onProgress?: () => void;
 }
 
 /**
@@ -55,10 +59,11 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
 export async function leave(
   deps: LifeCycleDeps,
   self: Departure,
-  { timeoutMs, isolatedMs }: LeaveLimits,
+  { timeoutMs, isolatedMs, onProgress }: LeaveLimits,
 ): Promise<string | undefined> {
   const { clock } = deps;
-  const deadlineMs = clock.now() + timeoutMs;
+  const watches = new Map<ShardId, MoveWatch>();
+  let deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
   for (; ; await pause(deps)) {
@@ -79,6 +84,10 @@ export async function leave(
     if (late.hasMajority) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
+    if (waiting.filter((shard) => handOverAdvances(shard, self, watches, clock.now())).length > 0) {
+      deadlineMs = clock.now() + timeoutMs;
+      onProgress?.();
+    }
     if (clock.now() >= deadlineMs) {
       const reason = reply.done ? reasonOf(late, self) : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
@@ -87,11 +96,33 @@ export async function leave(
   }
 }
 
-function reasonOf({ shard, voters, awaitsVoter }: HostStatus, self: Departure): string {
-  const isLastCopy = awaitsVoter && voters.every((id) => id === self.id);
-  return isLastCopy
-    ? `no other member has copied shard ${shard}`
-    : `shard ${shard} still changes its members`;
+function isLastCopy({ voters, awaitsVoter }: HostStatus, self: Departure): boolean {
+  return awaitsVoter === true && voters.every((id) => id === self.id);
+}
+
+/**
+ * H8: whether another member has come further with a shard that would end with this process. Copying a large shard takes
+ * longer than any sensible time limit.
+ */
+function handOverAdvances(
+  status: HostStatus,
+  self: Departure,
+  watches: Map<ShardId, MoveWatch>,
+  nowMs: Milliseconds,
+): boolean {
+  const { shard, term, copying = [] } = status;
+  const heir = copying.find(({ transfer }) => transfer !== undefined) ?? copying[0];
+  if (self.isDurable || heir === undefined || !isLastCopy(status, self)) return false;
+  const watch = watches.get(shard) ?? new MoveWatch();
+  watches.set(shard, watch);
+  const transfer = heir.transfer === undefined ? undefined : `${term}.${heir.transfer}`;
+  return watch.advances({ ...heir, transfer }, nowMs);
+}
+
+function reasonOf(status: HostStatus, self: Departure): string {
+  return isLastCopy(status, self)
+    ? `no other member has copied shard ${status.shard}`
+    : `shard ${status.shard} still changes its members`;
 }
 
 /** Whether the process has a vote in a shard, or can receive one. */

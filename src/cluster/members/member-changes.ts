@@ -215,7 +215,9 @@ export class MemberChanges {
       member.name,
       this.#isAvailable(configuration),
     );
-    return moving ?? waiting(`${member.name} has no shard left, and is being removed`);
+    const shard = this.#deps.moves?.shardOf(configuration, member);
+    const last = shard === undefined ? 'is being removed' : `the leader of shard ${shard} must confirm that`;
+    return moving ?? waiting(`${member.name} has no shard left, and ${last}`);
   }
 
   /**

@@ -12,6 +12,7 @@ import {
   type SnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';
+import type { TransferAttempts } from '../protocol.js';
 import { createDraft, type Draft } from './draft.js';
 import { ACK_TIMEOUT_MS } from './outgoing-transfer.js';
 import type { SnapshotsDeps } from './snapshot-deps.js';
@@ -54,6 +55,8 @@ export class SnapshotReceiver {
   #incoming: IncomingTransfer | undefined;
   /** The newest reply to each peer that could not be sent because its connection was full. */
   readonly #unsentReplies = new Map<MemberId, Uint8Array>();
+  #offers = 0;
+  #refusal: string | undefined;
   #closed = false;
 
   constructor(deps: ReceiverDeps) {
@@ -63,6 +66,11 @@ export class SnapshotReceiver {
   /** Whether a snapshot is being received or loaded. */
   get isReceiving(): boolean {
     return this.#incoming !== undefined;
+  }
+
+  /** The number of snapshots that this peer has begun to receive, and why it has ended the last failed transfer. */
+  get attempts(): TransferAttempts {
+    return { count: this.#offers, refusal: this.#refusal };
   }
 
   /** Ends a stale transfer, and sends the replies that have waited for their connection. */
@@ -99,12 +107,14 @@ export class SnapshotReceiver {
       return;
     }
     if (before !== undefined) this.#reject(before, 'a newer snapshot is offered');
+    this.#offers++;
     let draft: Draft;
     try {
       draft = createDraft(this.#deps, offer);
     } catch (error) {
       // Without a directory, the draft needs a thread, which the system may refuse. The leader offers again.
-      this.#refuse(from, offer.transfer, messageOf(error));
+      this.#refusal = messageOf(error);
+      this.#refuse(from, offer.transfer, this.#refusal);
       return;
     }
     this.#incoming = {
@@ -259,6 +269,7 @@ export class SnapshotReceiver {
 
   /** Ends a transfer and informs the sender. */
   #reject(incoming: IncomingTransfer, reason: string): void {
+    if (!incoming.ended) this.#refusal = reason;
     this.#abandon(incoming);
     this.#refuse(incoming.from, incoming.offer.transfer, reason);
   }

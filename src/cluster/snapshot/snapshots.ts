@@ -15,7 +15,7 @@ import {
   encodeSnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
-import type { Copying } from '../protocol.js';
+import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
 import { describeApplied, type SnapshotsDeps } from './snapshot-deps.js';
@@ -200,6 +200,11 @@ export class Snapshots {
     if (outgoing === undefined) return undefined;
     const { transfer, sentBytes, totalBytes } = outgoing;
     return { transfer, sentBytes, totalBytes };
+  }
+
+  /** See {@link SnapshotReceiver.attempts}. */
+  get attempts(): TransferAttempts {
+    return this.#receiver.attempts;
   }
 
   /** Handles a frame of a transfer. */

@@ -6,13 +6,7 @@ import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import { type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
-import {
-  type Configuration,
-  isNew,
-  type Member,
-  type PlacementTable,
-  revisionOf,
-} from '../../raft/configuration.js';
+import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import type { LeaderReports } from './leader-reports.js';
 import {
@@ -25,6 +19,7 @@ import {
   withMove,
 } from './placement-table.js';
 import { ends } from './row-members.js';
+import { RowRevisions } from './row-revisions.js';
 
 /** Whether a member has a running process that votes in shard 0 and does not close. */
 type IsAvailable = (member: Member) => boolean;
@@ -40,6 +35,7 @@ interface Plan {
 /** The moves of a cluster with spread data. */
 export class Moves {
   readonly #reports: LeaderReports;
+  readonly #rowRevisions = new RowRevisions();
   #plan: Plan | undefined;
 
   constructor(reports: LeaderReports) {
@@ -53,6 +49,7 @@ export class Moves {
    */
   next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
     const { members, placement = [] } = current;
+    this.#rowRevisions.observe(current);
     const handOver = this.#handOver(current, isAvailable);
     if (handOver !== undefined) return { ...current, placement: withMove(placement, handOver) };
     if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
@@ -60,7 +57,7 @@ export class Moves {
       (one) => this.#obstacle(current, one, isAvailable) === undefined,
     );
     if (move !== undefined) return { ...current, placement: withMove(placement, move) };
-    const done = members.find((member) => member.isLeaving && this.#holdsNothing(current, member));
+    const done = members.find((member) => member.isLeaving && this.shardOf(current, member) === undefined);
     return done && { ...current, members: members.filter((member) => member !== done) };
   }
 
@@ -105,6 +102,7 @@ export class Moves {
 
   /** Returns the moves that run, followed by the planned ones. */
   status(configuration: Configuration): MoveStatus[] {
+    this.#rowRevisions.observe(configuration);
     const running = shardsOf(configuration).flatMap((shard) => {
       const row = rowOf(configuration, shard);
       const copies = this.#reports.get(shard)?.copies ?? row;
@@ -226,15 +224,14 @@ export class Moves {
   }
 
   /**
-   * Whether a member is in no row and has no vote in any other shard. The revisions show that no leader still follows an
-   * older table, by which the member could get a vote again.
+   * Returns a shard in which a member has a row or a vote, or could still get one, because its leader follows an older row.
+   * A shard without a leader thus delays only the removal of members that it can concern.
    */
-  #holdsNothing(configuration: Configuration, { name }: Member): boolean {
-    return shardsOf(configuration).every((shard) => {
+  shardOf(configuration: Configuration, { name }: Member): ShardId | undefined {
+    return shardsOf(configuration).find((shard) => {
       const { revision = -1, copies = [] } = this.#reports.get(shard) ?? {};
-      return (
-        revision >= revisionOf(configuration) && ![...rowOf(configuration, shard), ...copies].includes(name)
-      );
+      const isOutdated = revision < this.#rowRevisions.of(configuration, shard);
+      return isOutdated || [...rowOf(configuration, shard), ...copies].includes(name);
     });
   }
 }

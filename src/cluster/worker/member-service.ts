@@ -71,7 +71,7 @@ export class MemberService {
     // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
     if (reply.version !== undefined) return this.#hasVersion(reply.version);
-    const ofAllShards = this.#isComplete(reply.revision);
+    const ofAllShards = this.#isComplete(reply.revision, request);
     return ofAllShards.done ? ofAllShards : { ...ofAllShards, hasBegun: true };
   }
 
@@ -148,15 +148,24 @@ export class MemberService {
 
   /** Returns the voters of each shard for which `matters` holds, or the reason why they are unknown. */
   #voters(matters: (shard: ShardId) => boolean = () => true): readonly ShardReport[] | string {
-    const { shardCount, now } = this.#deps;
-    const shards = [...Array(shardCount).keys()].filter(matters);
-    const missing = shards.find(
-      (shard) => now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) > REPORT_MS_MAX,
-    );
+    const shards = [...Array(this.#deps.shardCount).keys()].filter(matters);
+    const missing = shards.find((shard) => !this.#hasLeader(shard));
     if (missing !== undefined) return `shard ${missing} has no leader`;
     const reports = shards.flatMap((shard) => this.#reports.get(shard) ?? []);
     const changing = reports.find(({ current }) => current.length === 0);
     return changing === undefined ? reports : `shard ${changing.shard} still changes its members`;
+  }
+
+  #hasLeader(shard: ShardId): boolean {
+    return this.#deps.now() - (this.#reports.get(shard)?.atMs ?? Number.NEGATIVE_INFINITY) <= REPORT_MS_MAX;
+  }
+
+  /** Whether one of these members has a copy of a shard, or is due one. Otherwise it does not depend on that shard's leader. */
+  #concerns(shard: ShardId, names: readonly string[]): boolean {
+    const { members } = this.#deps.network;
+    if (shard === 0 || members?.placement === undefined) return true;
+    const copies = [...rowOf(members, shard), ...(this.#reports.get(shard)?.copies ?? [])];
+    return copies.some((name) => names.includes(name));
   }
 
   /**
@@ -172,9 +181,10 @@ export class MemberService {
   }
 
   /** Whether this process and all shards have the members that the leader of shard 0 has committed, or newer ones. */
-  #isComplete(revision = 0): MemberReply {
+  #isComplete(revision = 0, request: MemberRequest): MemberReply {
     const { members } = this.#deps.network;
-    const shards = this.#voters();
+    const names = ['name' in request ? request.name : [], 'by' in request ? request.by : []].flat();
+    const shards = this.#voters((shard) => this.#hasLeader(shard) || this.#concerns(shard, names));
     if (typeof shards === 'string') return waiting(shards);
     if (members === undefined || revisionOf(members) < revision)
       return waiting('this peer has not caught up');
@@ -216,12 +226,7 @@ export class MemberService {
     if (peers.every((peer) => peer.name !== name)) throw new HoldfastError('ERR', `there is no peer ${name}`);
     // A store without peers has no other process to wait for.
     if (peers.length === 1) return { done: true };
-    // A shard without a leader needs the peer only if it has a copy there.
-    const { members } = this.#deps.network;
-    const shards = this.#voters((shard) => {
-      if (members?.placement === undefined || rowOf(members, shard).includes(name)) return true;
-      return this.#reports.get(shard)?.copies?.includes(name) ?? false;
-    });
+    const shards = this.#voters((shard) => this.#concerns(shard, [name]));
     if (typeof shards === 'string') return waiting(shards);
     // A report can be up to two seconds old. A voter that it lists as current may have ended since, so only
     // connected voters count.

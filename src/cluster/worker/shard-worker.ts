@@ -258,7 +258,7 @@ export class ShardWorker {
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       // With spread data, a leader also receives its own reports. If it read them here, it would repeat the first forever.
       const matches = status.role !== 'leader' && report?.term === status.term ? report.matches : own;
-      const { isCompacting = false, statistics } = this.#snapshotsOf(status.shard) ?? {};
+      const { isCompacting = false, statistics, attempts } = this.#snapshotsOf(status.shard) ?? {};
       // A process that lacks the shard applies nothing, so only the leader knows which of the matches are committed.
       const committed = spread !== undefined && report?.term === status.term ? report.commit : undefined;
       const synced = syncedOf({ ...status, matches }, this.#disks, committed);
@@ -269,7 +269,7 @@ export class ShardWorker {
         synced,
         isCompacting,
         snapshots: statistics?.counts,
-        ...(spread && { ...spread.status(), logEnd: logEndOf(host) }),
+        ...(spread && { ...spread.status(), logEnd: logEndOf(host), attempts }),
         ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
         ...(moves && {
           moves: moves
