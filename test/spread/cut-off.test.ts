@@ -1,6 +1,6 @@
 /** A process that cannot reach the members of a shard, while the other processes can. */
 import { open } from 'holdfast';
-import { expect, it, onTestFinished } from 'vitest';
+import { it } from 'vitest';
 import { eventually } from '../console/support.js';
 import { TcpProxy } from '../net/tcp-proxy.js';
 import { freeAddress } from '../support/cluster.js';
@@ -14,7 +14,12 @@ it('is not ready while it has lost a shard that works for the others', { timeout
   const peers = Object.fromEntries(members.map(({ name, proxy }) => [name, proxy.address]));
   const options = { peers, shards: 3, copies: 1, openTimeoutMs: 120_000 };
   const stores = await Promise.all(members.map(({ name, listen }) => open({ ...options, name, listen })));
-  onTestFinished(async () => void (await Promise.all(stores.map((store) => store.close()))), 60_000);
+  // The stores must close before the proxies do, or each would wait for the other one.
+  await using _ = {
+    async [Symbol.asyncDispose]() {
+      for (const store of stores) await store.close();
+    },
+  };
   await using guest = await open({ ...options, name: 'cut-off-guest', role: 'replica' });
   const leader = (await guest.status()).shards[0]?.leader;
   const other = members.find(({ name }) => name !== leader);
