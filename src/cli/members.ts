@@ -87,6 +87,8 @@ function printRecovered(shards: readonly RecoveredShard[]): void {
     return [shard, survivor, isEmpty ? 'all keys' : `writes${since} that ${survivor} did not receive`];
   });
   printLine(tableOf(rows, { head: ['shard', 'continues on', 'lost'] }));
+  for (const { shard, warning } of shards)
+    if (warning !== undefined) printLine(`Warning for shard ${shard}: ${warning}. A backup may be newer.`);
   printLine(
     'These shards accept writes again. Start the lost members, or remove them, so that each gets its copies back.',
   );

@@ -44,18 +44,26 @@ export type LeaderlessRequest = RecoverRequest | SurveyRequest;
 /** Records the recoveries of single shards in shard 0 (rule H11). It is done when these shards have leaders. */
 export interface RecoverShardsRequest {
   readonly action: 'recoverShards';
-  readonly plan: readonly ShardRecovery[];
+  readonly plan: readonly PlannedRecovery[];
 }
 
 /** The recovery of a shard, with the greatest possible age of the survivor's data in milliseconds if it is known. */
 export interface PlannedRecovery extends ShardRecovery {
   readonly stalenessMs?: number | undefined;
+  /** Why the survivor may lack more than the last writes. */
+  readonly warning?: string;
+  /** The generation in the record of the shard that the planner has seen, or 0. The plan is void if that has changed. */
+  readonly replaces: number;
 }
 
 /** The end of the log of a shard in one process. */
 export interface LogEnd {
-  /** Whether the process has the keys, as a voter or as a follower that has caught up. */
+  /** Whether the process has the data up to the end of its log, and keeps it. */
   readonly hasCopy: boolean;
+  /** Whether it is a voter or has caught up. Any other process may have received only the first entries. */
+  readonly isComplete: boolean;
+  /** Whether it leads the shard, and has recent replies from a quorum. */
+  readonly isInContact: boolean;
   readonly last: SnapshotMark;
   /** The voters in the newest configuration of this log, and those before a change that is in progress. */
   readonly voters: readonly MemberId[];
@@ -65,8 +73,6 @@ export interface LogEnd {
 /** What a process has of one shard. */
 export interface ShardCopy extends LogEnd, Pick<PlannedRecovery, 'shard' | 'stalenessMs'> {
   readonly term: number;
-  /** The leader if the process is connected to it, otherwise 0. */
-  readonly leader: MemberId;
 }
 
 /** The reply to a {@link SurveyRequest}. */
@@ -75,6 +81,7 @@ export interface Survey {
   readonly name: string;
   /** False for a process with `role: 'replica'`. */
   readonly mayVote: boolean;
+  /** The connected processes of the cluster, except replicas. */
   readonly connected: readonly MemberId[];
   readonly shards: readonly ShardCopy[];
 }
@@ -113,6 +120,7 @@ export type MemberReply =
       readonly revision?: number;
       readonly stalenessMs?: number;
       readonly plan?: readonly PlannedRecovery[];
+      readonly recorded?: readonly ShardRecovery[];
       readonly survey?: Survey;
     }
   | { readonly done: false; readonly reason: string; readonly moves?: PendingMoves };

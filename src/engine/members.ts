@@ -81,6 +81,8 @@ export interface RecoveredShard {
   readonly isEmpty: boolean;
   /** See {@link Recovery.stalenessMs}. */
   readonly stalenessMs: number;
+  /** Set if the copy may lack more than the last writes, with the reason. A backup may then be newer. */
+  readonly warning?: string;
 }
 
 /**
@@ -98,10 +100,11 @@ export async function recoverOn(
     await complete({ action: 'add', name });
     return { stalenessMs: stalenessMs ?? Number.POSITIVE_INFINITY };
   }
-  const { plan: recorded = [] } = await complete({ action: 'recoverShards', plan });
+  const { recorded = [] } = await complete({ action: 'recoverShards', plan });
   const shards = recorded.map(({ shard, id, name: survivor, isEmpty }) => {
-    const planned = plan.find((one) => one.shard === shard && one.id === id);
-    return { shard, survivor, isEmpty, stalenessMs: planned?.stalenessMs ?? Number.POSITIVE_INFINITY };
+    const { stalenessMs = Number.POSITIVE_INFINITY, warning } =
+      plan.find((one) => one.shard === shard && one.id === id) ?? {};
+    return { shard, survivor, isEmpty, stalenessMs, ...(warning && { warning }) };
   });
   shards.sort((a, b) => a.shard - b.shard);
   return { stalenessMs: Math.max(...shards.map((shard) => shard.stalenessMs)), shards };

@@ -1,9 +1,8 @@
 /** Saves and digests of a store. Both need all shards, which a process with spread data has only in turn. */
 import { digestOf } from '../digest.js';
-import { codeOf } from '../kinds.js';
 import type { Consistency } from '../rdb/consistency.js';
 import { digest, Jobs, type SaveOptions, type SaveResult, saveFile } from '../rdb/index.js';
-import { checkVersion } from '../rdb/save.js';
+import { checkVersion, needsNewerVersion } from '../rdb/save.js';
 import type { LocalData, Spread } from './engine.js';
 import { ShardVisits } from './shard-visits.js';
 
@@ -61,7 +60,7 @@ export class Saves {
     try {
       return await this.save(path, options);
     } catch (error) {
-      if (codeOf(error) !== 'ERR' || options.version !== undefined) throw error;
+      if (!needsNewerVersion(error) || options.version !== undefined) throw error;
       return this.save(path, { ...options, version: 12 });
     }
   }

@@ -7,6 +7,7 @@ import { DEFAULT_RDB_VERSION, saveSnapshot, takeSnapshot } from '../rdb/save.js'
 import { joinFiles } from '../rdb-tools/join.js';
 import type { StoreSaveOptions, StoreSaveResult } from './saves.js';
 import type { ShardVisits } from './shard-visits.js';
+import { checkCopyIsComplete } from './upstream-status.js';
 
 /**
  * Writes all shards to one RDB file. It appears at `path` when it is complete and synced. A failure leaves no file.
@@ -65,7 +66,15 @@ async function saveShard(visits: ShardVisits, part: Part, options: StoreSaveOpti
   const { shard, keyspace, path } = part;
   const { onProgress, signal, stale, version = DEFAULT_RDB_VERSION, compress = true } = options;
   const take = () => {
+    // A full copy from a followed server can begin or end at any time, because another thread applies the entries.
+    checkCopyIsComplete([keyspace]);
     const snapshot = takeSnapshot([keyspace], { version, compress });
+    try {
+      checkCopyIsComplete([keyspace]);
+    } catch (error) {
+      snapshot?.drop();
+      throw error;
+    }
     return snapshot && { snapshot, path, inPlace: true };
   };
   const write = () =>

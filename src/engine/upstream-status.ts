@@ -1,4 +1,5 @@
 /** The state of a store that follows a Redis server. `upstream/` changes it, and `resp/` shows it. */
+import { HoldfastError } from '../errors.js';
 import { native } from '../native/addon.js';
 
 /** A place in the replication stream of a server. */
@@ -74,4 +75,10 @@ export function storedStatus(keyspaces: readonly number[], isSpread = false): Up
   if (earliest === undefined) return undefined;
   const { host, port, peer, isComplete, offset, appliedAtMs } = earliest;
   return { state: 'detached', host, port, peer, isReadOnly: true, isComplete, offset, appliedAtMs };
+}
+
+/** Throws `ERR` if the keyspaces follow a server and lack a part of its keys. Their backup would look complete. */
+export function checkCopyIsComplete(keyspaces: readonly number[], isSpread = false): void {
+  if (storedStatus(keyspaces, isSpread)?.isComplete === false)
+    throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
 }

@@ -1,5 +1,6 @@
 /** Saves keyspaces as RDB files. Native threads encode a snapshot and write the file. */
 import { resolve } from 'node:path';
+import { codeOf, messageOf } from '../kinds.js';
 import { type NativeSnapshot, type NativeSnapshotOptions, native } from '../native/addon.js';
 import { pause, resultOf, translated, whenFree } from './native-jobs.js';
 import { threadsMax } from './pool.js';
@@ -14,6 +15,11 @@ export const DEFAULT_RDB_VERSION = 10;
 export function checkVersion(version: number | undefined): void {
   if (version !== undefined && !RDB_VERSIONS.includes(version))
     throw new RangeError(`version ${version} cannot be written; it is one of ${RDB_VERSIONS.join(', ')}`);
+}
+
+/** Whether a save has failed because its version cannot store a value. The text is from `native/src/rdb/write/mod.rs`. */
+export function needsNewerVersion(error: unknown): boolean {
+  return codeOf(error) === 'ERR' && /RDB version \d+ has no form for/.test(messageOf(error));
 }
 
 /** Options for saving an RDB file. */

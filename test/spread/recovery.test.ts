@@ -27,6 +27,14 @@ async function lose(cluster: TestCluster, ...names: string[]): Promise<void> {
   }, LONG);
 }
 
+/** Waits until all open stores are connected to a process that starts. */
+function meet(cluster: TestCluster, name: string): Promise<void> {
+  return vi.waitFor(async () => {
+    for (const store of cluster.stores)
+      expect((await store.status()).peers).toContainEqual(expect.objectContaining({ name, up: true }));
+  }, LONG);
+}
+
 const fill = (store: Store) => Promise.all(TAGS.map((tag) => store.set(tag, tag)));
 const valuesOf = (store: Store) => Promise.all(TAGS.map((tag) => store.get(tag)));
 
@@ -48,6 +56,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     expect(holder.local.get(KEY)).toBe('13');
     await lose(cluster, ...lost);
     const opening = cluster.start(survivor);
+    await meet(cluster, survivor);
     for (const store of [one, two]) await store.incr(tagOf(0, 2));
 
     const results = await Promise.allSettled([one.members.recover(), two.members.recover()]);
@@ -85,6 +94,24 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     for (const tag of TAGS) expect(await cluster.peer('c').ask('call', 'INCR', tag)).toBe(2);
     const { shards } = await cluster.peer('c').ask<StoreStatus>('status');
     expect(shards.filter(({ isHeld }) => isHeld).map(({ copies }) => copies?.length)).toEqual([3, 2, 2]);
+  });
+
+  it('continues from the directory of a member without a vote in the shard, and warns', async () => {
+    await using cluster = await openSpread({ ...DURABLE, shards: 2, copies: 1 });
+    const [lost = ''] = await copiesOf(cluster.store('a'));
+    const [{ name }, asked] = cluster.stores.filter(({ name }) => name !== lost) as [Store, Store];
+    await asked.set(KEY, 1);
+    await lose(cluster, name);
+    await cluster.start(name, { hold: [KEY] });
+    await lose(cluster, name, lost);
+    const opening = cluster.start(name, { hold: [KEY] });
+    await meet(cluster, name);
+    await asked.incr(tagOf(0, 2));
+    await expect(asked.members.recover({ emptyShards: [1] })).rejects.toThrow('cannot be given up');
+    const { stdout } = await run(['recover', '--peer', cluster.address(asked.name)]);
+    expect(stdout).toContain(`Warning for shard 1: ${name} has no vote`);
+    await opening;
+    expect(await asked.get(KEY)).toBe('1');
   });
 
   it('empties a shard without a copy only on request, and a backup fills it again', async () => {

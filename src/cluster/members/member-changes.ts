@@ -172,7 +172,10 @@ export class MemberChanges {
     const next = withRecoveries(configuration, plan);
     if (next === undefined) {
       const { recoveries = [] } = configuration;
-      return { done: true, plan: recoveries.filter(({ shard }) => plan.some((one) => one.shard === shard)) };
+      return {
+        done: true,
+        recorded: recoveries.filter(({ shard }) => plan.some((one) => one.shard === shard)),
+      };
     }
     this.#change(configuration, next);
     return waiting('a majority has not stored the recovery yet');

@@ -79,8 +79,8 @@ export class Snapshots {
   /** The newest reply to each peer that could not be sent because its connection was full. */
   readonly #unsentReplies = new Map<MemberId, Uint8Array>();
   #transfers = 0;
-  /** The snapshot that is being taken. */
-  #taking: Promise<string> | undefined;
+  /** The snapshot that is being taken. The work of {@link runAlone} has no path. */
+  #taking: Promise<string | undefined> | undefined;
   /** Transfers and other work that may still use files. */
   readonly #pendingWork = new Set<Promise<void>>();
   #closed = false;
@@ -137,7 +137,7 @@ export class Snapshots {
     const done = work(this.#closing.signal).finally(() => {
       this.#taking = undefined;
     });
-    this.#taking = done.then(() => '');
+    this.#taking = done.then(() => undefined);
     this.#runReporting(this.#taking.then(() => {}));
   }
 
@@ -252,8 +252,8 @@ export class Snapshots {
     this.#pendingWork.add(ended);
   }
 
-  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path. */
-  #take(): Promise<string> {
+  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path, unless other work ran instead. */
+  #take(): Promise<string | undefined> {
     this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
       this.#taking = undefined;
     });
@@ -303,7 +303,8 @@ export class Snapshots {
     const indexMin = needsNewest ? machine.applied : 0;
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
-    const path = (log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined) ?? (await this.#take());
+    let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
+    while (path === undefined) path = await this.#take();
     return openFileSource(store.io, path, log.mark);
   }
 

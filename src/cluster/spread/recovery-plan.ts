@@ -3,7 +3,7 @@ import type { PlannedRecovery, ShardCopy, Survey } from '../../engine/member-req
 import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf } from '../../raft/configuration.js';
-import { generationOf, type ShardRecovery } from '../../raft/generation.js';
+import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { rowOf } from './placement-table.js';
@@ -13,8 +13,8 @@ type Found = ShardCopy & Omit<Survey, 'shards'>;
 
 /**
  * Returns the recoveries of all shards that cannot elect a leader, including those that have begun. `decided` must have
- * been read before the surveys were taken. A recovery that another operator starts meanwhile then has the same generation, and
- * only one of both counts.
+ * been read before the surveys were taken. If another operator starts a recovery meanwhile, both replace the same record, and
+ * only one of them counts.
  *
  * @throws HoldfastError `ERR` if no shard needs a recovery, or if `emptyShards` are not those without a copy.
  */
@@ -49,22 +49,53 @@ function planShard(
 ): PlannedRecovery | undefined {
   const recorded = recordOf(decided, shard);
   const generation = Math.max(recorded?.generation ?? 0, ...found.map(({ term }) => generationOf(term)));
-  // Any voter may have the last acknowledged write, and the newest log contains the most of them (rule E2).
-  const [best] = found
+  // Any copy may have the last acknowledged write, and the newest log contains the most of them (rule E2).
+  const copies = found
     .filter(({ hasCopy, mayVote }) => hasCopy && mayVote)
-    .sort((a, b) => b.last.term - a.last.term || b.last.index - a.last.index || isVoter(b) - isVoter(a));
-  const hasBegun = best !== undefined && generationOf(best.last.term) === generation;
-  // A process reaches a leader that the surveying one does not. The fault is then in the network of the latter.
-  if (found.some(({ leader }) => leader !== 0 && found.every(({ id }) => id !== leader))) return undefined;
-  if (hasBegun && canElect(best, found)) return undefined;
-  const named = found.find(({ id }) => id === recorded?.id);
-  if (recorded?.generation === generation && !hasBegun && named && (named.hasCopy || recorded.isEmpty))
-    return { ...recorded, stalenessMs: recorded.isEmpty ? undefined : named.stalenessMs };
+    .sort((a, b) => newestFirst(a, b) || isVoter(b) - isVoter(a) || +b.isComplete - +a.isComplete);
+  const [best] = copies;
+  const isCurrent = ({ last }: Found) => generationOf(last.term) === generation;
+  // The surveys are taken at different times, so the log of a leader can look older than that of its follower.
+  const mayLead = (copy: Found) => copy.isInContact || newestFirst(copy, best ?? copy) === 0;
+  if (copies.some((copy) => isCurrent(copy) && mayLead(copy) && canElect(copy, found))) return undefined;
+  const replaces = recorded?.generation ?? 0;
+  // A survivor acts on its record only until its log has reached the generation.
+  const named = found.find(({ id, last }) => id === recorded?.id && last.index < startOf(generation).index);
+  const isPending = recorded?.generation === generation && !copies.some(isCurrent);
+  if (isPending && named && (named.hasCopy || recorded.isEmpty))
+    return { ...recorded, replaces, ...lossOf(recorded, named) };
   const survivor = best ?? firstVoter(decided, shard, found);
-  const { id, name, stalenessMs } = survivor;
-  const isEmpty = best === undefined;
-  return { shard, generation: generation + 1, id, name, isEmpty, ...(!isEmpty && { stalenessMs }) };
+  const { id, name } = survivor;
+  const recovery = { shard, generation: generation + 1, id, name, isEmpty: best === undefined };
+  return { ...recovery, replaces, ...lossOf(recovery, survivor) };
 }
+
+/** Returns what the operator has to know about the data with which a shard continues. */
+function lossOf(
+  { generation, isEmpty }: ShardRecovery,
+  { name, last, isComplete, stalenessMs }: Found,
+): Pick<PlannedRecovery, 'stalenessMs' | 'warning'> {
+  if (isEmpty) return {};
+  if (generationOf(last.term) < generation - 1)
+    return {
+      warning: `the copy of ${name} is from before an earlier recovery, and lacks all writes since then`,
+    };
+  if (isComplete) return { stalenessMs };
+  return { warning: `${name} has no vote and has not caught up, so its copy may lack any part of the keys` };
+}
+
+/** Returns why the surveys may omit a copy or a leader, or undefined if they cover all processes that any of them reaches. */
+export function gapOf({ members }: Configuration, surveys: readonly Survey[]): string | undefined {
+  for (const { name, connected } of surveys) {
+    const missing = connected.find((id) => surveys.every((survey) => survey.id !== id));
+    if (missing === undefined) continue;
+    const other = members.find(({ id }) => id === missing)?.name ?? 'a spare';
+    return `${name} is connected to ${other}, but the asked process is not. Repair that connection, or ask ${name}`;
+  }
+  return undefined;
+}
+
+const newestFirst = (a: Found, b: Found): number => b.last.term - a.last.term || b.last.index - a.last.index;
 
 const isVoter = ({ id, voters }: Found): number => Number(voters.includes(id));
 
@@ -95,7 +126,7 @@ function noCopyError(
   shards: readonly ShardId[],
   foundIn: (shard: ShardId) => readonly Found[],
 ): HoldfastError {
-  const replica = shards.flatMap(foundIn).find(({ hasCopy }) => hasCopy);
+  const replica = shards.flatMap(foundIn).find(({ hasCopy, isComplete }) => hasCopy && isComplete);
   const rescue =
     replica === undefined
       ? ''
@@ -128,13 +159,14 @@ function recordOf({ recoveries }: Configuration, shard: ShardId): ShardRecovery 
   return recoveries?.find((recovery) => recovery.shard === shard);
 }
 
-/** Returns the configuration of shard 0 with those recoveries that are newer than its own, or undefined if none is. */
+/** Returns the configuration of shard 0 with the new recoveries that were planned from its records, or undefined if none is. */
 export function withRecoveries(
   current: Configuration,
-  wanted: readonly ShardRecovery[],
+  wanted: readonly PlannedRecovery[],
 ): Configuration | undefined {
   const added = wanted
-    .filter(({ shard, generation }) => generation > (recordOf(current, shard)?.generation ?? 0))
+    .filter(({ shard, replaces }) => replaces === (recordOf(current, shard)?.generation ?? 0))
+    .filter(({ generation, replaces }) => generation > replaces)
     .map(({ shard, generation, id, name, isEmpty }) => ({ shard, generation, id, name, isEmpty }));
   if (added.length === 0) return undefined;
   const others = (current.recoveries ?? []).filter(({ shard }) => added.every((one) => one.shard !== shard));

@@ -92,8 +92,16 @@ export class SurvivorShard {
 export function logEndOf({ raft, ready }: ShardHost): LogEnd {
   const { lastIndex: index } = raft.status();
   const { configuration } = raft.members;
-  // A process that has only begun to follow has the first entries. They would pass for the data of the shard.
-  const hasCopy = !raft.holding.isDropped && index > 0 && (raft.holding.mayVote || ready);
+  const { isDropped, isWanted, needsLog, mayVote } = raft.holding;
+  // Data that the process is about to drop would be gone before the decision arrives.
+  const hasCopy = !isDropped && index > 0 && (needsLog || isWanted === undefined);
   const last = { index, term: raft.termAt(index) ?? 0 };
-  return { hasCopy, last, voters: votersOf(configuration), outgoing: configuration.outgoing };
+  return {
+    hasCopy,
+    isComplete: mayVote || ready,
+    isInContact: raft.isInContact,
+    last,
+    voters: votersOf(configuration),
+    outgoing: configuration.outgoing,
+  };
 }

@@ -66,7 +66,7 @@ export class MemberService {
     if (request.action === 'stop') return this.#mayStop(request.name, request.isStopping === true);
     if (request.action === 'recover' || request.action === 'survey') return this.#deps.recover(request);
     const reply = await this.#ask(request);
-    if (reply.done && reply.plan !== undefined) return this.#areRecovered(reply);
+    if (reply.done && reply.recorded !== undefined) return this.#areRecovered(reply);
     // The reply only covers shard 0. The caller may stop a peer next, so it must wait until all shards have
     // the change.
     if (!reply.done || request.action === 'transfer' || request.action === 'leave') return reply;
@@ -183,9 +183,9 @@ export class MemberService {
     return late === undefined ? { done: true } : waiting(`shard ${late.shard} still changes its members`);
   }
 
-  /** Returns `reply` when each shard of its plan has a leader in the new generation. */
+  /** Returns `reply` when each of its recorded shards has a leader in the new generation. */
   #areRecovered(reply: Extract<MemberReply, { done: true }>): MemberReply {
-    const late = reply.plan?.find(
+    const late = reply.recorded?.find(
       ({ shard, generation }) => generationOf(this.#reports.get(shard)?.term ?? 0) < generation,
     );
     return late === undefined ? reply : waiting(`${late.name} does not lead shard ${late.shard} yet`);

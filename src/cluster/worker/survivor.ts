@@ -12,7 +12,7 @@ import { majority } from '../../raft/quorum.js';
 import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
-import { missingShardsError, planRecoveries } from '../spread/recovery-plan.js';
+import { gapOf, missingShardsError, planRecoveries } from '../spread/recovery-plan.js';
 import type { ShardWorker } from './shard-worker.js';
 import type { Sockets } from './sockets.js';
 
@@ -57,17 +57,21 @@ async function planShards(
   if (silent >= 0)
     return { done: false, reason: `${(others[silent] ?? survivor.self).name} has not reported its shards` };
   const complete = surveys.filter((survey) => survey !== undefined);
+  const gap = gapOf(decided, complete);
+  if (gap !== undefined) return { done: false, reason: gap };
   return { done: true, plan: planRecoveries(decided, complete, emptyShards) };
 }
 
-function surveyOf({ self, setup, network }: Survivor): Survey {
-  const shards = network.statuses().flatMap(({ shard, term, leader, logEnd }) => {
+function surveyOf({ self, setup, membership, network }: Survivor): Survey {
+  const shards = network.statuses().flatMap(({ shard, term, logEnd }) => {
     if (logEnd === undefined) return [];
     const freshMs = setup.freshness[shard] ?? 0;
     const stalenessMs = freshMs > 0 ? Math.ceil(native.boottimeMs() - freshMs) : undefined;
-    return { ...logEnd, shard, term, leader: network.isUp(leader) ? leader : 0, stalenessMs };
+    return { ...logEnd, shard, term, stalenessMs };
   });
-  const connected = [...network.connected.keys()];
+  const connected = [...network.connected.values()]
+    .filter(({ id, role }) => role !== 'replica' && membership.sharesCluster(id))
+    .map(({ id }) => id);
   return { id: self.id, name: self.name, mayVote: setup.settings.role === 'member', connected, shards };
 }
 

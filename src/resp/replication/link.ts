@@ -1,7 +1,7 @@
 /** The link to a Redis replica: a snapshot, and then the command stream of `native/src/keyspace/changes/backlog.rs`. */
 import { randomBytes } from 'node:crypto';
 import { requestOf } from '../../commands/client-api.js';
-import { storedStatus } from '../../engine/upstream-status.js';
+import { checkCopyIsComplete } from '../../engine/upstream-status.js';
 import { HoldfastError } from '../../errors.js';
 import { messageOf } from '../../kinds.js';
 import { limits } from '../../limits.js';
@@ -50,12 +50,7 @@ export interface WantedPosition {
 export async function catchUp(server: ServerContext): Promise<void> {
   const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
   if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
-  checkCopyIsComplete(server);
-}
-
-function checkCopyIsComplete({ keyspaces, isSpread }: ServerContext): void {
-  if (storedStatus(keyspaces, isSpread)?.isComplete === false)
-    throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
+  checkCopyIsComplete(server.keyspaces, server.isSpread);
 }
 
 /**
@@ -66,7 +61,7 @@ async function knownStaleness(server: ServerContext): Promise<number> {
   const stalenessMs = await server.store.staleness();
   if (!Number.isFinite(stalenessMs))
     throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
-  checkCopyIsComplete(server);
+  checkCopyIsComplete(server.keyspaces, server.isSpread);
   return Math.ceil(stalenessMs);
 }
 
@@ -121,7 +116,7 @@ export class ReplicaLink {
     // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
     const { isBackup, freshness } = this.#options;
     // With spread data, the backup itself waits for each shard, and its error names the one that has no majority.
-    if (this.#server.isSpread) checkCopyIsComplete(this.#server);
+    if (this.#server.isSpread) checkCopyIsComplete(this.#server.keyspaces, true);
     else if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
     else await catchUp(this.#server);
     this.#closed.signal.throwIfAborted();

@@ -1,0 +1,93 @@
+/** The choice of survivors (rule H11). */
+import { describe, expect, it } from 'vitest';
+import { gapOf, planRecoveries, withRecoveries } from '../../src/cluster/spread/recovery-plan.js';
+import type { ShardCopy, Survey } from '../../src/engine/member-requests.js';
+import type { Configuration } from '../../src/raft/configuration.js';
+import { startOf } from '../../src/raft/generation.js';
+
+const nameOf = (id: number) => `p${id}`;
+const DECIDED: Configuration = {
+  members: [1, 2, 3, 4, 5].map((id) => ({ id, name: nameOf(id), address: `${nameOf(id)}:1` })),
+  outgoing: [],
+  placement: [[], ['p1', 'p2', 'p3']],
+};
+const FENCE = startOf(1).term;
+const NO_COPY = { hasCopy: false, isComplete: false, last: { index: 0, term: 0 } };
+
+const at = (index: number, generation = 0) => {
+  const start = startOf(generation);
+  return { last: { index: start.index + index, term: start.term + 1 }, term: start.term + 1 };
+};
+
+/** Returns the survey of a process. By default, it has a copy of shard 1, in which 1, 2 and 3 vote. */
+function survey(id: number, connected: number[], copy: Partial<ShardCopy> = {}): Survey {
+  const usual = { hasCopy: true, isComplete: true, isInContact: false, voters: [1, 2, 3], outgoing: [] };
+  return {
+    id,
+    name: nameOf(id),
+    mayVote: true,
+    connected,
+    shards: [{ shard: 1, ...usual, ...at(10), ...copy }],
+  };
+}
+
+function recordedOn(id: number, isEmpty = false): Configuration {
+  return { ...DECIDED, recoveries: [{ shard: 1, generation: 1, id, name: nameOf(id), isEmpty }] };
+}
+
+describe('the plan of a recovery', () => {
+  it('resumes a record only until its survivor has reached the generation', () => {
+    const decided = recordedOn(4, true);
+    const pending = planRecoveries(decided, [survey(4, [], { ...NO_COPY, term: FENCE })], []);
+    expect(pending).toMatchObject([{ id: 4, generation: 1 }]);
+    expect(withRecoveries(decided, pending)).toBeUndefined();
+
+    const movedAway = [survey(4, [], { ...NO_COPY, ...at(5, 1) })];
+    expect(() => planRecoveries(decided, movedAway, [])).toThrow('no copy is left of shard 1');
+    const next = withRecoveries(decided, planRecoveries(decided, movedAway, [1]));
+    expect(next?.recoveries).toMatchObject([{ id: 4, generation: 2, isEmpty: true }]);
+  });
+
+  it.each([
+    ['another copy with the newest log can elect', {}],
+    ['its leader was surveyed before its last entry', { ...at(9), isInContact: true }],
+  ])('leaves a shard alone if %s', (_, second) => {
+    const surveys = [survey(1, []), survey(2, [3], second), survey(3, [2], at(9))];
+    expect(() => planRecoveries(DECIDED, surveys, [])).toThrow('needs no recovery');
+  });
+
+  it('recovers a shard although its leader has not yet noticed the loss', () => {
+    expect(planRecoveries(DECIDED, [survey(1, [], { isInContact: true })], [])).toMatchObject([{ id: 1 }]);
+  });
+
+  it('does not count a leader of an earlier generation, and warns of its copy', () => {
+    const surveys = [survey(1, [2], { isInContact: true, stalenessMs: 5 }), survey(2, [1])];
+    const [planned] = planRecoveries(recordedOn(3), surveys, []);
+    expect(planned).toMatchObject({ generation: 2, warning: expect.stringContaining('earlier recovery') });
+    expect(planned).not.toHaveProperty('stalenessMs');
+  });
+
+  it('names a process that was not surveyed', () => {
+    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4])])).toBeUndefined();
+    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4, 1])])).toContain('p5 is connected to p1');
+  });
+
+  it('accepts only one of two plans, although the second planner has seen the fence', () => {
+    const first = planRecoveries(DECIDED, [survey(1, [])], []);
+    const second = planRecoveries(DECIDED, [survey(1, [], { term: FENCE })], []);
+    const decided = withRecoveries(DECIDED, first) as Configuration;
+    expect(decided.recoveries).toEqual(recordedOn(1).recoveries);
+    expect(second).toMatchObject([{ generation: 2 }]);
+    expect(withRecoveries(decided, second)).toBeUndefined();
+  });
+
+  it('uses a copy that has not caught up only if no other one is as new, and warns', () => {
+    const unproven = survey(4, [], { isComplete: false });
+    const [preferred] = planRecoveries(DECIDED, [unproven, survey(5, [])], []);
+    expect([preferred?.id, preferred?.warning]).toEqual([5, undefined]);
+    expect(planRecoveries(DECIDED, [unproven], [])).toMatchObject([
+      { id: 4, isEmpty: false, warning: expect.stringContaining('has not caught up') },
+    ]);
+    expect(() => planRecoveries(DECIDED, [unproven], [1])).toThrow('cannot be given up');
+  });
+});

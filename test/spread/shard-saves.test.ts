@@ -1,0 +1,29 @@
+/** A save that visits the shards in turn, while they change between the visits. */
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import type { LocalData, Spread } from '../../src/engine/engine.js';
+import { Saves } from '../../src/engine/saves.js';
+import { Keyspace } from '../../src/keyspace.js';
+import { temporaryDirectory } from '../support/cluster.js';
+
+const positionOf = (isComplete: boolean) => JSON.stringify({ replicationId: 'id', offset: 1, isComplete });
+
+describe('a save of one shard after the other', () => {
+  it('fails if a full copy begins after the first shard, and does not try another version', async () => {
+    using dir = temporaryDirectory();
+    using first = new Keyspace();
+    using second = new Keyspace();
+    for (const shard of [first, second]) shard.call('HOLDFAST.FOLLOW', '', positionOf(true));
+    const visited: number[] = [];
+    const borrow: Spread['borrow'] = (shard, work) => {
+      visited.push(shard);
+      if (shard === 1) second.call('HOLDFAST.FOLLOW', positionOf(true), positionOf(false), 'REPLACE');
+      return work();
+    };
+    const data = { keyspaces: [first.id, second.id] } as Partial<LocalData> as LocalData;
+    const saves = new Saves(() => data, { borrow } as Spread);
+    await expect(saves.saveInAnyVersion(join(dir.path, 'all.rdb'))).rejects.toThrow('its copy is incomplete');
+    expect([visited, readdirSync(dir.path)]).toEqual([[0, 1], []]);
+  });
+});
