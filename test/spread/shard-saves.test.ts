@@ -16,7 +16,7 @@ describe('a save of one shard after the other', () => {
     using second = new Keyspace();
     for (const shard of [first, second]) shard.call('HOLDFAST.FOLLOW', '', positionOf(true));
     const visited: number[] = [];
-    const borrow: Spread['borrow'] = (shard, work) => {
+    const borrow: Spread['borrow'] = async (shard, work) => {
       visited.push(shard);
       if (shard === 1) second.call('HOLDFAST.FOLLOW', positionOf(true), positionOf(false), 'REPLACE');
       return work();
