@@ -3,11 +3,13 @@ import { HoldfastError } from '../../src/errors.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
+import { generationIn, keyIn } from './recoveries.js';
 import type { World } from './world.js';
 
 /** A caller in one process, with several calls at a time. It ends with the process. */
 export class Client {
   readonly #world: World;
+  readonly #peer: Peer;
   readonly #process: Process;
   readonly #name: string;
   #count = 0;
@@ -18,6 +20,7 @@ export class Client {
 
   constructor(world: World, peer: Peer, process: Process, name: number) {
     this.#world = world;
+    this.#peer = peer;
     this.#process = process;
     this.#name = `${peer.id}.${peer.runs}.${name}`;
   }
@@ -41,8 +44,9 @@ export class Client {
 
   async #call(): Promise<void> {
     const { random, swarm } = this.#world;
-    const key = `k${random.int(1, swarm.keys)}`;
+    const drawn = `k${random.int(1, swarm.keys)}`;
     const shard = random.int(0, swarm.shards - 1);
+    const key = keyIn(generationIn(this.#process, shard), drawn);
     const what = random.next();
     const name = `${this.#name}.${++this.#count}`;
     if (what < 0.5) await this.#waiting(`${name} writes ${shard}/${key}`, this.#push(shard, key, name));
@@ -53,7 +57,8 @@ export class Client {
         this.#push(shard, key, name, swarm.valueBytes),
       );
     else if (what < 0.9) this.#leasedRead(shard, key);
-    else this.#localRead(shard, key);
+    else if (generationIn(this.#process, shard) === 0 || !this.#world.recoveries?.wasLost(this.#peer))
+      this.#localRead(shard, key);
     this.finished++;
   }
 

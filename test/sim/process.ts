@@ -13,6 +13,7 @@ import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import type { Peer } from './peer.js';
+import { generationIn, generationOfKey } from './recoveries.js';
 import { VirtualReplica, VirtualWitness } from './replica.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
 import type { World } from './world.js';
@@ -188,7 +189,8 @@ export class Process {
     const { scheduler } = this.#world;
     for (const [name, list] of this.#world.lists) {
       const [of, key = ''] = name.split('/');
-      const length = of === String(shard) ? this.reads[shard]?.llen(key) : undefined;
+      const isServed = of === String(shard) && generationOfKey(key) <= generationIn(this, shard);
+      const length = isServed ? this.reads[shard]?.llen(key) : undefined;
       if (length === undefined) continue;
       this.#world.checked(() => list.read('leased', scheduler.now, scheduler.now, length));
     }

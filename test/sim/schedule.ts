@@ -21,6 +21,8 @@ export interface Report {
   readonly replaced: number;
   /** Copies of shards that were placed on another member. */
   readonly moves: number;
+  /** Generations of shards that operators have begun. */
+  readonly recoveries: number;
   /** Equal for equal seeds. */
   readonly hash: number;
   /** The first broken promise; undefined if all were kept. */
@@ -38,7 +40,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   return reportOf(seed, world, async () => {
     for (const peer of world.peers) world.start(peer);
     faults.start();
-    await world.run(world.swarm.faultsMs);
+    await (world.recoveries?.run() ?? world.run(world.swarm.faultsMs));
     const healthy = heal(world, faults);
     await finishMoves(world, healthy);
     await settle(world, healthy);
@@ -77,7 +79,7 @@ export async function finishMoves(world: World, healthy: readonly Peer[]): Promi
   await runUntil(world, scheduler.now + 3 * TIMEOUT_MS + swarm.shards * 3_000, () => left() === undefined);
   check(left() === undefined, 'liveness', () => `${left()}`);
   spread.checkTable();
-  const mayMove = swarm.weights.reshard + swarm.weights.exile > 0;
+  const mayMove = swarm.weights.reshard + swarm.weights.exile > 0 || world.recoveries !== undefined;
   check(mayMove || spread.moves === 0, 'no move after a restart', () => `${spread.moves} moves`);
 }
 
@@ -108,6 +110,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     leaseReads: world.leaseReads,
     replaced: world.replaced,
     moves: world.spread?.moves ?? 0,
+    recoveries: world.recoveries?.count ?? 0,
     hash: world.hash,
     failure,
   };

@@ -101,6 +101,12 @@ describe('simulated clusters', () => {
     },
   );
 
+  it('continue a shard that has lost its majority (H11)', { timeout: 120_000 }, async () => {
+    const { failure, recoveries } = await runSchedule(1, { flavour: 'shardRecoveries' });
+    expect(failure).toBeUndefined();
+    expect(recoveries).toBeGreaterThan(0);
+  });
+
   it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
     const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();

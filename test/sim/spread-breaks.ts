@@ -77,6 +77,27 @@ function beforeChange(change: (next: Configuration, host: ShardHost) => Configur
     });
 }
 
+/** Moves the fence into the step that only the survivor makes. */
+function fenceOfSurvivor(): () => void {
+  const fences = new WeakMap<Raft, () => void>();
+  const restores = [
+    replace(Raft.prototype, 'endGenerations', (original) => {
+      return function (this: Raft, now, generation) {
+        fences.set(this, () => original.call(this, now, generation));
+      };
+    }),
+    replace(Raft.prototype, 'commitOwnLog', (original) => {
+      return function (this: Raft) {
+        fences.get(this)?.();
+        original.call(this);
+      };
+    }),
+  ];
+  return () => {
+    for (const restore of restores) restore();
+  };
+}
+
 export const SPREAD_DEFECTS = {
   'log-for-all': {
     text: 'H1: each process follows each log',
@@ -199,5 +220,11 @@ export const SPREAD_DEFECTS = {
         };
       }),
     flavour: 'lastCopies',
+  },
+  'no-fence': {
+    text: 'H11: only the survivor ends the previous generation of a shard',
+    seed: 6,
+    install: fenceOfSurvivor,
+    flavour: 'shardRecoveries',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -106,6 +106,18 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       buggify: 0,
       weights: only({ exile: 1 }),
     }),
+    /** A shard loses its majority, and operators recover it. `recoveries.ts` causes the losses and crashes. */
+    shardRecoveries: (random: Random): Partial<Swarm> => ({
+      ...moves(random),
+      spread: { copies: random.pick([1, 2, 3, 3, 3]), zones: 0, membersMax: 0, losesMajority: true },
+      peers: 5,
+      shards: random.pick([2, 3]),
+      thinkMs: 50,
+      faultsMs: 1_000,
+      faultEveryMs: 500,
+      buggify: 0,
+      weights: only({ transfer: 1, borrow: 1 }),
+    }),
     /** Any schedule, in which most processes lack most shards. Only the members stay the same. */
     guests: (random: Random): Partial<Swarm> => {
       const { weights, ...swarm } = anyFaults(random);

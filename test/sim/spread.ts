@@ -5,6 +5,7 @@ import { membersOfRow, plannedMoves, rowOf } from '../../src/cluster/spread/plac
 import { shardReportOf } from '../../src/cluster/worker/member-service.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
 import { type Configuration, decodeConfiguration, votersOf } from '../../src/raft/configuration.js';
+import { generationOf, startOf } from '../../src/raft/generation.js';
 import type { Entry } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import type { Peer } from './peer.js';
@@ -20,6 +21,8 @@ export interface SpreadSwarm {
   readonly membersMax: number;
   /** Whether nothing fails, so that no call may fail and only one shard may move at a time. */
   readonly isFaultless?: boolean;
+  /** Whether a shard loses its majority, and is recovered. */
+  readonly losesMajority?: boolean;
 }
 
 const REPORT_EVERY_MS = 150;
@@ -96,12 +99,17 @@ export class Spread {
   }
 
   /** Checks a configuration when the first peer applies it. */
-  committed(shard: number, entry: Entry): void {
+  committed(shard: number, entry: Entry, peer: Peer): void {
+    const start = startOf(generationOf(entry.term)).index;
+    // H11: a generation begins with the voters of a snapshot, not with those of an entry.
+    if (start > 0 && entry.index === start + 1)
+      this.#committed[shard] = peer.host(shard)?.raft.configurationAt(start) as Configuration;
     const next = entry.kind === 'configuration' ? decodeConfiguration(entry.data) : undefined;
     if (next === undefined || next.outgoing.length > 0) return;
     this.#world.trace(() => `shard ${shard} commits ${JSON.stringify(next)}`);
     const before = this.#committed[shard] as Configuration;
     this.#committed[shard] = next;
+    if (shard === 0) this.#world.recoveries?.decided(next);
     if (shard === 0) this.#checkDecision(before, next);
     else {
       this.#countMoves(shard, next);

@@ -15,6 +15,7 @@ import { decodeMessage } from '../../src/net/codec/message-codec.js';
 import type { PeerRole } from '../../src/net/handshake.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
+import { generationOf } from '../../src/raft/generation.js';
 import { ENTRY_BYTES } from '../../src/raft/log.js';
 import type { Raft } from '../../src/raft/raft.js';
 import { Rules } from '../../src/raft/rules.js';
@@ -30,6 +31,7 @@ import { Network } from './network.js';
 import { Peer } from './peer.js';
 import { Random } from './random.js';
 import { Reader } from './reader.js';
+import { Recoveries } from './recoveries.js';
 import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
@@ -74,6 +76,7 @@ export class World {
   readonly lists = new Map<string, ListHistory>();
   readonly founding: FoundingRecord;
   readonly spread: Spread | undefined;
+  readonly recoveries: Recoveries | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** Of all processes, also of those that have ended. */
@@ -104,7 +107,7 @@ export class World {
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
     const varied = isPlain ? drawn : vary(drawn, new Random(~seed));
-    const mayAddReaders = broken === undefined && swarm === undefined;
+    const mayAddReaders = broken === undefined && swarm === undefined && !drawn.spread?.losesMajority;
     this.swarm = {
       failFast: !isPlain && seed % 4 === 0,
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
@@ -117,6 +120,7 @@ export class World {
     this.dir = mkdtempSync(join(FILES, 'holdfast-sim-'));
     this.founding = this.#found();
     this.spread = this.swarm.spread && new Spread(this, this.swarm.spread);
+    this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -195,6 +199,7 @@ export class World {
     const { process } = peer;
     if (process === undefined || peer.role === 'witness') return;
     this.spread?.report(peer, process);
+    this.recoveries?.watch(peer, process);
     for (let i = 1; i <= this.swarm.clients; i++) {
       const client = new Client(this, peer, process, i);
       this.clients.push(client);
@@ -296,7 +301,7 @@ export class World {
   list(name: string): ListHistory {
     const known = this.lists.get(name);
     if (known !== undefined) return known;
-    const history = new ListHistory(name);
+    const history = new ListHistory(name, () => this.recoveries?.keptOf(name) ?? Number.POSITIVE_INFINITY);
     this.lists.set(name, history);
     return history;
   }
@@ -398,12 +403,14 @@ export class World {
     const digest = native.replicaDigestSlice(replica.id, index);
     const applied = { index, term, bytes: ENTRY_BYTES + data.length, checksum: crc32(data), digest };
     const current = peer.host(shard)?.raft.status().term ?? 0;
+    // H11: a survivor applies its whole log, also the entries that were never committed.
+    if (generationOf(current) > generationOf(term)) return;
     const groupMs = newestTime([entry])?.groupMs;
     this.checked(() => {
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
-      this.spread?.committed(shard, entry);
+      if (index === truth.logs.committed) this.spread?.committed(shard, entry, peer);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));
       const handle = peer.process?.plain[shard];
@@ -442,7 +449,7 @@ export class World {
     if (other === leader || process === undefined || process.now >= until) return;
     const leased = other.host(shard)?.raft.status().term ?? 0;
     check(
-      leased >= term,
+      leased >= term || generationOf(leased) < generationOf(term),
       'lease exclusivity',
       () => `${leader.id} commits in term ${term} while ${other.id} has a lease of term ${leased}`,
     );

@@ -21,12 +21,15 @@ export interface Read {
 /** Everything that clients did with one key. Elements are only added, so a length names a state. */
 export class ListHistory {
   readonly #name: string;
+  /** The number of elements that must remain. It is finite after a recovery has ended the generation of this list. */
+  readonly #kept: () => number;
   readonly pushes: Push[] = [];
   readonly reads: Read[] = [];
   /** Acknowledged lengths, with the time of the acknowledgement. Both ascend. */
   readonly #acknowledged: { readonly at: number; readonly length: number }[] = [];
 
-  constructor(name: string) {
+  constructor(name: string, kept = () => Number.POSITIVE_INFINITY) {
+    this.#kept = kept;
     this.#name = name;
   }
 
@@ -54,7 +57,7 @@ export class ListHistory {
 
   /** A read of what was acknowledged before `since` is never shorter. */
   read(kind: string, since: number, now: number, length: number): void {
-    const needed = this.acknowledgedBefore(since);
+    const needed = Math.min(this.acknowledgedBefore(since), this.#kept());
     check(
       length >= needed,
       `fresh ${kind} read`,
@@ -72,7 +75,7 @@ export class ListHistory {
     for (const { element, outcome, length } of this.pushes) {
       const isThere = elements.includes(element);
       if (outcome === 'refused') fail(!isThere, 'refused write', `${element} took effect`);
-      if (outcome === 'executed')
+      if (outcome === 'executed' && length <= this.#kept())
         fail(elements[length - 1] === element, 'lost write', `${element} is not number ${length}`);
     }
     const ordered = elements.map((element) => {
@@ -81,6 +84,7 @@ export class ListHistory {
       return push;
     });
     fail(inOrder(this.pushes, elements), 'order of a process', 'a write overtook an earlier one');
+    if (Number.isFinite(this.#kept())) return;
     fail(linearizable(ordered, this.reads), 'linearizability', 'no order explains all calls');
   }
 }

@@ -1,3 +1,4 @@
+import { generationOf } from '../../../src/raft/generation.js';
 import type { LogIndex, MemberId, SnapshotMark, Term } from '../../../src/raft/types.js';
 import { check } from './violation.js';
 
@@ -21,28 +22,31 @@ interface Committed extends Applied {
 /** The log of one shard: all peers apply the same entries, and no later leader lacks one of them. */
 export class Logs {
   #newestTime = { at: 0, ms: 0 };
-  readonly #committed: (Committed | undefined)[] = [];
+  /** By index. A recovery skips more indexes than an array can have (rule H11). */
+  readonly #committed = new Map<LogIndex, Committed>();
+  #newest: LogIndex = 0;
 
   /** The index of the newest entry that any peer has applied. */
   get committed(): LogIndex {
-    return Math.max(0, this.#committed.length - 1);
+    return this.#newest;
   }
 
   /** Returns the last entry before the newest `bytes` of the committed log. */
   before(bytes: number): SnapshotMark {
     let left = bytes;
-    for (const entry of this.#committed.toReversed()) {
-      left -= entry?.bytes ?? 0;
-      if (entry !== undefined && left < 0) return entry;
+    for (const entry of [...this.#committed.values()].reverse()) {
+      left -= entry.bytes ?? 0;
+      if (left < 0) return entry;
     }
     return { index: 0, term: 0 };
   }
 
   /** A peer has applied an entry. Returns whether it is the first one. */
   applies(id: MemberId, applied: Applied, term: Term): boolean {
-    const known = this.#committed[applied.index];
+    const known = this.#committed.get(applied.index);
     if (known === undefined) {
-      this.#committed[applied.index] = { ...applied, seenIn: term };
+      this.#committed.set(applied.index, { ...applied, seenIn: term });
+      this.#newest = Math.max(this.#newest, applied.index);
       return true;
     }
     const same = known.term === applied.term && known.checksum === applied.checksum;
@@ -55,18 +59,22 @@ export class Logs {
     return false;
   }
 
-  /** The group clock never falls. */
+  /** The group clock never falls within a generation. Indexes have the same generations as terms. */
   time(index: LogIndex, groupMs: number): void {
     const { at, ms } = this.#newestTime;
     if (index <= at) return;
-    check(groupMs >= ms, 'group clock', () => `entry ${index} is ${ms - groupMs} ms before entry ${at}`);
+    check(
+      groupMs >= ms || generationOf(index) > generationOf(at),
+      'group clock',
+      () => `entry ${index} is ${ms - groupMs} ms before entry ${at}`,
+    );
     this.#newestTime = { at: index, ms: groupMs };
   }
 
-  /** Leader completeness: a new leader has every entry that was committed in earlier terms. */
+  /** Leader completeness: a new leader has every entry that was committed in earlier terms of its generation. */
   leads(id: MemberId, term: Term, holds: (index: LogIndex, term: Term) => boolean): void {
-    for (const entry of this.#committed) {
-      if (entry === undefined || entry.seenIn >= term) continue;
+    for (const entry of this.#committed.values()) {
+      if (entry.seenIn >= term || generationOf(entry.term) !== generationOf(term)) continue;
       check(
         holds(entry.index, entry.term),
         'leader completeness',
