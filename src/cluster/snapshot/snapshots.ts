@@ -54,8 +54,8 @@ export class Snapshots {
   /** Followers that need another snapshot while a transfer to them is in progress. */
   readonly #requestedAgain = new Set<MemberId>();
   #transfers = 0;
-  /** The snapshot that is being taken. */
-  #taking: Promise<string> | undefined;
+  /** The snapshot that is being taken. The work of {@link runAlone} has no path. */
+  #taking: Promise<string | undefined> | undefined;
   /** Transfers and other work that may still use files. */
   readonly #pendingWork = new Set<Promise<void>>();
   #closed = false;
@@ -117,7 +117,7 @@ export class Snapshots {
     const done = work(this.#closing.signal).finally(() => {
       this.#taking = undefined;
     });
-    this.#taking = done.then(() => '');
+    this.#taking = done.then(() => undefined);
     this.#runReporting(this.#taking.then(() => {}));
   }
 
@@ -237,8 +237,8 @@ export class Snapshots {
     this.#pendingWork.add(ended);
   }
 
-  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path. */
-  #take(): Promise<string> {
+  /** Takes a snapshot of the applied entries and records its mark in the log. Returns its path, unless other work ran instead. */
+  #take(): Promise<string | undefined> {
     this.#taking ??= this.statistics.observe(this.#takeNow()).finally(() => {
       this.#taking = undefined;
     });
@@ -288,7 +288,8 @@ export class Snapshots {
     const indexMin = needsNewest ? machine.applied : 0;
     // A peer without a directory compacts its log without a file, so it takes the snapshot only now.
     if (!store.isDurable) return this.#streams.open(outgoing, indexMin);
-    const path = (log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined) ?? (await this.#take());
+    let path = log.mark.index >= indexMin ? store.pathOf(log.mark) : undefined;
+    while (path === undefined) path = await this.#take();
     return openFileSource(store.io, path, log.mark);
   }
 
