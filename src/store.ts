@@ -440,7 +440,6 @@ export class Store extends ServerCommands implements AsyncDisposable {
       keyspaces: this.#parts.data().keyspaces,
       settings: this.#config === undefined ? new Map() : settingsOf(this.#config),
       acl: this.#acl,
-      isSpread: this.#engine.cluster?.spread !== undefined,
       discovery: this.#discovery,
     });
     return use(this.#resp);

@@ -117,6 +117,8 @@ export interface LeaderReads {
   /** Runs a read on the keyspace of this shard alone. Bulk strings in the reply are strings. */
   request(shard: number, argv: readonly Argument[]): Promise<ReplyValue>;
   readonly requestBytes: ReadOnLeader;
+  /** Whether this process lacks the shard, so that it cannot know the size of a reply in advance. */
+  lacks(shard: number): boolean;
   /** Like {@link EncodedExecutor.batch}, for requests that only read. */
   batch(shard: number, batch: RequestBatch, encoding: ReplyEncoding): Promise<Encoded[]> | undefined;
 }

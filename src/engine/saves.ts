@@ -28,6 +28,8 @@ export interface SaveServices {
   saveBackup(path: string, options: Pick<StoreSaveOptions, 'version' | 'stale'>): Promise<StoreSaveResult>;
   /** Aborts the {@link saveBackup} with this path, because its client has left. */
   abortBackup(path: string): Promise<void>;
+  /** Returns the digest of each shard. With spread data, the process borrows each lacked shard in turn. */
+  shardDigests(): Promise<string[]>;
 }
 
 /** The running saves and digests of a store. */
@@ -95,6 +97,7 @@ export class Saves {
         );
       },
       abortBackup: async (path) => this.#backups.get(path)?.abort(),
+      shardDigests: async () => this.#shardDigests(),
     };
   }
 

@@ -170,6 +170,8 @@ export class Client {
   replica: { acknowledge(offset: number): void } | undefined;
   /** Whether it has asked for the debugger with `SCRIPT DEBUG`, and has not sent its script yet. */
   expectsDebugger = false;
+  /** With spread data: the shards to which it has sent writes, for `WAIT`. `undefined` before the first write. */
+  writtenShards: Set<number> | undefined;
 
   constructor(id: number, address: string, localAddress: string, nowMs: number) {
     this.id = id;
@@ -184,6 +186,12 @@ export class Client {
     this.isKilled = true;
     if (this.id === caller) this.connection.end();
     else this.connection.destroy();
+  }
+
+  /** Adds a shard to {@link writtenShards}. */
+  noteWrite(shard: number): void {
+    this.writtenShards ??= new Set();
+    this.writtenShards.add(shard);
   }
 
   /** Sends a message from one of its inboxes. */
@@ -244,8 +252,6 @@ export interface ServerContext {
    */
   readonly keyspaces: readonly number[];
   readonly store: StoreServices;
-  /** Whether the store has the option `copies`. */
-  readonly isSpread?: boolean | undefined;
   readonly counters: SharedCounters;
   readonly clientSettings: SharedValue<ClientSettings>;
   readonly clientLimits: ClientLimits;

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { firstSlotOf } from '../../dist/engine/router.js';
 import { native } from '../../dist/native/addon.js';
 import { ask, infoOf } from '../resp/ask.js';
+import { RawClient, request } from '../resp/raw-client.js';
 import { addressOf, allKnow, connect, ending, lead, portOf } from '../resp/topology.js';
 import type { TestCluster } from '../support/cluster.js';
 import { PATIENT } from '../support/discovery.js';
@@ -100,6 +101,24 @@ describe('two shards with two copies', () => {
     await expect.poll(() => ask(redis, `GET ${key}`), PATIENT).toBe(moved);
   });
 
+  test('a busy leader stays the master of its shard', async () => {
+    const [redis, killer, plain] = [connect(other), connect(master), connect(other)];
+    await Promise.all([redis.ping(), killer.ping(), plain.call('HOLDFAST.FORWARD')]);
+    let isRunning = true;
+    const script = plain.call('EVAL_RO', 'while true do end', 1, key).catch(() => {
+      isRunning = false;
+    });
+    try {
+      for (let n = 0; n < 2; n++) {
+        const masterOfShard = async () => (await placesOf(redis, 2))[1]?.[0]?.[1];
+        expect(await vi.waitFor(masterOfShard, PATIENT)).toBe(portOf(master));
+      }
+    } finally {
+      await vi.waitUntil(() => ask(killer, 'SCRIPT KILL').then(() => !isRunning), PATIENT);
+      await script;
+    }
+  });
+
   test('the masters together have each key once, and each peer finds the keys of a slot', async () => {
     const client = clientOf(other, { scaleReads: 'slave' });
     expect(await Promise.all(KEYS.map((each) => client.get(each)))).toEqual(KEYS);
@@ -115,6 +134,54 @@ describe('two shards with two copies', () => {
     expect(await ask(redis, `CLUSTER COUNTKEYSINSLOT ${slot}`)).toBe(1);
     expect(await ask(redis, `CLUSTER GETKEYSINSLOT ${slot} 9`)).toEqual([key]);
   });
+});
+
+test('a redirection waits while the peer reads its status, so no write overtakes a redirected one', async () => {
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], shards: 2, resp, timeoutMs: 60_000 });
+  await allKnow(cluster, 3);
+  await lead(cluster, 'ab');
+  using client = await RawClient.connect(cluster.store('c').respAddress);
+  const argv = ['SET', tagOf(1, 2), '1'];
+  await expect.poll(() => client.ask(argv), PATIENT).toMatch(/^-MOVED/);
+  const moved = await client.ask(argv);
+  let isDone = false;
+  // Each change of the leader of shard 0 makes the peers read their status again.
+  const changes = (async () => {
+    for (const leaders of ['bb', 'ab', 'bb', 'ab']) await lead(cluster, leaders);
+  })().finally(() => {
+    isDone = true;
+  });
+  const replies = new Set<string>();
+  while (!isDone) {
+    client.send(request(...argv).repeat(20));
+    for (const reply of (await client.ask(['ECHO', 'end'], 'end\r\n')).split(/(?<=\n)/)) replies.add(reply);
+  }
+  await changes;
+  expect([...replies]).toEqual([moved, '$3\r\n', 'end\r\n']);
+});
+
+test('WAIT needs only the shards of its connection, and a minority describes no slots', async () => {
+  const options = { copies: 1, durable: true, resp, timeoutMs: 60_000 };
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], ...options });
+  await allKnow(cluster, 3);
+  const a = cluster.store('a');
+  const [[, own = 0], [, lost = 0]] = [await heldShards(a), await heldShards(cluster.store('c'))];
+  await cluster.stop('c');
+  const redis = connect(a);
+  await redis.call('HOLDFAST.FORWARD');
+  expect(await ask(redis, 'WAIT 0 0')).toBe(0);
+  expect(await redis.multi().call('WAIT', 1, 0).exec()).toEqual([[null, 0]]);
+  await redis.set(tagOf(0), 1);
+  expect(await ask(redis, 'WAIT 1 0')).toBe(1);
+  await redis.multi().set(tagOf(own), 1).exec();
+  expect(await ask(redis, 'WAITAOF 1 0 0')).toEqual([1, 0]);
+
+  const other = connect(cluster.store('b'));
+  const substitute = async () => (await placesOf(other, 4))[lost]?.[0]?.[1];
+  await expect.poll(substitute, PATIENT).toBe(portOf(cluster.store('b')));
+  expect(await ask(other, 'KEYS *')).toMatch(/^CLUSTERDOWN/);
+  await cluster.stop('b');
+  await expect.poll(() => ask(redis, 'CLUSTER SLOTS'), PATIENT).toMatch(/^CLUSTERDOWN/);
 });
 
 test('while a shard has no majority, new clients connect and use the other shards', async () => {

@@ -162,7 +162,7 @@ test.each([
     const expected = await repliesTo(await clientOf(full), WRITTEN);
     const redis = await clientOf(guest);
     expectEqual(await repliesTo(redis, WRITTEN), expected);
-    // In the pipeline, a read after a write goes through the log. Alone, it goes to the leader.
+    // In the pipeline, a read after a write of a held shard goes through the log. Alone, it needs no log.
     const single: string[] = [];
     for (const request of WRITTEN) single.push(...(await repliesTo(redis, [request])));
     expectEqual(single, expected);

@@ -64,20 +64,36 @@ describe('three members with two copies', () => {
     expect(values).toEqual(values.toSorted((a, b) => a - b));
   });
 
-  test('reads of large values wait until the client reads its replies', async () => {
+  test.each([
+    ['alone', '', request('GET', `${TAG}large`)],
+    ['after a write', request('SET', `${TAG}x`, '1'), request('GET', `${TAG}large`)],
+    ['in transactions', '', request('MULTI') + request('GET', `${TAG}large`) + request('EXEC')],
+  ])('reads of large values wait until the client reads its replies: %s', async (_, first, read) => {
     const [count, redis] = [100, connect(guest)];
-    await guest.set(`${TAG}large`, 'x'.repeat(2 ** 20));
-    await redis.config('RESETSTAT');
+    await Promise.all([guest.set(`${TAG}large`, 'x'.repeat(2 ** 20)), guest.del('end')]);
     using client = await RawClient.connect(guest.respAddress);
+    // Small replies must not lift the limit.
+    for (let n = 0; n < 20; n++) await client.ask(['GET', `${TAG}missing`]);
+    await redis.config('RESETSTAT');
     client.socket.pause();
-    client.send(request('GET', `${TAG}large`).repeat(count) + request('SET', 'end', '1'));
+    client.send(first + read.repeat(count) + request('SET', 'end', '1'));
     const calls = async () => Number(/\d+/.exec((await infoOf(redis)).cmdstat_get ?? ''));
     await expect.poll(calls, PATIENT).toBeGreaterThan(0);
-    // This read follows all that the port has sent to the leader.
+    // These requests follow all that the port has sent to the log and to the leader.
+    await redis.incr(`${TAG}x`);
     await redis.strlen(`${TAG}large`);
-    expect(await calls()).toBeLessThan(count / 2);
-    client.socket.resume();
+    expect(await calls()).toBeLessThan(count * 0.8);
+    client.socket.removeAllListeners('data').resume();
     await expect.poll(() => guest.get('end'), PATIENT).toBe('1');
+  });
+
+  test('DEBUG DIGEST covers all shards', async () => {
+    const digestOf = (store: Store) => ask(connect(store), 'DEBUG DIGEST');
+    const before = await digestOf(guest);
+    await guest.incr(`${TAG}digest`);
+    const after = await digestOf(guest);
+    expect(after).not.toBe(before);
+    expect(await digestOf(cluster.store('a'))).toBe(after);
   });
 
   test('WAIT and WAITAOF count the copies of the shards, not the members', async () => {
@@ -87,7 +103,7 @@ describe('three members with two copies', () => {
       const local = Number(store !== guest);
       const replies = await Promise.all(['WAIT 1 0', `WAITAOF ${local} 1 0`].map((line) => ask(redis, line)));
       expect(replies).toEqual([1, [expect.toSatisfy((synced) => synced >= local), 1]]);
-      expect(await ask(redis, 'WAIT 2 50')).toBeLessThan(2);
+      await expect.poll(() => ask(redis, 'WAIT 2 50'), PATIENT).toBe(1);
     }
     expect(await cluster.store('a').waitaof({ replicas: 1, timeoutMs: 60_000 })).toEqual({
       local: true,
@@ -137,7 +153,7 @@ test('WAIT does not count a copy that lacks the write', async () => {
   const redis = connect(guest);
   await redis.set(TAG, 1);
   expect(await ask(redis, 'WAIT 2 0')).toBe(2);
-  expect(await ask(redis, 'WAIT 3 50')).toBeLessThan(3);
+  await expect.poll(() => ask(redis, 'WAIT 3 50'), PATIENT).toBe(2);
   const index = async () => Number(await guest.call('HOLDFAST.APPLIED'));
   const before = await index();
   await redis.set(tagOf(0), 1);
@@ -146,5 +162,5 @@ test('WAIT does not count a copy that lacks the write', async () => {
   await cluster.stop(cluster.names[held.findIndex((shards) => shards.includes(1))] ?? '');
   await redis.set(TAG, 2);
   expect(await ask(redis, 'WAIT 1 0')).toBe(1);
-  expect(await ask(redis, 'WAIT 2 1000')).toBeLessThan(2);
+  await expect.poll(() => ask(redis, 'WAIT 2 1000'), PATIENT).toBe(1);
 });

@@ -248,6 +248,7 @@ function leaderReadsOf(clients: readonly ShardClient[]): LeaderReads {
       clients[shard]?.reads.request(argv, decodeText) ??
       Promise.reject(new RangeError(`there is no shard ${shard}`)),
     requestBytes: readOnLeaderOf(clients),
+    lacks: (shard) => shard !== 0 && clients[shard]?.isHeld === false,
     batch: (shard, batch, encoding) => clients[shard]?.reads.batch(batch, encodeReplyAs(encoding)),
   };
 }

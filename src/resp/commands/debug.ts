@@ -48,10 +48,11 @@ async function delay(
 async function digestOfShards(
   _: readonly Buffer[],
   __: Client,
-  { keyspaces }: ServerContext,
+  { keyspaces, executor, store }: ServerContext,
 ): Promise<string> {
+  const digests = executor.leaderReads === undefined ? [] : await store.shardDigests();
   let total = 0n;
-  for (const id of keyspaces) total += BigInt(`0x${await digest(id)}`);
+  for (const [shard, id] of keyspaces.entries()) total += BigInt(`0x${digests[shard] ?? (await digest(id))}`);
   return encode.status(total.toString(16).padStart(DIGEST_DIGITS, '0'));
 }
 

@@ -18,6 +18,21 @@ async function sizesAtLeader(reads: LeaderReads, shard: number): Promise<ShardSi
   return (await reads.request(shard, ['HOLDFAST.SIZES'])) as [number, number, number][];
 }
 
+/** A leader locks all its keys to count them, and clients send `INFO` whenever they connect. */
+const REUSE_MS = 1_000;
+/** For each store, the last request to the leader of each shard. */
+const RECENT = new WeakMap<LeaderReads, { readonly atMs: number; readonly sizes: Promise<ShardSizes> }[]>();
+
+function recentSizes(reads: LeaderReads, shard: number, nowMs: number): Promise<ShardSizes> {
+  const recent = RECENT.get(reads) ?? [];
+  RECENT.set(reads, recent);
+  const last = recent[shard];
+  if (last !== undefined && nowMs - last.atMs < REUSE_MS) return last.sizes;
+  const sizes = sizesAtLeader(reads, shard);
+  recent[shard] = { atMs: nowMs, sizes };
+  return sizes;
+}
+
 function fieldsOf(shards: readonly ShardSizes[]): Field[] {
   return (shards[0] ?? []).flatMap((_, database): Field[] => {
     const sizes = shards.map((shard) => shard[database] ?? ([0, 0, 0] as const));
@@ -47,6 +62,8 @@ export async function keyspaceFields(
     ? readableShards(topologyOf(server, status), client)
     : status.shards.map(({ shard }) => shard);
   if (!isNamed && shards.some((shard) => lacksMajority(status, shard))) return undefined;
-  const fields = Promise.all(shards.map((shard) => sizesAtLeader(leaderReads, shard))).then(fieldsOf);
+  const sizesOf = (shard: number) =>
+    isNamed ? sizesAtLeader(leaderReads, shard) : recentSizes(leaderReads, shard, server.nowMs());
+  const fields = Promise.all(shards.map(sizesOf)).then(fieldsOf);
   return isNamed ? fields : confirmedInTime(fields);
 }

@@ -34,16 +34,17 @@ function followersWith(indexes: readonly number[], status: StoreStatus): number 
  * spread data, the others differ between the shards, and the leader stands for this peer if that has no copy.
  */
 function disksWith(indexes: readonly number[], status: StoreStatus): [local: number, others: number] {
-  const counts = status.shards.map((own) => {
+  const disks = status.shards.map((own) => {
     const { shard, leader, synced, copies } = own;
     const local = copies === undefined || copies.includes(status.name) ? status.name : leader;
     const names = copiesOf(status, own).filter((name) => (synced?.[name] ?? -1) >= (indexes[shard] ?? 0));
-    return {
-      isLocal: names.some((name) => name === local),
-      others: names.filter((name) => name !== local).length,
-    };
+    return { isLocal: names.some((name) => name === local), others: names.filter((name) => name !== local) };
   });
-  return [Number(counts.every(({ isLocal }) => isLocal)), Math.min(...counts.map(({ others }) => others))];
+  // Without spread data, a peer only counts if it has synced all shards.
+  const counts = (name: string) =>
+    status.copies !== undefined || disks.every(({ others }) => others.includes(name));
+  const fewest = Math.min(...disks.map(({ others }) => others.filter(counts).length));
+  return [Number(disks.every(({ isLocal }) => isLocal)), fewest];
 }
 
 /** What a client waits for. `T` is the progress, which the command returns. */
@@ -63,12 +64,13 @@ async function leaderIndexes(
   reads: LeaderReads,
   { shards }: StoreStatus,
   timeoutMs: number,
-  signal: AbortSignal | undefined,
+  signal: AbortSignal,
 ): Promise<number[] | undefined> {
-  const indexes = Promise.all(
-    shards.map(async ({ shard }) => Number(await reads.request(shard, ['HOLDFAST.APPLIED']))),
-  );
-  if (signal === undefined) return indexes;
+  const byShard: number[] = [];
+  const ask = async ({ shard }: ShardStatus): Promise<void> => {
+    byShard[shard] = Number(await reads.request(shard, ['HOLDFAST.APPLIED']));
+  };
+  const indexes = Promise.all(shards.map(ask)).then(() => byShard);
   const done = new AbortController();
   const delayMs = Math.min(timeoutMs || limits.timerMsMax, limits.timerMsMax);
   const options = { signal: AbortSignal.any([signal, done.signal]) };
@@ -77,33 +79,48 @@ async function leaderIndexes(
   return Promise.race([indexes, timeout]).finally(() => done.abort());
 }
 
+/**
+ * Returns the status of the shards that the client has written to. A connection without writes waits for all shards,
+ * because `store.waitaof` and pools send the command on a connection of its own.
+ */
+async function statusFor({ writtenShards }: Client, server: ServerContext): Promise<StoreStatus> {
+  const status = await server.status();
+  return { ...status, shards: status.shards.filter(({ shard }) => writtenShards?.has(shard) ?? true) };
+}
+
 /** Resolves to the progress as soon as the wait has ended. Without `signal`, as in a transaction, it does not wait. */
-async function awaitGoal<T>(goal: Goal<T>, server: ServerContext, signal?: AbortSignal): Promise<T> {
+async function awaitGoal<T>(
+  goal: Goal<T>,
+  client: Client,
+  server: ServerContext,
+  signal?: AbortSignal,
+): Promise<T> {
   const deadlineMs = server.nowMs() + (goal.timeoutMs || Number.POSITIVE_INFINITY);
   const { leaderReads } = server.executor;
-  let status = await server.status();
-  const indexes = leaderReads
-    ? await leaderIndexes(leaderReads, status, goal.timeoutMs, signal)
-    : status.shards.map(({ applied }) => applied);
-  if (indexes === undefined)
-    return goal.progressOf(
-      status.shards.map(() => Number.POSITIVE_INFINITY),
-      status,
-    );
+  let status = await statusFor(client, server);
+  let indexes: number[] | undefined = status.shards.map(({ applied }) => applied);
+  if (leaderReads !== undefined) {
+    // A leader can be unavailable. Without its index, no copy is known to have the writes.
+    const unreached = server.keyspaces.map(() => Number.POSITIVE_INFINITY);
+    const none = goal.progressOf(unreached, status);
+    if (signal === undefined || goal.isEnough(none)) return none;
+    indexes = await leaderIndexes(leaderReads, status, goal.timeoutMs, signal);
+    if (indexes === undefined) return none;
+  }
   for (let pollMs = 1; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
     const progress = goal.progressOf(indexes, status);
     const remainingMs = deadlineMs - server.nowMs();
     if (goal.isEnough(progress) || remainingMs <= 0 || signal === undefined || signal.aborted)
       return progress;
     await sleep(Math.min(pollMs, remainingMs), undefined, { signal }).catch(() => {});
-    status = await server.status();
+    status = await statusFor(client, server);
   }
 }
 
 /** Runs `WAIT`. The earlier writes of the client must have their replies. */
 export async function wait(
   argv: readonly Buffer[],
-  _: Client,
+  client: Client,
   server: ServerContext,
   signal?: AbortSignal,
 ): Promise<string> {
@@ -111,13 +128,15 @@ export async function wait(
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;
   const isEnough = (count: number) => count >= wanted;
-  return encode.integer(await awaitGoal({ timeoutMs, progressOf: followersWith, isEnough }, server, signal));
+  return encode.integer(
+    await awaitGoal({ timeoutMs, progressOf: followersWith, isEnough }, client, server, signal),
+  );
 }
 
 /** Runs `WAITAOF`. As in Redis, the first number is about the disk of this peer, and the second counts the other peers. */
 export async function waitAof(
   argv: readonly Buffer[],
-  _: Client,
+  client: Client,
   server: ServerContext,
   signal?: AbortSignal,
 ): Promise<string> {
@@ -129,6 +148,6 @@ export async function waitAof(
   if (local > 0 && server.settings.get('appendonly') === 'no')
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
   const isEnough = ([own, others]: [number, number]) => own >= local && others >= wanted;
-  const counts = await awaitGoal({ timeoutMs, progressOf: disksWith, isEnough }, server, signal);
+  const counts = await awaitGoal({ timeoutMs, progressOf: disksWith, isEnough }, client, server, signal);
   return encode.array(counts.map((count) => encode.integer(count)));
 }

@@ -6,6 +6,7 @@
 import { mayBlock, parseBlocking } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor, ReadStrategy, Request } from '../../commands/executor.js';
 import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
+import { routeOf } from '../../engine/router.js';
 import { type HoldfastError, REDACTED, takesPassword } from '../../errors.js';
 import type { CommandFact, Encoded } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
@@ -16,10 +17,10 @@ import { connectionCommand, databaseOf, type OwnRequest } from '../commands/conn
 import { subscriberReply } from '../commands/subscriptions.js';
 import { serverCommandOf } from '../reference/catalog.js';
 import { executeOnOwnShards } from '../topology/per-node.js';
-import { redirectionOf } from '../topology/redirect.js';
+import { DEFERRED, redirectionOf } from '../topology/redirect.js';
 import { type Blocked, BlockedRequest, blockedCommand, type ClientRequest } from './blocked.js';
 import { noteDebugRequest } from './debugger-gate.js';
-import { GATES } from './gates.js';
+import { GATES, type Refusal } from './gates.js';
 import { MessageBarrier } from './message-barrier.js';
 import { type Pipeline, Pipelines } from './pipeline.js';
 import { ReplyBudget } from './reply-budget.js';
@@ -142,10 +143,7 @@ export class Dispatcher {
     if (pipeline?.replies instanceof Promise) {
       const isLogged = !pipeline.awaitsBarrier;
       this.#count(isLogged, 1);
-      void pipeline.replies.then((replies) => {
-        this.#budget.received(replies);
-        this.#count(isLogged, -1);
-      });
+      void pipeline.replies.then(() => this.#count(isLogged, -1));
     }
     return pipeline;
   };
@@ -169,13 +167,14 @@ export class Dispatcher {
 
   #dispatchChecked(argv: readonly Buffer[]): Dispatched {
     const refusal = this.#refusalOf(argv);
+    if (refusal === DEFERRED) return undefined;
     if (refusal !== undefined) return this.reject(argv, refusal);
     const { tracking } = this.#client;
     return tracking ? tracking.run(argv, () => this.#supervisor.run(argv)) : this.#supervisor.run(argv);
   }
 
   /** Returns the error reply of the first gate that refuses a request. */
-  #refusalOf(argv: readonly Buffer[]): string | undefined {
+  #refusalOf(argv: readonly Buffer[]): Refusal {
     for (const gate of GATES) {
       if (gate.isOpen(this.#client, this.#server)) continue;
       const name = nameOf(argv[0]);
@@ -219,6 +218,9 @@ export class Dispatcher {
 
   #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
     const { flags, dispatch } = description;
+    // Commands such as `MIGRATE` and `DEBUG POPULATE` choose their shards by themselves.
+    if (this.#executor.leaderReads !== undefined && (flags.includes('write') || flags.includes('admin')))
+      for (const shard of this.#server.keyspaces.keys()) this.#client.noteWrite(shard);
     if (this.#queue !== undefined) {
       if (flags.includes('no_multi') || dispatch.includes('neverQueued'))
         return this.#refuse(encode.error('ERR Command not allowed inside a transaction'));
@@ -310,9 +312,11 @@ export class Dispatcher {
       this.#setQueue(undefined);
       return encode.error('EXECABORT Transaction discarded because of previous errors.');
     }
-    const requests = queue.requests.map((request) => this.#withCaller(request));
     const writes = queue.writes || this.#watched.any;
+    const requests = queue.requests.map((request) => this.#withCaller(request, writes));
+    if (writes) this.#noteWrites(requests);
     if (requests.length < queue.length) return this.#execMixed(queue, requests);
+    if (!writes && this.#lacks(requests) && !this.#admitsLackedReads(requests.length)) return undefined;
     const { protocol } = this.#client;
     return this.#run(writes, (strategy) => {
       try {
@@ -343,13 +347,14 @@ export class Dispatcher {
 
   #execute(argv: readonly Buffer[], command: CommandFact, database = this.#client.database): Dispatched {
     const { protocol } = this.#client;
+    if (command.write) this.#noteWrites([{ argv, command }]);
     const wait = parseBlocking({ argv, command });
     if (wait !== undefined) return this.#block({ argv, command }, wait.timeoutMs);
     // The log of a shard cannot contain a read of all keys, so it waits for the earlier writes.
     if (this.#logRequests > 0 && !command.write && command.keys === 'all') return undefined;
-    const request = this.#withCaller({ argv, command, database, origin: this.#client.tracking?.origin });
-    const isFirst = this.#logRequests === 0 && this.#barrierReads === 0;
-    if (!command.write && !isFirst && !this.#budget.reserve(request)) return undefined;
+    const origin = this.#client.tracking?.origin;
+    const request = this.#withCaller({ argv, command, database, origin }, command.write);
+    if (!command.write && !this.#admitsRead(request)) return undefined;
     if (this.#client.cluster.isEnabled && command.isPerNode)
       return this.#run(command.write, (strategy) =>
         executeOnOwnShards({ ...request, argv }, strategy, this.#client, this.#server),
@@ -357,11 +362,48 @@ export class Dispatcher {
     return this.#run(command.write, (strategy) => this.#executor.execute(request, protocol, strategy));
   }
 
+  /** Returns whether a read may start now, and reserves the memory for its reply. */
+  #admitsRead(request: Request): boolean {
+    if (this.#logRequests === 0 && this.#barrierReads === 0) return true;
+    return this.#lacks([request]) ? this.#admitsLackedReads(1) : this.#budget.reserve(request);
+  }
+
+  /** Reads of a lacked shard wait for the earlier writes. In the log, each copy would build replies of an unknown size. */
+  #admitsLackedReads(count: number): boolean {
+    return this.#logRequests === 0 && (this.#barrierReads === 0 || this.#budget.reserveGuess(count));
+  }
+
+  /** Whether the requests use a shard that this process lacks. */
+  #lacks(requests: readonly Request[]): boolean {
+    const { leaderReads } = this.#executor;
+    return leaderReads !== undefined && this.#shardsOf(requests).some((shard) => leaderReads.lacks(shard));
+  }
+
+  #noteWrites(requests: readonly Request[]): void {
+    if (this.#executor.leaderReads === undefined) return;
+    for (const shard of this.#shardsOf(requests)) this.#client.noteWrite(shard);
+  }
+
+  #shardsOf(requests: readonly Request[]): number[] {
+    const { keyspaces } = this.#server;
+    try {
+      const routes = requests.map(({ argv, command }) => routeOf(argv, command, keyspaces.length));
+      return routes.flatMap((route) =>
+        route === 'all' ? [...keyspaces.keys()] : route === 'any' ? 0 : route,
+      );
+    } catch {
+      // The executor refuses these requests with the same error.
+      return [];
+    }
+  }
+
   /** Lets the commands of a script count as those of this client: for permissions, tracking, statistics and monitors. */
-  #withCaller(request: Request): Request {
+  #withCaller(request: Request, writes: boolean): Request {
     if (!RUNS_SCRIPT.test(request.command.name)) return request;
     const { tracking, monitor } = this.#client;
-    const client = `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
+    // With spread data, another process can run a read. There the id could name the trace of an unrelated client.
+    const trace = writes || this.#executor.leaderReads === undefined ? monitor.trace : 0;
+    const client = `${tracking?.scriptInbox ?? 0} ${trace}`;
     return withCaller(this.#server.users.restrict(request, this.#client), { client });
   }
 
@@ -397,6 +439,7 @@ export class Dispatcher {
     const command = storeCommandOf(nameOf(argv[0]));
     if (command === undefined || !mayBlock(command)) return unknownCommand(argv, this.#server);
     if (this.waits.has(String(id))) return encode.error('ERR another wait has this id');
+    this.#noteWrites([{ argv, command }]);
     this.waits.add(
       String(id),
       new BlockedRequest(this.#executor, { argv, command }, undefined, this.#client),
@@ -442,10 +485,11 @@ export class Dispatcher {
   /**
    * Whether the next read waits for the pending ones, so that it can use the read lease afterwards. Suppose that a busy
    * client sends a read while each barrier is under way. If each of these reads began another barrier, one would always
-   * be pending, and the client would never read from memory again.
+   * be pending, and the client would never read from memory again. A lacked shard has no lease to wait for.
    */
   get #awaitsReadLease(): boolean {
-    return this.#barrierReads > 0 && !this.#hasNewBarrier && this.#executor.handle.asksForReadLease();
+    if (this.#barrierReads === 0 || this.#hasNewBarrier || this.#budget.hasGuessed) return false;
+    return this.#executor.handle.asksForReadLease();
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { ACL_GATE } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
-import { REDIRECT_GATE } from '../topology/redirect.js';
+import { type DEFERRED, REDIRECT_GATE } from '../topology/redirect.js';
 import { DEBUGGER_GATE } from './debugger-gate.js';
 
 /** A request for a known command with a valid number of arguments. */
@@ -14,14 +14,17 @@ export interface GatedRequest {
   readonly queued: readonly (readonly Buffer[])[];
 }
 
+/** An error reply, `undefined` if the request passes, or the order to check it again later. */
+export type Refusal = string | undefined | typeof DEFERRED;
+
 /** A check of requests. */
 export interface Gate {
   /** Set if native pipelines make the check by themselves. They only run while all other gates are open. */
   readonly isInPipelines?: true;
   /** Whether all requests of the client pass at present. */
   isOpen(client: Client, server: ServerContext): boolean;
-  /** Returns an error reply, or `undefined` if the request passes. Only called if the gate is not open. */
-  refusalOf(request: GatedRequest, client: Client, server: ServerContext): string | undefined;
+  /** Only called if the gate is not open. */
+  refusalOf(request: GatedRequest, client: Client, server: ServerContext): Refusal;
 }
 
 /** The gates, in the order of their checks. */

@@ -1,7 +1,7 @@
 /**
  * The fast path for requests of Redis clients. One native call parses and runs consecutive requests if they need no log
  * and a lease allows them. Otherwise writes become one batch for the log, and reads share one read barrier. With
- * spread data, such reads become one batch for the leader instead. The dispatcher runs all other requests one by one.
+ * spread data, such reads of a held shard become one batch for the leader. The dispatcher runs all other requests one by one.
  */
 import { mayBlock } from '../../commands/blocking/blocking-request.js';
 import type { EncodedExecutor, LeaderReads } from '../../commands/executor.js';
@@ -57,7 +57,7 @@ function isPlain(command: CommandFact): boolean {
 const WITH_PUSHES = stateFor(isPlain);
 /** Blocked clients of this thread are served between a push and the next request. */
 const WITHOUT_PUSHES = stateFor((command) => isPlain(command) && command.push === null);
-/** While the budget allows no batches, the dispatcher takes each read that cannot run at once. */
+/** The replies of a lacked shard can have any size, so the dispatcher takes each of its reads. */
 const ONLY_WRITES = {
   withPushes: stateFor((command) => isPlain(command) && command.write),
   withoutPushes: stateFor((command) => isPlain(command) && command.write && command.push === null),
@@ -127,14 +127,14 @@ export class Pipelines {
     const label = `${client.address} ${client.name}`;
     const ready = inLog + atBarrier === 0 ? handle.runPipeline(input, state, label) : '';
     let replies: Pipeline['replies'] | undefined = ready === '' ? undefined : ready;
-    const { allowsBatches } = this.#budget;
-    if (replies === undefined && !allowsBatches) {
+    const onlyWrites = replies === undefined && (this.#budget.hasGuessed || this.#isLacked(input, state));
+    if (onlyWrites) {
       const forWrites = blockedClients.awaitPushes ? ONLY_WRITES.withoutPushes : ONLY_WRITES.withPushes;
       forWrites.set(state.subarray(0, PipelineState.allowed));
       state = forWrites;
     }
     if (atBarrier === 0) replies ??= this.#send(this.#executor, input, state, label, inLog);
-    const awaitsBarrier = replies === undefined && inLog === 0 && allowsBatches;
+    const awaitsBarrier = replies === undefined && inLog === 0 && !onlyWrites;
     if (awaitsBarrier) replies = this.#readAfterBarrier(input, state, label);
     if (replies === undefined) return undefined;
     client.lastCommand = COMMANDS[state[PipelineState.lastRow] ?? 0]?.name ?? '';
@@ -144,6 +144,15 @@ export class Pipelines {
       replies,
       awaitsBarrier,
     };
+  }
+
+  /** Whether the requests at the start of the input belong to a shard that this process lacks. */
+  #isLacked(input: Buffer, state: Int32Array): boolean {
+    const { handle, leaderReads } = this.#executor;
+    if (leaderReads === undefined) return false;
+    // Only this function finds the shard of both reads and writes.
+    handle.encodePipeline(input, state, 1);
+    return state[PipelineState.count] !== 0 && leaderReads.lacks(state[PipelineState.shard] ?? 0);
   }
 
   /** Lets the reads at the start of the input wait for one barrier, if there is a log. With spread data, sends them. */
@@ -187,6 +196,7 @@ export class Pipelines {
     const count = state[PipelineState.count] ?? 0;
     const shard = state[PipelineState.shard] ?? 0;
     if (count === 0 || this.#redirectionOf(shard, target !== executor) !== undefined) return undefined;
+    if (target === executor && executor.leaderReads !== undefined) this.#client.noteWrite(shard);
     const start = state[PipelineState.start] ?? 0;
     const startedAtMs = native.boottimeMs();
     const batch = { requests, count, failure: encode.failure };

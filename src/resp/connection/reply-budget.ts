@@ -3,56 +3,61 @@ import { addressedArgv, type EncodedExecutor, type Request } from '../../command
 import { limits } from '../../limits.js';
 import type { Encoded } from '../../native/addon.js';
 
-/** With spread data, a new connection starts with about eight pending reads. */
+/** A new connection starts with about eight pending reads of lacked shards. */
 const FIRST_GUESS_BYTES = limits.respPendingBytesMax / 8;
-/** With replies up to this size, the limit on the number of pending requests also limits their memory. */
-const SMALL_REPLY_BYTES = limits.respPendingBytesMax / limits.respPendingMax;
+/** Small replies prove nothing about the next ones, so a connection never has more than about 32 such reads. */
+const GUESS_BYTES_MIN = limits.respPendingBytesMax / 32;
 
 /**
  * The budget of one connection. The size of a reply is estimated from the value in the memory of this process.
  *
- * With spread data, the value can be on other peers only, so the estimate is a guess from earlier replies. A large reply
- * raises the guess at once. Whenever all pending requests have ended with small replies, the guess is halved.
+ * For a shard that this process lacks, the estimate is a guess from earlier replies. A large reply raises the guess at
+ * once. Whenever all pending requests have ended with small replies, the guess is halved.
  */
 export class ReplyBudget {
   readonly #executor: EncodedExecutor;
   /** The estimated size of the replies to reads since no request was pending. */
   #reservedBytes = 0;
-  /** The smallest estimate for a reply. Always 0 without spread data. */
-  #guessBytes: number;
+  #guessBytes = FIRST_GUESS_BYTES;
   /** The largest reply since no request was pending. */
   #largestBytes = 0;
+  #hasGuessed = false;
 
   constructor(executor: EncodedExecutor) {
     this.#executor = executor;
-    this.#guessBytes = executor.leaderReads === undefined ? 0 : FIRST_GUESS_BYTES;
   }
 
-  /** Whether reads may wait in batches, which do not call {@link reserve}. */
-  get allowsBatches(): boolean {
-    return this.#guessBytes <= SMALL_REPLY_BYTES;
+  /** Whether a read of a lacked shard has started since no request was pending. */
+  get hasGuessed(): boolean {
+    return this.#hasGuessed;
   }
 
   /** Returns whether a read may start while other requests are pending. */
   reserve(request: Request): boolean {
     if (this.#reservedBytes >= limits.respPendingBytesMax) return false;
-    const localBytes = this.#executor.handle.expectedBytes(addressedArgv(request));
-    this.#reservedBytes += Math.max(localBytes, this.#guessBytes);
+    this.#reservedBytes += this.#executor.handle.expectedBytes(addressedArgv(request));
     return true;
   }
 
-  /** Takes the replies to pending requests. */
-  received(replies: Encoded | readonly Encoded[]): void {
-    if (this.#executor.leaderReads === undefined) return;
-    for (const { length } of Array.isArray(replies) ? replies : [replies])
-      this.#largestBytes = Math.max(this.#largestBytes, length);
-    this.#guessBytes = Math.max(this.#guessBytes, this.#largestBytes);
+  /** Like {@link reserve}, for `count` reads of a lacked shard that follow pending requests. */
+  reserveGuess(count: number): boolean {
+    if (this.#reservedBytes >= limits.respPendingBytesMax) return false;
+    this.#reservedBytes += count * this.#guessBytes;
+    this.#hasGuessed = true;
+    return true;
+  }
+
+  /** Takes the reply to a pending request. */
+  received({ length }: Encoded): void {
+    this.#largestBytes = Math.max(this.#largestBytes, length);
+    this.#guessBytes = Math.max(this.#guessBytes, length);
   }
 
   /** Must be called when the last pending request has ended. */
   release(): void {
-    this.#guessBytes = Math.max(this.#largestBytes, this.#guessBytes / 2);
+    this.#guessBytes = Math.max(this.#largestBytes, this.#guessBytes / 2, GUESS_BYTES_MIN);
     this.#reservedBytes = 0;
     this.#largestBytes = 0;
+    this.#hasGuessed = false;
   }
 }

@@ -76,7 +76,8 @@ function replconf(argv: readonly Buffer[], client: Client): string {
 
 function startLink(client: Client, server: ServerContext, wanted?: WantedPosition): string {
   if (client.replica !== undefined) return '';
-  if (server.isSpread && !DECLARED.get(client)?.isBackup) return encode.error(NO_REPLICAS);
+  if (server.executor.leaderReads !== undefined && !DECLARED.get(client)?.isBackup)
+    return encode.error(NO_REPLICAS);
   if ([...server.clients.values()].filter(({ replica }) => replica).length >= limits.respReplicasMax) {
     return encode.error(
       `NOMASTERLINK this peer already has ${limits.respReplicasMax} replicas; use another peer`,
@@ -104,7 +105,7 @@ async function waitForReplicas(
   server: ServerContext,
   signal?: AbortSignal,
 ): Promise<string> {
-  if (server.isSpread) return encode.error(NO_REPLICAS);
+  if (server.executor.leaderReads !== undefined) return encode.error(NO_REPLICAS);
   const [wanted, timeoutMs] = [integerOf(argv[1]), timeoutOf(argv[2])];
   if (wanted === undefined) return encode.error(NOT_INTEGER);
   if (typeof timeoutMs === 'string') return timeoutMs;

@@ -53,8 +53,8 @@ export async function catchUp(server: ServerContext): Promise<void> {
   checkCopyIsComplete(server);
 }
 
-function checkCopyIsComplete({ keyspaces, isSpread }: ServerContext): void {
-  if (storedStatus(keyspaces, isSpread)?.isComplete === false)
+function checkCopyIsComplete({ keyspaces, executor }: ServerContext): void {
+  if (storedStatus(keyspaces, executor.leaderReads !== undefined)?.isComplete === false)
     throw new HoldfastError('ERR', 'the store follows a Redis server, and its copy is incomplete');
 }
 
@@ -121,7 +121,7 @@ export class ReplicaLink {
     // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
     const { isBackup, freshness } = this.#options;
     // With spread data, the backup itself waits for each shard, and its error names the one that has no majority.
-    if (this.#server.isSpread) checkCopyIsComplete(this.#server);
+    if (this.#server.executor.leaderReads !== undefined) checkCopyIsComplete(this.#server);
     else if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
     else await catchUp(this.#server);
     this.#closed.signal.throwIfAborted();
@@ -185,7 +185,8 @@ export class ReplicaLink {
 
   async #save(): Promise<SnapshotFile> {
     const { signal } = this.#closed;
-    if (!this.#server.isSpread) return saveSnapshotFile(this.#server, this.#options, signal);
+    if (this.#server.executor.leaderReads === undefined)
+      return saveSnapshotFile(this.#server, this.#options, signal);
     const stale = this.#options.freshness === 'stale';
     const file = await saveSpreadFile(this.#server, { ...this.#options, stale }, signal);
     this.#stalenessMs = file.stalenessMs;

@@ -35,8 +35,6 @@ export interface SharedSetup {
   readonly startedAtMs: number;
   /** The ids of the keyspaces, in the order of the shards. */
   readonly keyspaces: readonly number[];
-  /** Whether the store has the option `copies`. */
-  readonly isSpread?: boolean;
   /** The settings that never change. */
   readonly settings: Settings;
   /** `undefined` if the store has only in-process clients. */

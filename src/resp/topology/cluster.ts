@@ -15,14 +15,7 @@ import {
 } from '../command.js';
 import { sum } from '../commands/statistics.js';
 import { keysInSlot } from './per-node.js';
-import {
-  confirmedTopology,
-  type Node,
-  presentTopology,
-  substituteOf,
-  type Topology,
-  whyNoMaster,
-} from './view.js';
+import { confirmedTopology, type Node, presentTopology, type Topology, whyNoMaster } from './view.js';
 
 type Describe = (topology: Topology, client: Client, server: ServerContext) => string;
 
@@ -152,16 +145,16 @@ function present(describe: Describe): Run {
 }
 
 /**
- * With spread data, one shard can fail while the others work. Clients do not start with a gap in the slots, so a
- * substitute is named as the master of such a shard. It refuses the requests, and redirects them after a recovery.
+ * With spread data, one shard can fail while the others work. Clients do not start with a gap in the slots, so this
+ * peer names itself as the master of a shard without a leader. It refuses the requests, including those for all keys, and
+ * redirects them after a recovery. Another peer could still reach the leader, and would omit the shard without an error.
  */
 function withSubstitutes(topology: Topology): Topology {
-  if (topology.masters.every((master) => master === undefined)) return topology;
+  const { self } = topology;
+  if (topology.masters[0] === undefined || !topology.nodes.includes(self)) return topology;
   const masters = topology.masters.map((master, shard) => {
-    if (master !== undefined) return master;
-    const substitute = substituteOf(topology, shard);
-    if (substitute !== undefined) Object.assign(substitute, { master: undefined }).shards.push(shard);
-    return substitute;
+    if (master === undefined) Object.assign(self, { master: undefined }).shards.push(shard);
+    return master ?? self;
   });
   for (const node of topology.nodes) {
     if (!node.master?.shards.every((shard) => topology.hasCopy(node, shard))) node.master = undefined;

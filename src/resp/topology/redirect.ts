@@ -25,6 +25,9 @@ const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe', 'migrate'];
  */
 const READ_REDIRECTION_MS = 1_000;
 
+/** The request waits until the topology is up to date. The watcher then resumes its connection. */
+export const DEFERRED = Symbol('deferred');
+
 /** Returns the node that `client` has to use for a shard, `'down'`, or `undefined` if this peer serves the request. */
 export function redirectionOf(
   shard: number,
@@ -34,10 +37,10 @@ export function redirectionOf(
 ): Node | 'down' | undefined {
   const topology = client.cluster.isEnabled ? server.recentTopology?.() : undefined;
   if (topology === undefined) return undefined;
-  const { masters, status, self, isOutdated } = topology;
+  const { masters, status, self } = topology;
   const master = masters[shard];
   if (master === undefined) return lacksMajority(status, shard) ? 'down' : undefined;
-  if (master === self || isOutdated) return undefined;
+  if (master === self) return undefined;
   if (!onlyReads || !client.cluster.readsAnyShard) return master;
   const isLacked = status.shards[shard]?.isHeld === false;
   return isLacked && server.nowMs() - client.cluster.readMovedAtMs >= READ_REDIRECTION_MS
@@ -61,6 +64,8 @@ export const REDIRECT_GATE: Gate = {
     const isRead = onlyReads(command);
     const node = redirectionOf(shard, isRead, client, server);
     if (node === undefined) return undefined;
+    // If this request were forwarded, it would overtake an earlier one that the client repeats after `MOVED`.
+    if (topology.isOutdated) return DEFERRED;
     if (node === 'down') return encode.error(`CLUSTERDOWN ${whyNoMaster(topology, shard)}`);
     if (isRead && client.cluster.readsAnyShard) client.cluster.readMovedAtMs = server.nowMs();
     return encode.error(`MOVED ${slots[0]} ${formatNodeAddress(node)}`);

@@ -47,8 +47,8 @@ export interface Topology {
   /** Whether a node has a copy of a shard. Without the option `cluster`, each node serves all shards and counts as one. */
   hasCopy(node: Node, shard: number): boolean;
   /**
-   * With spread data: set while the status is read again after a change. During a move, the old leader could otherwise
-   * redirect a client to the new one, and the new one back, until the call fails.
+   * With spread data: set while the status is read again after a change. Redirections wait meanwhile. During a move,
+   * the old leader could otherwise redirect a client to the new one, and the new one back, until the call fails.
    */
   readonly isOutdated?: boolean;
 }
@@ -82,7 +82,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
 }
 
 /** Returns the node that takes the requests for a shard in the place of its leader. */
-export function substituteOf(
+function substituteOf(
   { nodes, self, hasCopy }: Pick<Topology, 'nodes' | 'self' | 'hasCopy'>,
   shard: number,
 ): Node | undefined {
@@ -96,11 +96,16 @@ export function readableShards({ self }: Topology, client: Client): readonly num
 }
 
 /** Returns how many voters of a shard this peer reaches, and how many of them form a majority. */
-function votesOf({ peers, shards }: StoreStatus, shard: number): Pick<Topology, 'reached' | 'quorum'> {
+function votesOf(
+  { peers, shards, copies: wanted }: StoreStatus,
+  shard: number,
+): Pick<Topology, 'reached' | 'quorum'> {
   const voters = peers.filter(({ hasVote }) => hasVote);
   const copies = shards[shard]?.copies;
   const reached = voters.filter(({ name, up }) => up && (copies?.includes(name) ?? true)).length;
-  return { reached, quorum: majority((copies ?? voters).length) };
+  const { length } = copies ?? voters;
+  // During a move, `copies` has the old and the new voters. A quorum can then be as small as a majority of either.
+  return { reached, quorum: majority(shard === 0 ? length : Math.min(length, wanted ?? length)) };
 }
 
 /** Whether this peer reaches too few voters of a shard, so that waiting for an election is useless. */
@@ -155,7 +160,10 @@ export async function presentTopology(client: Client, server: ServerContext): Pr
 
 /**
  * Returns the topology after a read barrier, so that it names no dead or replaced leader. Waits for an election. If the
- * barrier fails, the topology has no masters. With spread data, shards fail separately, and so lose their masters separately.
+ * barrier fails, the topology has no masters.
+ *
+ * With spread data, shards fail separately, so only shard 0 has to confirm that this peer is in the majority. A slow leader
+ * of another shard stays its master. Otherwise commands for all masters would omit its keys.
  */
 export async function confirmedTopology(
   client: Client,
@@ -165,17 +173,15 @@ export async function confirmedTopology(
   const before = await presentTopology(client, server);
   const isHopeless = before.reached < before.quorum && before.masters.every((master) => !master);
   const leaderReads = scope === 'all shards' ? server.executor.leaderReads : undefined;
-  const confirmed = leaderReads && (await confirmEachShard(leaderReads, before.status));
-  const isConfirmed =
-    !confirmed && !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
+  const isConfirmed = leaderReads
+    ? (await confirmEachShard(leaderReads, before.status))[0]
+    : !isHopeless && (await passesBarrier(server, scope === 'all shards' ? 'DBSIZE' : 'PING'));
   const status = await server.status();
-  const shards = status.shards.map((shard, at) =>
-    (confirmed?.[at] ?? isConfirmed) ? shard : { ...shard, leader: undefined },
-  );
+  const shards = status.shards.map((shard) => (isConfirmed ? shard : { ...shard, leader: undefined }));
   return topologyOf(server, { ...status, shards }, client);
 }
 
-/** Returns for each shard whether its leader has run a read within {@link CONFIRM_MS}. */
+/** Returns for each shard whether its leader has run a read within {@link CONFIRM_MS}. So it waits for elections. */
 function confirmEachShard(reads: LeaderReads, status: StoreStatus): Promise<boolean[]> {
   const confirm = async (shard: number): Promise<boolean> =>
     !lacksMajority(status, shard) && (await confirmedInTime(reads.request(shard, ['PING']))) !== undefined;

@@ -37,6 +37,9 @@ export class TopologyWatcher {
     const status = await server.status().catch(() => undefined);
     const isOutdated = --this.#pendingRefreshes > 0 && isSpread;
     this.topology = status && { ...topologyOf(server, status), isOutdated };
+    if (isSpread && !this.topology?.isOutdated)
+      for (const { cluster, connection } of server.clients.values())
+        if (cluster.isEnabled) connection.resume();
     if (this.topology === undefined) return;
     for (const [channel, text] of this.#changes(this.topology, masterNameOf(server))) {
       for (const client of server.clients.values()) deliver(client, channel, text);
