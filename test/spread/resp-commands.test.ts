@@ -145,9 +145,17 @@ test('each command is compared, or has a reason', () => {
   expect(names.filter((name) => !compared.has(name) && !hasReason(name)).join(' ')).toBe('');
 });
 
+const isWrite = (request: Request) => descriptionFor(request)?.flags.includes('write');
+
 test('a pipeline of random requests has the replies of a full copy', async () => {
+  // Each change between reads and writes costs a round trip. So after the first requests, they come in groups.
+  const requests = RANDOM.slice(0, 200);
+  for (let at = requests.length; at < RANDOM.length; at += 100) {
+    const group = RANDOM.slice(at, at + 100);
+    requests.push(...group.filter(isWrite), ...group.filter((request) => !isWrite(request)));
+  }
   const [actual, expected] = await Promise.all(
-    [guest, full].map((store) => repliesTo(connect(store), RANDOM)),
+    [guest, full].map((store) => repliesTo(connect(store), requests)),
   );
   expectEqual(actual, expected);
 });
@@ -176,7 +184,6 @@ async function lightClientOf(store: Store): Promise<Store> {
 }
 
 test('the reads of the random requests have the same replies without pending writes', async () => {
-  const isWrite = (request: Request) => descriptionFor(request)?.flags.includes('write');
   const reads = RANDOM.filter((request) => descriptionFor(request)?.flags.includes('readonly'));
   const writes = RANDOM.slice(0, 1_500).filter(
     (request) => isWrite(request) && !/^flush/i.test(String(request[0])),
