@@ -50,7 +50,7 @@ export interface WantedPosition {
 export async function catchUp(server: ServerContext): Promise<void> {
   const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
   if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
-  checkCopyIsComplete(server.keyspaces, server.isSpread);
+  checkCopyIsComplete(server.keyspaces, server.executor.leaderReads !== undefined);
 }
 
 /**
@@ -116,7 +116,7 @@ export class ReplicaLink {
     // A peer that lags must not replace the newer data of a replica, so only a stale backup skips `catchUp`.
     const { isBackup, freshness } = this.#options;
     // With spread data, the backup itself waits for each shard, and its error names the one that has no majority.
-    if (this.#server.isSpread) checkCopyIsComplete(this.#server.keyspaces, true);
+    if (this.#server.executor.leaderReads !== undefined) checkCopyIsComplete(this.#server.keyspaces, true);
     else if (isBackup && freshness === 'stale') this.#stalenessMs = await knownStaleness(this.#server);
     else await catchUp(this.#server);
     this.#closed.signal.throwIfAborted();
@@ -180,7 +180,8 @@ export class ReplicaLink {
 
   async #save(): Promise<SnapshotFile> {
     const { signal } = this.#closed;
-    if (!this.#server.isSpread) return saveSnapshotFile(this.#server, this.#options, signal);
+    if (this.#server.executor.leaderReads === undefined)
+      return saveSnapshotFile(this.#server, this.#options, signal);
     const stale = this.#options.freshness === 'stale';
     const file = await saveSpreadFile(this.#server, { ...this.#options, stale }, signal);
     this.#stalenessMs = file.stalenessMs;
