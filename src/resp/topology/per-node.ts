@@ -9,7 +9,6 @@ import { addressedArgv, type ReadStrategy } from '../../commands/executor.js';
 import { subcommandOf } from '../../commands/facts.js';
 import { shardOfSlot } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
-import { limits } from '../../limits.js';
 import { type Encoded, native } from '../../native/addon.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReplies, decodeReply } from '../../resp-codec/reply.js';
@@ -18,8 +17,8 @@ import type { Client, ServerContext } from '../client.js';
 import type { ClientRequest } from '../connection/blocked.js';
 import { lacksMajority, readableShards, whyNoMaster } from './view.js';
 
-/** A cursor of `SCAN` is a position times this number, plus the shard. See `native/src/command/route.rs`. */
-const CURSOR_SHARDS = BigInt(limits.shardsMax);
+/** The cursor at which the scan of one shard begins and ends. */
+const FIRST_CURSOR = '0';
 /** The `COUNT` of each step of {@link keysInSlot}. */
 const STEP_KEYS = 1_000;
 const EVENT_CHANNEL = /^__key(space|event)@\d+__:/;
@@ -87,8 +86,10 @@ function keyOfEvent(parts: readonly Buffer[]): Buffer | undefined {
 
 /** Skips the shards of other masters, but completes a shard that the scan has begun. Returns `undefined` at the end. */
 function nextCursor(cursor: string, shards: readonly number[]): string | undefined {
-  if (!/^\d+$/.test(cursor) || BigInt(cursor) >= CURSOR_SHARDS) return cursor;
-  return shards.find((shard) => shard >= Number(cursor))?.toString();
+  const position = native.splitScanCursor(Buffer.from(cursor, 'latin1'));
+  if (position?.cursor !== FIRST_CURSOR) return cursor;
+  const shard = shards.find((own) => own >= position.shard);
+  return shard === undefined ? undefined : native.joinScanCursor({ shard, cursor: FIRST_CURSOR });
 }
 
 async function readShards(
@@ -127,14 +128,16 @@ export async function* keysInSlot(
 ): AsyncIterable<Buffer> {
   const { executor, keyspaces, clients } = server;
   const shard = shardOfSlot(slot, keyspaces.length);
-  for (let cursor = BigInt(shard); clients.has(client.id); await nextTurn()) {
-    const request = { ...requestOf(['SCAN', String(cursor), 'COUNT', STEP_KEYS]), database: client.database };
+  const first = native.joinScanCursor({ shard, cursor: FIRST_CURSOR });
+  for (let cursor = first; clients.has(client.id); await nextTurn()) {
+    const request = { ...requestOf(['SCAN', cursor, 'COUNT', STEP_KEYS]), database: client.database };
     const reply = await executor.execute(request, 2, 'quickest');
     const page = decodeReply(typeof reply === 'string' ? Buffer.from(reply, 'latin1') : reply, true);
     if (page instanceof HoldfastError) throw page;
     const [next, keys] = page as [Buffer, Buffer[]];
     yield* keys.filter((key) => native.slotOf(key) === slot);
-    cursor = BigInt(String(next));
-    if (cursor < (keyspaces.length === 1 ? 1n : CURSOR_SHARDS)) return;
+    cursor = String(next);
+    // The cursor of a store with one shard contains no number of a shard.
+    if ((keyspaces.length === 1 ? cursor : native.splitScanCursor(next)?.cursor) === FIRST_CURSOR) return;
   }
 }
