@@ -7,7 +7,7 @@ const SLOW = [
   'test/acl/*.test.ts',
   'test/tls/{peers,clients}.test.ts',
   'test/scripts/*.test.ts',
-  'test/spread/{all-shards,backups,calls,events,memory,moves,recovery}.test.ts',
+  'test/spread/{all-shards,backups,calls,commands,events,memory,moves,recovery}.test.ts',
   'test/api/{hammer,loading}.test.ts',
   'test/api/no-memory.test.ts',
   'test/api/refusing.test.ts',

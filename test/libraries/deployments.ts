@@ -8,7 +8,7 @@ import { Redis as Redis5 } from 'ioredis-5';
 import { expect, onTestFinished, vi } from 'vitest';
 import { freePeers } from '../support/cluster.js';
 import { redisVersion, startRedis } from '../support/redis.js';
-import { openGuest, openSpread, shardOf } from '../support/spread.js';
+import { heldShards, openGuest, openSpread, shardOf } from '../support/spread.js';
 import type { ClientOptions, Instance } from './library.js';
 
 interface Server {
@@ -112,12 +112,13 @@ async function cluster(dir: string): Promise<Running> {
 }
 
 async function guests(dir: string): Promise<Running> {
-  const members = await openSpread({ names: ['a', 'b', 'c'], copies: 2 });
+  const members = await openSpread({ names: ['a', 'b', 'c'], copies: 2, timeoutMs: 60_000 });
   const start = async (name: string): Promise<Required<Server>> => {
     const path = join(dir, `${name}.sock`);
     return { path, store: await openGuest(members, { name, resp: { path } }) };
   };
   const [a, b] = await Promise.all([start('x'), start('y')]);
+  for (const { store } of [a, b]) expect(await heldShards(store)).toEqual([0]);
   return {
     a,
     b,

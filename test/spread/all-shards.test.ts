@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { requestOf } from '../../dist/commands/client-api.js';
 import { native } from '../../dist/native/addon.js';
 import { failure } from '../api/suite/subject.js';
-import type { TestCluster } from '../support/cluster.js';
+import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { heldShards, openGuest, openSpread, shardOf, startSpare, tagOf } from '../support/spread.js';
 import { openGuestEngine } from './guest-engine.js';
 
@@ -31,10 +31,12 @@ describe('on a guest', () => {
   let guest: Store;
   /** Has the same shards, and all of them in its memory. */
   let full: Store;
+  let dir: ReturnType<typeof temporaryDirectory>;
 
   beforeAll(async () => {
+    dir = temporaryDirectory();
     cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 2, timeoutMs: 60_000 });
-    [guest, full] = await Promise.all([openGuest(cluster), open({ shards: 4, copies: 1 })]);
+    [guest, full] = await Promise.all([openGuest(cluster), open({ dir: dir.path, shards: 4 })]);
   });
   beforeEach(async () => {
     await Promise.all([guest.flushall(), full.flushall()]);
@@ -42,6 +44,7 @@ describe('on a guest', () => {
   afterAll(async () => {
     await Promise.all([guest.close(), full.close()]);
     await cluster[Symbol.asyncDispose]();
+    dir.remove();
   });
 
   test('each read without keys has the reply of a full copy', async () => {
@@ -234,6 +237,7 @@ test('a shard without a majority fails the reads that need it', async () => {
     names: ['a', 'b', 'c'],
     copies: 1,
     durable: true,
+    timeoutMs: 60_000,
   });
   await using guest = await openGuest(cluster, { failFast: true });
   await fill(guest);

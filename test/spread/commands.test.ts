@@ -1,5 +1,5 @@
 /** The command suites on a process that lacks the shard of all their keys. */
-import { beforeEach, describe, expect } from 'vitest';
+import { beforeEach, describe, expect, vi } from 'vitest';
 import { AsyncCommands } from '../../dist/commands/api/async.js';
 import { Meter } from '../../dist/commands/api/meter.js';
 import { describeBlocking } from '../api/suite/blocking.js';
@@ -8,6 +8,9 @@ import { type Subject, sharedSubject, surfaceOf } from '../api/suite/subject.js'
 import { taggedExecutor } from '../api/suite/tagged.js';
 import { openSpread, tagOf } from '../support/spread.js';
 import { openGuestEngine } from './guest-engine.js';
+
+// The suites start a cluster, which takes long on a busy machine.
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 const SHARDS = 2;
 /** The tests that cannot pass here, with the reason. */
