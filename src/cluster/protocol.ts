@@ -8,6 +8,7 @@ import type { ShardId } from '../engine/router.js';
 import type { RespPort, StoreEvents } from '../events.js';
 import type { DiskNotice } from '../log/disk-protocol.js';
 import type { FoundingRecord } from '../log/identity.js';
+import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
@@ -117,6 +118,8 @@ export interface HostStatus extends RaftStatus {
   readonly logEnd?: LogEnd;
   /** With spread data and a memory limit: the bytes that count towards it. */
   readonly usedBytes?: number | undefined;
+  /** With spread data: the memory limit of a shard that this process holds. `CONFIG SET` changes it in each shard by itself. */
+  readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
   /** With spread data: the names of the voters. */
   readonly copies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
@@ -139,7 +142,16 @@ export interface Copying extends MoveProgress {
 /** The voters and the version of a shard, as its leader reports them. */
 export type ShardReport = Pick<
   HostStatus,
-  'shard' | 'term' | 'voters' | 'current' | 'matches' | 'revision' | 'copies' | 'usedBytes' | 'copying'
+  | 'shard'
+  | 'term'
+  | 'voters'
+  | 'current'
+  | 'matches'
+  | 'revision'
+  | 'copies'
+  | 'usedBytes'
+  | 'memoryLimit'
+  | 'copying'
 > & {
   readonly version: Pick<HostStatus['version'], 'current'>;
   /** The commit index, for processes that lack the shard. */

@@ -2,9 +2,8 @@
 import { formatPrometheus, type Store } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { memoryConflict, partsOf } from '../../src/cluster/spread/budgets.js';
-import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import { failure } from '../api/suite/subject.js';
+import { freeAddress } from '../support/cluster.js';
 import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
 
 // The tests start processes and move shards, which takes long on a busy machine.
@@ -98,14 +97,28 @@ test('a full shard refuses writes with the reason, and keeps a member from being
   expect((await failure(() => fill(guest, shard, 1, 'too many'))).code).toBe('OOM');
 });
 
-test('a member in a new zone can make the parts smaller', () => {
-  const member = (name: string, zone: string, id: number) => ({ name, zone, id, address: '' });
-  const members = ['a', 'b', 'c', 'd'].map((name, at) => member(name, 'east', at + 1));
-  const current = { members, outgoing: [], copies: 2, placement: firstPlacement(members, 5, 2) };
-  expect(partsOf(current.placement)).toBe(3);
-  const reports = { get: () => ({ usedBytes: 250 }) as never };
-  const conflict = (zone: string, policy: 'noeviction' | 'allkeys-lru' = 'noeviction') =>
-    memoryConflict(current, [...members, member('e', zone, 5)], { maxMemory: 1_000, policy }, reports);
-  expect(conflict('west')).toMatch('could only use 200');
-  expect([conflict('east'), conflict('west', 'allkeys-lru')]).toEqual([undefined, undefined]);
+test('a member that was added before its start receives only the shards that fit', async () => {
+  const options = { copies: 2, zone: 'east', maxMemory: 6 * MIB, timeoutMs: 60_000 };
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], ...options });
+  const a = cluster.store('a');
+  await fill(a, 1, 1.75);
+  for (const store of cluster.stores)
+    await expect
+      .poll(async () => (await store.status()).shards[1]?.usedBytes, SOON)
+      .toBeGreaterThan(1.6 * MIB);
+  const address = await freeAddress();
+  const adding = a.members.add('d', address);
+  await expect.poll(async () => (await a.members.list()).map(({ name }) => name), SOON).toContain('d');
+  // As the only member of its zone, it should hold all shards.
+  const d = await cluster.start('d', { peers: { ...cluster.options('d').peers, d: address }, zone: 'west' });
+  await expect.poll(() => heldShards(d), SOON).toHaveLength(3);
+  await expect
+    .poll(async () => (await a.status()).moves, SOON)
+    .toMatchObject([{ to: 'd', isRunning: false }]);
+  expect(await budgetOf(a)).toBe(2 * MIB);
+  await a.set(tagOf(1), VALUE);
+
+  await clientOf(a).config('SET', 'maxmemory', '12mb');
+  await adding;
+  await expect.poll(() => heldShards(d), SOON).toEqual([0, 1, 2, 3]);
 });

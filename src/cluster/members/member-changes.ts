@@ -33,6 +33,7 @@ import type { Clock } from '../clock.js';
 import { isCurrent } from '../followers.js';
 import type { HostStatus, Standing } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
+import type { MemoryConflict } from '../spread/budgets.js';
 import type { Moves } from '../spread/moves.js';
 import { rowOf } from '../spread/placement-table.js';
 import { withRecoveries } from '../spread/recovery-plan.js';
@@ -57,7 +58,10 @@ export interface MemberChangesDeps {
   /** Set in shard 0 of a cluster with spread data. */
   readonly moves?: Moves | undefined;
   /** With spread data: returns why the shards would not fit into the memory of these members, or undefined. */
-  readonly memoryConflict?: (current: Configuration, members: readonly Member[]) => string | undefined;
+  readonly memoryConflict?: (
+    current: Configuration,
+    members: readonly Member[],
+  ) => MemoryConflict | undefined;
 }
 
 /** The members of one shard: changes them while this process leads, and reports whether this process has a vote. */
@@ -252,9 +256,10 @@ export class MemberChanges {
     const requested = this.#requested(members, request);
     // The caller repeats its request until all shards have moved. A change that has begun is not refused any more.
     const hasBegun = request.action === 'add' || request.action === 'promote' ? member : member?.isLeaving;
-    const conflict =
-      witnessConflict(requested) ??
-      (hasBegun || requested === members ? undefined : this.#deps.memoryConflict?.(configuration, requested));
+    const memory =
+      hasBegun || requested === members ? undefined : this.#deps.memoryConflict?.(configuration, requested);
+    if (memory?.isPending) return waiting(memory.reason);
+    const conflict = witnessConflict(requested) ?? memory?.reason;
     if (conflict !== undefined) throw refused(conflict);
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);

@@ -5,7 +5,14 @@
 import type { ShardMemory } from '../../native/addon-spread.js';
 import type { Configuration, Member, PlacementTable } from '../../raft/configuration.js';
 import type { LeaderReports } from './leader-reports.js';
-import { type Placed, plannedMoves, withMove } from './placement-table.js';
+import { type Placed, type PlannedMove, targetOf, withMove } from './placement-table.js';
+
+/** Why the members must not change. */
+export interface MemoryConflict {
+  readonly reason: string;
+  /** A report is missing or may be outdated, so the change waits instead of being refused. */
+  readonly isPending?: true;
+}
 
 /** Returns the largest number of shards that the table assigns to one member, including shard 0. */
 export function partsOf(table: PlacementTable): number {
@@ -14,34 +21,78 @@ export function partsOf(table: PlacementTable): number {
   return 1 + Math.max(0, ...counts.values());
 }
 
-/** Returns {@link partsOf} the table after all planned moves. */
-function finalPartsOf(placed: Placed): number {
-  return partsOf(plannedMoves(placed).reduce(withMove, placed.placement ?? []));
+/**
+ * Returns the first of `moves` that fills no member beyond the fullest one of `table` and `target`. So a member passes a shard
+ * on before it receives the next one, and the parts do not shrink for a while. If full members exchange shards, there is no such
+ * move, and one of them has to begin.
+ */
+export function firstThatFits(
+  moves: readonly PlannedMove[],
+  table: PlacementTable,
+  target: PlacementTable,
+): PlannedMove | undefined {
+  if (moves.length === 0) return undefined;
+  const partsMax = Math.max(partsOf(table), partsOf(target));
+  return moves.find((move) => partsOf(withMove(table, move)) <= partsMax) ?? moves[0];
 }
 
 /**
  * Returns why the cluster must not change to `members`, or undefined if it may. Fewer members, or a member in a new zone, can
- * make the part of each shard smaller. A shard above its part would then refuse all writes that need memory. With a
- * policy that evicts, the user has asked for keys to go at the limit, so nothing is refused.
+ * make the part of each shard smaller.
  *
- * @param settings - Those of shard 0 in this process. Null without a memory limit.
+ * @param own - The settings of shard 0 in this process. Null without a memory limit.
  */
 export function memoryConflict(
   current: Configuration,
   members: readonly Member[],
-  settings: Pick<ShardMemory, 'maxMemory' | 'policy'> | null,
+  own: Pick<ShardMemory, 'maxMemory' | 'policy'> | null,
+  reports: Pick<LeaderReports, 'get' | 'isSilent'>,
+): MemoryConflict | undefined {
+  const target = targetOf({ ...current, members });
+  if (partsOf(target) <= partsOf(targetOf(current))) return undefined;
+  const reason = excessIn(target, reports);
+  // Right after `CONFIG SET`, which the reason recommends, the reports still have the previous limit.
+  const isOutdated = (shard: number) => {
+    const limit = reports.isSilent(shard) ? undefined : reports.get(shard)?.memoryLimit;
+    return limit !== undefined && (limit.maxMemory !== own?.maxMemory || limit.policy !== own.policy);
+  };
+  if (reason !== undefined)
+    return [...target.keys()].some(isOutdated) ? { reason, isPending: true } : { reason };
+  const unknown = target.findIndex((_, shard) => !reports.get(shard) && !reports.isSilent(shard));
+  return unknown < 0
+    ? undefined
+    : { reason: `shard ${unknown} has not reported its size yet`, isPending: true };
+}
+
+/** Returns why a shard would not fit into its part after `move`, or undefined. A move that runs is in the table already. */
+export function excessAfter(
+  { placement = [] }: Placed,
+  move: PlannedMove,
   reports: Pick<LeaderReports, 'get'>,
 ): string | undefined {
-  if (settings?.policy !== 'noeviction') return undefined;
-  const parts = finalPartsOf({ ...current, members });
-  if (parts <= finalPartsOf(current)) return undefined;
-  const sizes = (current.placement ?? []).map((_, shard) => reports.get(shard)?.usedBytes ?? 0);
-  const usedBytes = Math.max(...sizes);
-  const budgetBytes = Math.ceil(settings.maxMemory / parts);
-  if (usedBytes <= budgetBytes) return undefined;
+  if (move.to === undefined || placement[move.shard]?.includes(move.to)) return undefined;
+  const table = withMove(placement, move);
+  return partsOf(table) > partsOf(placement) ? excessIn(table, reports) : undefined;
+}
+
+/**
+ * Describes the largest shard that exceeds its part in `table`, and so could refuse all writes that need memory. With a policy
+ * for all keys, the user has asked for keys to go at the limit. The `volatile` policies may find no key to evict.
+ */
+function excessIn(table: PlacementTable, reports: Pick<LeaderReports, 'get'>): string | undefined {
+  const parts = partsOf(table);
+  const excesses = table.flatMap((_, shard) => {
+    const { usedBytes = 0, memoryLimit } = reports.get(shard) ?? {};
+    if (memoryLimit === undefined || memoryLimit.policy.startsWith('allkeys-')) return [];
+    const budgetBytes = Math.ceil(memoryLimit.maxMemory / parts);
+    return usedBytes > budgetBytes ? { shard, usedBytes, budgetBytes, ...memoryLimit } : [];
+  });
+  const [largest] = excesses.sort((a, b) => b.usedBytes - a.usedBytes);
+  if (largest === undefined) return undefined;
+  const { shard, usedBytes, budgetBytes, maxMemory } = largest;
   return (
-    `shard ${sizes.indexOf(usedBytes)} uses ${usedBytes} bytes, but could only use ${budgetBytes} after this change, because a ` +
-    `member would hold ${parts} shards within a maxMemory of ${settings.maxMemory}. ` +
+    `shard ${shard} uses ${usedBytes} bytes, but could only use ${budgetBytes} after this change, because a ` +
+    `member would hold ${parts} shards within a maxMemory of ${maxMemory}. ` +
     `Delete keys, add another member first, or raise the limit to at least ${usedBytes * parts} with CONFIG SET maxmemory`
   );
 }

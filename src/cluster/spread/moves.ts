@@ -14,6 +14,7 @@ import {
   revisionOf,
 } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
+import { excessAfter, firstThatFits } from './budgets.js';
 import type { LeaderReports } from './leader-reports.js';
 import {
   membersOfRow,
@@ -56,9 +57,10 @@ export class Moves {
     const handOver = this.#handOver(current, isAvailable);
     if (handOver !== undefined) return { ...current, placement: withMove(placement, handOver) };
     if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
-    const move = this.#planned(current).find(
+    const possible = this.#planned(current).filter(
       (one) => this.#obstacle(current, one, isAvailable) === undefined,
     );
+    const move = firstThatFits(possible, placement, this.#plan?.target ?? placement);
     if (move !== undefined) return { ...current, placement: withMove(placement, move) };
     const done = members.find((member) => member.isLeaving && this.#holdsNothing(current, member));
     return done && { ...current, members: members.filter((member) => member !== done) };
@@ -177,14 +179,16 @@ export class Moves {
   }
 
   /** Returns why a move cannot be made now, or undefined. */
-  #obstacle(
-    { members }: Configuration,
-    { shard, to }: PlannedMove,
-    isAvailable: IsAvailable,
-  ): string | undefined {
+  #obstacle(configuration: Configuration, move: PlannedMove, isAvailable: IsAvailable): string | undefined {
+    const { members } = configuration;
+    const { shard, from, to } = move;
     if (this.#reports.isSilent(shard)) return 'the shard has no leader';
     const isAbsent = members.some((member) => member.name === to && !isAvailable(member));
-    return isAbsent ? `${to} is not connected. Start it, or remove it` : undefined;
+    if (isAbsent) return `${to} is not connected. Start it, or remove it`;
+    // H10: a lost copy is restored in any case, because refused writes do less harm than lost data.
+    const source = members.find(({ name }) => name === from);
+    const isLost = source === undefined || (source.isLeaving && !isAvailable(source));
+    return isLost ? undefined : excessAfter(configuration, move, this.#reports);
   }
 
   /** Whether the voters of a shard differ from its row, and the shard can be expected to change that. */

@@ -40,7 +40,7 @@ export function withMove(table: PlacementTable, { shard, from, to }: PlannedMove
 
 /**
  * Returns the fewest moves to a table that fits the members. Rows that lack a copy come first, because their data is at
- * risk. Each move is valid by itself, so they can be made in any order.
+ * risk. Each move is valid by itself, so they can be made in any order. Rule H10 chooses one.
  */
 export function plannedMoves(placed: Placed): readonly PlannedMove[] {
   return movesTo(placed, targetOf(placed));

@@ -235,8 +235,9 @@ export class SpreadShard implements ShardListener {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
-      const usedBytes = native.replicaMemory(this.#deps.machine.id)?.usedBytes;
-      return { isHeld: host.ready, copies: [...new Set(copies)], usedBytes };
+      const memory = native.replicaMemory(this.#deps.machine.id) ?? undefined;
+      const memoryLimit = memory && { maxMemory: memory.maxMemory, policy: memory.policy };
+      return { isHeld: host.ready, copies: [...new Set(copies)], usedBytes: memory?.usedBytes, memoryLimit };
     }
     const {
       voters = [],

@@ -264,9 +264,10 @@ export interface Report {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, current, matches, revision, commit, copies, usedBytes, copying } = status;
+  const { shard, term, voters, current, matches, revision, commit, copies, copying } = status;
+  const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
   const version = { current: status.version.current };
-  return { shard, term, voters, current, matches, revision, commit, copies, usedBytes, copying, version };
+  return { shard, term, voters, current, matches, revision, commit, copies, ...memory, copying, version };
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */
