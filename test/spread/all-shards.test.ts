@@ -75,8 +75,8 @@ describe('on a guest', () => {
     const reads = native
       .commandTable()
       .filter(({ write, keys }) => !write && (keys === 'all' || keys === 'none'))
-      // The feed of changes sends this one to a shard of its choice.
-      .filter(({ name }) => name !== 'holdfast.page');
+      // holdfast sends its internal commands to a shard of its choice.
+      .filter(({ name }) => !name.startsWith('holdfast.'));
     expect(Object.keys(samples)).toEqual(expect.arrayContaining(reads.map(({ name }) => name)));
     for (const [name, [argv, essence]] of Object.entries(samples)) {
       const expected = essence(await full.call(name, ...argv));
