@@ -122,6 +122,8 @@ export interface HostStatus extends RaftStatus {
   readonly memoryLimit?: Pick<ShardMemory, 'maxMemory' | 'policy'> | undefined;
   /** With spread data: the names of the voters. */
   readonly copies?: readonly string[] | undefined;
+  /** With spread data: those of `copies` with a voting process that is connected, or is this one. */
+  readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. */
@@ -130,6 +132,15 @@ export interface HostStatus extends RaftStatus {
   readonly copiesWanted?: number | undefined;
   /** With spread data, on the leader: the followers without a vote, which may receive one. */
   readonly copying?: readonly Copying[] | undefined;
+  /** With spread data: the snapshots that this process has begun to receive. */
+  readonly attempts?: TransferAttempts | undefined;
+}
+
+/** How often a process has begun to receive a snapshot of a shard. */
+export interface TransferAttempts {
+  readonly count: number;
+  /** Why it has ended the last transfer that failed. */
+  readonly refusal: string | undefined;
 }
 
 /** How far a follower without a vote has come. */
@@ -204,6 +215,8 @@ export type HostEvent =
       readonly unavailableMs: number;
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
+  /** With spread data: whether another member reaches more members than this process. */
+  | { readonly event: 'cutOff'; readonly isCutOff: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
   | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)

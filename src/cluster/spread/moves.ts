@@ -6,13 +6,7 @@ import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { MemberReply } from '../../engine/member-requests.js';
 import { type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
-import {
-  type Configuration,
-  isNew,
-  type Member,
-  type PlacementTable,
-  revisionOf,
-} from '../../raft/configuration.js';
+import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
 import { excessAfter, firstThatFits } from './budgets.js';
 import type { LeaderReports } from './leader-reports.js';
@@ -26,6 +20,7 @@ import {
   withMove,
 } from './placement-table.js';
 import { ends } from './row-members.js';
+import { RowRevisions } from './row-revisions.js';
 
 /** Whether a member has a running process that votes in shard 0 and does not close. */
 type IsAvailable = (member: Member) => boolean;
@@ -41,6 +36,7 @@ interface Plan {
 /** The moves of a cluster with spread data. */
 export class Moves {
   readonly #reports: LeaderReports;
+  readonly #rowRevisions = new RowRevisions();
   #plan: Plan | undefined;
 
   constructor(reports: LeaderReports) {
@@ -54,6 +50,7 @@ export class Moves {
    */
   next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
     const { members, placement = [] } = current;
+    this.#rowRevisions.observe(current);
     const handOver = this.#handOver(current, isAvailable);
     if (handOver !== undefined) return { ...current, placement: withMove(placement, handOver) };
     if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
@@ -62,7 +59,7 @@ export class Moves {
     );
     const move = firstThatFits(possible, placement, this.#plan?.target ?? placement);
     if (move !== undefined) return { ...current, placement: withMove(placement, move) };
-    const done = members.find((member) => member.isLeaving && this.#holdsNothing(current, member));
+    const done = members.find((member) => member.isLeaving && this.shardOf(current, member) === undefined);
     return done && { ...current, members: members.filter((member) => member !== done) };
   }
 
@@ -107,6 +104,7 @@ export class Moves {
 
   /** Returns the moves that run, followed by the planned ones. */
   status(configuration: Configuration): MoveStatus[] {
+    this.#rowRevisions.observe(configuration);
     const running = shardsOf(configuration).flatMap((shard) => {
       const row = rowOf(configuration, shard);
       const copies = this.#reports.get(shard)?.copies ?? row;
@@ -141,15 +139,40 @@ export class Moves {
     const move =
       moves.find((one) => obstacleOf(one) === undefined) ??
       moves.find(({ from, to }) => from === name || to === name);
+    const refills = this.#refills(configuration, moves, isAvailable);
+    const left = moves.length + refills.length;
+    const replyOf = (text: string, copy: PlannedMove): MemberReply => {
+      const { progress, transfer } = this.#progressOf(configuration, copy);
+      const details = [progressText(progress) ?? [], `${left} ${left === 1 ? 'move' : 'moves'} left`].flat();
+      const pending = { left, transfer, sentBytes: progress.sentBytes, lag: progress.lag };
+      return { done: false, reason: `${text} (${details.join(', ')})`, moves: pending };
+    };
+    const obstacle = move && obstacleOf(move);
+    const refill = refills.find((one) => this.#progressOf(configuration, one).transfer) ?? refills[0];
+    if (refill !== undefined && !(move?.isRunning && obstacle === undefined))
+      return replyOf(`${refill.to} copies shard ${refill.shard} again after its restart`, refill);
     if (move === undefined) return undefined;
-    const left = moves.length;
-    const obstacle = obstacleOf(move);
-    if (obstacle !== undefined)
-      return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
-    const { progress, transfer } = this.#progressOf(configuration, move);
-    const details = [progressText(progress) ?? [], `${left} ${left === 1 ? 'move' : 'moves'} left`].flat();
-    const reason = `moving ${moveText(move)} (${details.join(', ')})`;
-    return { done: false, reason, moves: { left, transfer, lag: progress.lag } };
+    if (obstacle === undefined) return replyOf(`moving ${moveText(move)}`, move);
+    return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
+  }
+
+  /**
+   * Returns the copies that members fetch again after they have lost their data. Their previous process still has the
+   * vote, so the names show no move. But {@link next} starts no move until they are complete.
+   */
+  #refills(
+    configuration: Configuration,
+    moves: readonly MoveStatus[],
+    isAvailable: IsAvailable,
+  ): PlannedMove[] {
+    return shardsOf(configuration).flatMap((shard) => {
+      const voters = this.#reports.get(shard)?.voters;
+      if (voters === undefined || this.#reports.isSilent(shard)) return [];
+      return membersOfRow(configuration, shard)
+        .filter((member) => !voters.includes(member.id) && isAvailable(member) && !member.isLeaving)
+        .filter(({ name }) => !moves.some((one) => one.isRunning && one.shard === shard && one.to === name))
+        .map(({ name }) => ({ shard, from: undefined, to: name }));
+    });
   }
 
   /** A new member copies shard 0 before any move is planned, which can take as long as a move. Adds that progress to `reason`. */
@@ -157,7 +180,8 @@ export class Moves {
     const { progress, transfer } = this.#progressOfProcess(0, id);
     const text = progressText(progress);
     if (text === undefined) return { done: false, reason };
-    return { done: false, reason: `${reason} (${text})`, moves: { transfer, lag: progress.lag } };
+    const { sentBytes, lag } = progress;
+    return { done: false, reason: `${reason} (${text})`, moves: { transfer, sentBytes, lag } };
   }
 
   #progressOf({ members }: Configuration, { shard, to }: PlannedMove) {
@@ -204,15 +228,14 @@ export class Moves {
   }
 
   /**
-   * Whether a member is in no row and has no vote in any other shard. The revisions show that no leader still follows an
-   * older table, by which the member could get a vote again.
+   * Returns a shard in which a member has a row or a vote, or could still get one, because its leader follows an older row.
+   * A shard without a leader thus delays only the removal of members that it can concern.
    */
-  #holdsNothing(configuration: Configuration, { name }: Member): boolean {
-    return shardsOf(configuration).every((shard) => {
+  shardOf(configuration: Configuration, { name }: Member): ShardId | undefined {
+    return shardsOf(configuration).find((shard) => {
       const { revision = -1, copies = [] } = this.#reports.get(shard) ?? {};
-      return (
-        revision >= revisionOf(configuration) && ![...rowOf(configuration, shard), ...copies].includes(name)
-      );
+      const isOutdated = revision < this.#rowRevisions.of(configuration, shard);
+      return isOutdated || [...rowOf(configuration, shard), ...copies].includes(name);
     });
   }
 }
