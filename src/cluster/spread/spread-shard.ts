@@ -235,12 +235,13 @@ export class SpreadShard implements ShardListener {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
-      const usedBytes = native.replicaMemory(this.#deps.machine.id)?.usedBytes;
+      const memory = native.replicaMemory(this.#deps.machine.id) ?? undefined;
       return {
         isHeld: host.ready,
         copies: [...new Set(copies)],
         connectedCopies: this.#connectedOf(voters),
-        usedBytes,
+        usedBytes: memory?.usedBytes,
+        memoryLimit: memory && { maxMemory: memory.maxMemory, policy: memory.policy },
       };
     }
     const {
