@@ -3,47 +3,111 @@ import type { ReadOnLeader } from '../commands/executor.js';
 import { HoldfastError } from '../errors.js';
 import * as encode from '../resp-codec/encode.js';
 import { decodeReply } from '../resp-codec/reply.js';
+import { clearTimeout, setTimeout } from '../timers.js';
 
 /** The position after a change, and its key. The last row of a page has only the position of the next page. */
 type Row = readonly Buffer[];
 
 /** A feed outlasts a failover, as it does on a process with the shard. */
 const TEMPORARY: ReadonlySet<string> = new Set(['NO_QUORUM', 'TIMEOUT', 'BUSY']);
+/** How long a page waits for a leader. A later reply becomes part of a later page. */
+const WAIT_MS = 50;
+/** Each row has the positions of all shards. With this size of them, the replies of further leaders wait for the next page. */
+const POSITIONS_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A completed page. */
-export interface LeaderPages {
+export interface WholePage {
   readonly page: Buffer;
-  /** Whether a leader has advanced the position, and so may have more. */
-  readonly hasAdvanced: boolean;
-  /** Whether a leader has not replied. */
+  /** Whether the next page may have more changes already. */
+  readonly mayHaveMore: boolean;
+  /** Whether the read of a leader has failed. */
   readonly hasFailed: boolean;
 }
 
-/** Adds the pages of the shards that the last row of `local` names. See `NativeSubscriber.readChanges`. */
-export async function withLeaderPages(
-  local: Buffer,
-  pattern: Buffer,
-  read: ReadOnLeader,
-): Promise<LeaderPages> {
-  const rows = decodeReply(local, true) as Row[];
-  const [position, ...shards] = (rows.pop() ?? []).map(String);
-  const parts = position?.split('-') ?? [];
-  const pageOf = (shard: number) =>
-    read(shard, ['HOLDFAST.PAGE', pattern, parts[shard] ?? '']).catch((error: unknown) => {
-      if (!(error instanceof HoldfastError && TEMPORARY.has(error.code))) throw error;
-      return [];
-    }) as Promise<Row[]>;
-  const pages = await Promise.all(shards.map(Number).map(pageOf));
-  for (const [at, page] of pages.entries()) {
-    for (const [index, [part, ...key]] of page.entries()) {
-      parts[Number(shards[at])] = String(part);
-      if (index < page.length - 1) rows.push([Buffer.from(parts.join('-')), ...key]);
-    }
+/** A request for the page of one shard. */
+interface Read {
+  readonly pattern: Buffer;
+  readonly after: string;
+  /** Never rejects. */
+  readonly ended: Promise<void>;
+  /** Set at the end. Returns no rows after a temporary failure, and throws any other one. */
+  rows?: () => Row[];
+  /** Whether a page was returned without it. */
+  isLate: boolean;
+}
+
+/** The reads of one feed. They outlast a page, so that an unavailable shard does not delay the changes of the others. */
+export class LeaderPages {
+  readonly #read: ReadOnLeader;
+  /** By shard, with the oldest first. */
+  readonly #reads = new Map<number, Read>();
+  #onLateReply = (): void => {};
+
+  constructor(read: ReadOnLeader) {
+    this.#read = read;
   }
-  rows.push([Buffer.from(parts.join('-'))]);
-  return {
-    page: Buffer.from(encode.array(rows.map((row) => encode.array(row.map(encode.bulk)))), 'latin1'),
-    hasAdvanced: parts.join('-') !== position,
-    hasFailed: pages.some(({ length }) => length === 0),
-  };
+
+  /**
+   * Adds the pages of the shards that the last row of `local` names. See `NativeSubscriber.readChanges`. Calls
+   * `onLateReply` when a leader replies that the result has left out.
+   */
+  async complete(local: Buffer, pattern: Buffer, onLateReply: () => void): Promise<WholePage> {
+    this.#onLateReply = onLateReply;
+    const rows = decodeReply(local, true) as Row[];
+    const [position = '', ...shards] = (rows.pop() ?? []).map(String);
+    const parts = position.split('-');
+    const reads = new Map(shards.map(Number).map((at) => [at, this.#start(at, pattern, parts[at] ?? '')]));
+    await waitBriefly([...reads.values()].filter(({ isLate }) => !isLate));
+    const rowsMax = rows.length + POSITIONS_BYTES_MAX / position.length;
+    let [mayHaveMore, hasFailed] = [false, false];
+    for (const [shard, read] of this.#reads) {
+      if (reads.get(shard) !== read) this.#reads.delete(shard);
+      else if (read.rows === undefined || rows.length > rowsMax) read.isLate = true;
+      else {
+        this.#reads.delete(shard);
+        const page = read.rows();
+        for (const [index, [part, ...key]] of page.entries()) {
+          parts[shard] = String(part);
+          if (index < page.length - 1) rows.push([Buffer.from(parts.join('-')), ...key]);
+        }
+        // The shard may have changed since a late reply was made, and the wake-up for that is used up.
+        mayHaveMore ||= read.isLate || parts[shard] !== read.after;
+        hasFailed ||= page.length === 0;
+      }
+    }
+    rows.push([Buffer.from(parts.join('-'))]);
+    const page = Buffer.from(encode.array(rows.map((row) => encode.array(row.map(encode.bulk)))), 'latin1');
+    return { page, mayHaveMore, hasFailed };
+  }
+
+  /** Returns the read of this page, and starts it unless an earlier call has. */
+  #start(shard: number, pattern: Buffer, after: string): Read {
+    const earlier = this.#reads.get(shard);
+    if (earlier?.after === after && earlier.pattern.equals(pattern)) return earlier;
+    const end = (rows: () => Row[]): void => {
+      read.rows = rows;
+      if (read.isLate) this.#onLateReply();
+    };
+    const ended = this.#read(shard, ['HOLDFAST.PAGE', pattern, after]).then(
+      (page) => end(() => page as Row[]),
+      (error: unknown) =>
+        end(() => {
+          if (error instanceof HoldfastError && TEMPORARY.has(error.code)) return [];
+          throw error;
+        }),
+    );
+    const read: Read = { pattern: Buffer.from(pattern), after, ended, isLate: false };
+    this.#reads.set(shard, read);
+    return read;
+  }
+}
+
+async function waitBriefly(reads: readonly Read[]): Promise<void> {
+  if (reads.length === 0) return;
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise<void>((resolve) => {
+    timer = setTimeout(resolve, WAIT_MS);
+  });
+  await Promise.race([Promise.all(reads.map(({ ended }) => ended)), timeout]);
+  clearTimeout(timer);
 }

@@ -6,7 +6,7 @@ import { type NativeSubscriber, Topic } from '../native/addon-subscriber.js';
 import { wakeUpSocket } from '../native/wake-up-socket.js';
 import { decodeReplies, decodeReply } from '../resp-codec/reply.js';
 import { clearTimeout, setImmediate, setTimeout } from '../timers.js';
-import { withLeaderPages } from './leader-pages.js';
+import { LeaderPages } from './leader-pages.js';
 import {
   endOfPage,
   type MessageSource,
@@ -28,14 +28,14 @@ export class Reader {
   #isWoken = false;
   #failure: HoldfastError | undefined;
   #resume = (): void => {};
-  readonly #readOnLeader: ReadOnLeader | undefined;
+  readonly #leaderPages: LeaderPages | undefined;
   /** Rejects the page that waits for leaders. */
   #abort: ((reason: HoldfastError) => void) | undefined;
   #retry: NodeJS.Timeout | undefined;
 
-  /** `readOnLeader` is needed for the changes of a store with spread data. */
-  constructor(keyspaces: readonly number[], readOnLeader?: ReadOnLeader) {
-    this.#readOnLeader = readOnLeader;
+  /** `leaderPages` is needed for the changes of a store with spread data. */
+  constructor(keyspaces: readonly number[], leaderPages?: LeaderPages) {
+    this.#leaderPages = leaderPages;
     this.#keyspaces = keyspaces;
     this.subscriber = wakeUpSocket.subscriber(keyspaces, {
       ready: () => this.wake(),
@@ -55,13 +55,14 @@ export class Reader {
 
   /** Like {@link page}, and includes the shards that this process lacks. Calls must not overlap. */
   async wholePage(pattern: Buffer, after: string | undefined): Promise<Buffer> {
-    const [local, read] = [this.page(pattern, after), this.#readOnLeader];
-    if (read === undefined) return local;
+    const [local, leaderPages] = [this.page(pattern, after), this.#leaderPages];
+    if (leaderPages === undefined) return local;
     return new Promise((resolve, reject) => {
       this.#abort = reject;
-      withLeaderPages(local, pattern, read).then(({ page, hasAdvanced, hasFailed }) => {
+      const completing = leaderPages.complete(local, pattern, () => this.wake());
+      completing.then(({ page, mayHaveMore, hasFailed }) => {
         clearTimeout(this.#retry);
-        if (hasAdvanced) this.wake();
+        if (mayHaveMore) this.wake();
         else if (hasFailed && this.#failure === undefined)
           this.#retry = setTimeout(() => this.wake(), RETRY_MS);
         resolve(page);
@@ -100,7 +101,8 @@ export class Reader {
 export function localSources(keyspaces: readonly number[], readOnLeader?: ReadOnLeader): Sources {
   return {
     messages: (subscribing) => messages(new Reader(keyspaces), subscribing),
-    changes: (pattern, bytes) => changes(new Reader(keyspaces, readOnLeader), pattern, bytes),
+    changes: (pattern, bytes) =>
+      changes(new Reader(keyspaces, readOnLeader && new LeaderPages(readOnLeader)), pattern, bytes),
   };
 }
 

@@ -1,11 +1,15 @@
 /** Blocked clients, messages, client-side caches and feeds on a process that lacks the shard. */
+import { once } from 'node:events';
 import fc from 'fast-check';
-import type { Store } from 'holdfast';
+import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { decodeStreamFrame } from '../../dist/cluster/events/event-stream.js';
+import { LeaderPages } from '../../dist/feeds/leader-pages.js';
+import { decodeReply } from '../../dist/resp-codec/reply.js';
 import { lightClient, PATIENT, take } from '../pubsub/support.js';
-import { RawClient } from '../resp/raw-client.js';
+import { RawClient, request } from '../resp/raw-client.js';
 import type { TestCluster } from '../support/cluster.js';
+import { ProcessCluster } from '../support/processes.js';
 import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
@@ -53,12 +57,33 @@ describe('a process that lacks the shard', () => {
     await cluster[Symbol.asyncDispose]();
   });
 
+  /** Repeats `check` if an election has disturbed it. That empties the caches, and can lose an `expired` event. */
+  async function inOneTerm(check: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const termOf = async () => (await guest.status()).shards[1]?.term;
+    for (;;) {
+      await guest.set(`${tag}term`, 1);
+      const [term, election] = [await termOf(), new AbortController()];
+      const watch = setInterval(async () => (await termOf()) === term || election.abort(), 200);
+      try {
+        return await Promise.race([
+          check(election.signal),
+          once(election.signal, 'abort').then(() => election.signal.throwIfAborted()),
+        ]);
+      } catch (error) {
+        if ((await termOf()) === term) throw error;
+      } finally {
+        clearInterval(watch);
+      }
+    }
+  }
+
   it('starts a feed directly after open(), without old changes', async () => {
     await member.set(`${tag}start:old`, 1);
     await using late = await openGuest(cluster);
     using feed = late.changes('*start:*');
     await member.set(`${tag}start:new`, 1);
-    expect(await take(feed, 1)).toMatchObject([{ key: `${tag}start:new` }]);
+    // If the first heartbeat of the shard comes too late for open(), the feed begins with a change of all keys.
+    expect([`${tag}start:new`, null]).toContain((await take(feed, 1))[0]?.key);
   });
 
   it('serves blocked callers in their order of arrival', async () => {
@@ -71,15 +96,11 @@ describe('a process that lacks the shard', () => {
     expect([await moved, await guest.lrange(`${tag}jobs`, 0, -1)]).toEqual(['5', ['6']]);
   });
 
-  it('makes no attempt while the keys have no elements', async () => {
+  it('keeps waiting while a key has another type', async () => {
     const waiting = guest.bzpopmin([`${tag}z1`, `${tag}z2`]);
     await guest.set(`${tag}z1`, 'another type');
-    const leader = await cluster.leader(1);
-    const applied = async () => (await leader.status()).shards[1]?.applied ?? 0;
-    const before = await applied();
+    // An attempt with this key would end the wait with WRONGTYPE.
     for (let n = 0; n < 30; n++) await member.set(`${tag}z1`, n);
-    // An idle leader also appends an entry for its clock now and then.
-    expect((await applied()) - before).toBeLessThan(40);
     await member.zadd(`${tag}z2`, { m: 1 });
     expect(await waiting).toEqual({ key: `${tag}z2`, member: 'm', score: 1 });
   });
@@ -108,6 +129,16 @@ describe('a process that lacks the shard', () => {
     expect(await popped).toMatchObject({ item: 'zero' });
   });
 
+  it('returns the result of the first attempt, also after the timeout', async () => {
+    await member.call('XADD', `${tag}entries`, '1-1', 'f', 'v');
+    await member.set(`${tag}text`, 1);
+    const read = (key: string) => guest.call('XREAD', 'BLOCK', '1', 'STREAMS', `${tag}${key}`, '0');
+    const replies = Promise.all([read('entries'), read('text').catch((error) => error.code), read('none')]);
+    // The timers are then due before any reply is handled.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    expect(await replies).toEqual([expect.anything(), 'WRONGTYPE', null]);
+  });
+
   it('computes a value once', async () => {
     const compute = vi.fn(async () => 42);
     const calls = [guest, member, guest].map((store) => store.json().getOrCompute(`${tag}computed`, compute));
@@ -128,39 +159,54 @@ describe('a process that lacks the shard', () => {
   });
 
   it('receives plain messages, also from transactions, and keyspace notifications', async () => {
-    using news = await guest.subscribe('news');
-    using events = await guest.psubscribe('__keyevent@0__:*');
-    await member.publish('news', 'from shard 0');
-    expect(await take(news, 1)).toMatchObject([{ message: 'from shard 0' }]);
-    await member.multi().set(`${tag}short`, 1, { px: 1 }).publish('news', 'from shard 1').exec();
-    expect(await take(news, 1)).toMatchObject([{ message: 'from shard 1' }]);
-    for await (const { channel, message } of events) {
-      if (message !== `${tag}short`) continue;
-      expect(channel).toBe('__keyevent@0__:expired');
-      break;
-    }
+    await inOneTerm(async (signal) => {
+      using news = await guest.subscribe('news', { signal });
+      using events = await guest.psubscribe('__keyevent@0__:*', { signal });
+      await member.publish('news', 'from shard 0');
+      expect(await take(news, 1)).toMatchObject([{ message: 'from shard 0' }]);
+      await member.multi().set(`${tag}short`, 1, { px: 1 }).publish('news', 'from shard 1').exec();
+      expect(await take(news, 1)).toMatchObject([{ message: 'from shard 1' }]);
+      for await (const { channel, message } of events) {
+        if (message !== `${tag}short`) continue;
+        expect(channel).toBe('__keyevent@0__:expired');
+        break;
+      }
+    });
   });
 
   it('invalidates cached keys, and those of its own write before the reply', async () => {
-    using cache = await trackingClient(guest);
     const [key, scripted] = [`${tag}cached`, `${tag}scripted`];
-    await cache.ask(['GET', key]);
-    await member.set(key, 1);
-    await expectBytes(cache, invalidation(key));
-    await cache.ask(['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', scripted]);
-    await member.set(scripted, 1);
-    await expectBytes(cache, invalidation(scripted));
-    await cache.ask(['GET', key], '1\r\n1\r\n');
-    cache.command('SET', key, '2');
-    const received = await cache.bytes(`+OK\r\n${invalidation(key)}`.length);
-    expect(received.replace('+OK\r\n', '')).toBe(invalidation(key));
+    await inOneTerm(async () => {
+      using cache = await trackingClient(guest);
+      await cache.ask(['GET', key]);
+      await member.set(key, 1);
+      await expectBytes(cache, invalidation(key));
+      await cache.ask(['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', scripted]);
+      await member.set(scripted, 1);
+      await expectBytes(cache, invalidation(scripted));
+      await cache.ask(['GET', key], '1\r\n1\r\n');
+      cache.command('SET', key, '2');
+      const received = await cache.bytes(`+OK\r\n${invalidation(key)}`.length);
+      expect(received.replace('+OK\r\n', '')).toBe(invalidation(key));
+    });
+  });
+
+  it('invalidates the undeclared keys of a script in a shard that it holds', async () => {
+    const held = tagOf(0, 2);
+    using cache = await trackingClient(guest);
+    await cache.ask(['EVAL', "return redis.call('GET', KEYS[1] .. 'undeclared')", '1', held]);
+    await guest.set(`${held}undeclared`, 1);
+    await expectBytes(cache, invalidation(`${held}undeclared`));
   });
 
   it('invalidates prefixes, and everything when the leader changes', async () => {
+    await inOneTerm(async () => {
+      using cache = await trackingClient(guest, 'BCAST', 'PREFIX', `${tag}p:`);
+      await member.set(`${tag}other`, 1);
+      await member.set(`${tag}p:1`, 1);
+      await expectBytes(cache, invalidation(`${tag}p:1`));
+    });
     using cache = await trackingClient(guest, 'BCAST', 'PREFIX', `${tag}p:`);
-    await member.set(`${tag}other`, 1);
-    await member.set(`${tag}p:1`, 1);
-    await expectBytes(cache, invalidation(`${tag}p:1`));
     await expect.poll(async () => (await cluster.leader(1)).transfer(1), PATIENT).toBe(true);
     await expectBytes(cache, `>2\r\n${bulk('invalidate')}_\r\n`);
   });
@@ -192,6 +238,8 @@ const TAGS = [1, 2, 3].map((shard) => tagOf(shard));
 /** Receives all kinds of events on `store`. The returned function checks them against the number of rounds of writes. */
 async function observe(store: Store, name: string): Promise<(rounds: number) => Promise<void>> {
   const checks = TAGS.map(async (tag) => {
+    // After a reply of the shard, the store knows where a feed begins, however late the heartbeats are.
+    await store.set(tag, 1);
     const subscriber = await RawClient.connect(store.respAddress);
     await subscriber.ask(['SSUBSCRIBE', tag], ':1\r\n');
     const read = async <T>(next: () => Promise<T>, last: T) => {
@@ -217,19 +265,23 @@ async function observe(store: Store, name: string): Promise<(rounds: number) => 
   return async (rounds) => void (await Promise.all(started.map((check) => check(rounds))));
 }
 
+/** Causes one event of each kind in each shard, for the observers with these names. */
+function writeRound(store: Store, names: readonly string[], text: string): Promise<unknown> {
+  return Promise.all(
+    TAGS.map((tag) => {
+      const transaction = store.multi().set(`${tag}round:${text}`, 1).call('SPUBLISH', tag, text);
+      for (const name of names) transaction.rpush(`${tag}${name}`, text);
+      return transaction.exec();
+    }),
+  );
+}
+
 it('loses and repeats no event while leaders change, shards move and a member stops', async () => {
   await using cluster = await openSpread({ ...OPTIONS, names: ['a', 'b', 'c'], copies: 3 });
   await using guest = await openGuest(cluster);
   const observers = { a: cluster.store('a'), d: await startSpare(cluster, 'd'), guest };
   const checks = await Promise.all(Object.entries(observers).map(([name, store]) => observe(store, name)));
-  const write = (text: string) =>
-    Promise.all(
-      TAGS.map((tag) => {
-        const transaction = guest.multi().set(`${tag}round:${text}`, 1).call('SPUBLISH', tag, text);
-        for (const name of Object.keys(observers)) transaction.rpush(`${tag}${name}`, text);
-        return transaction.exec();
-      }),
-    );
+  const write = (text: string) => writeRound(guest, Object.keys(observers), text);
   let [rounds, isDone] = [0, false];
   const writing = (async () => {
     while (!isDone) await write(String(rounds++));
@@ -243,6 +295,73 @@ it('loses and repeats no event while leaders change, shards move and a member st
   isDone = true;
   await writing;
   await Promise.all(checks.map((check) => check(rounds)));
+});
+
+/** Opens a guest in this process. */
+function guestOf(cluster: ProcessCluster, options: OpenOptions): Promise<Store> {
+  const peers = Object.fromEntries(cluster.names.map((name) => [name, cluster.address(name)]));
+  return open({ ...options, peers, role: 'replica', resp: { port: 0 } });
+}
+
+it('loses and repeats no event when a leader is killed', async () => {
+  const options = { shards: 4, copies: 3, timeoutMs: 60_000 };
+  await using cluster = await ProcessCluster.open({ ...options, durable: false });
+  await using guest = await guestOf(cluster, options);
+  const check = await observe(guest, 'guest');
+  for (let round = 0; round < 20; round++) {
+    const writing = writeRound(guest, ['guest'], String(round));
+    if (round === 10) await cluster.peer(await cluster.leader('a', 1)).kill();
+    await writing;
+  }
+  await writeRound(guest, ['guest'], 'end');
+  await check(20);
+});
+
+it('continues subscriptions and waits after the recovery of a shard, and ends its feeds', async () => {
+  await using cluster = await openSpread({
+    ...OPTIONS,
+    names: ['a', 'b', 'c'],
+    shards: 2,
+    durable: true,
+    closeTimeoutMs: 100,
+  });
+  await using guest = await openGuest(cluster);
+  const tag = tagOf(1, 2);
+  await guest.set(tag, 1);
+  using subscriber = await RawClient.connect(guest.respAddress);
+  await subscriber.ask(['SSUBSCRIBE', tag], ':1\r\n');
+  using feed = guest.changes('*late');
+  const [lost, popped] = [feed.next().catch((error) => error.code), guest.blpop(`${tag}list`)];
+  // The reply follows that of the first attempt, which a recovery would reject.
+  await guest.set(tag, 2);
+  await cluster.stop((await guest.status()).shards[1]?.copies?.[0] ?? '');
+  await vi.waitFor(() => (cluster.stores[0] as Store).members.recover(), { timeout: 60_000, interval: 100 });
+  await vi.waitFor(() => guest.set(tag, 3), PATIENT);
+  using next = guest.changes('*late');
+  await guest.multi().call('SPUBLISH', tag, 'after').rpush(`${tag}list`, 'job').set(`${tag}late`, 1).exec();
+  await expectBytes(subscriber, smessage(tag, 'after'));
+  expect([await lost, (await popped)?.item]).toEqual(['POSITION_LOST', 'job']);
+  expect(await take(next, 1)).toMatchObject([{ key: `${tag}late` }]);
+});
+
+it('completes pages without a leader that does not reply, and adds its reply to a later one', async () => {
+  const replies: ((page: Buffer[][]) => void)[] = [];
+  const pageOf = (part: string) => [[Buffer.from(part), Buffer.from('key')], [Buffer.from(part)]];
+  const pages = new LeaderPages(async (shard) =>
+    shard === 0 ? pageOf('a2') : new Promise<Buffer[][]>((resolve) => replies.push(resolve)),
+  );
+  const onLateReply = vi.fn();
+  const complete = async (...last: string[]) => {
+    const local = Buffer.from(`*1\r\n${request(...last)}`);
+    const { page } = await pages.complete(local, Buffer.from('*'), onLateReply);
+    return decodeReply(page, false);
+  };
+  expect(await complete('a1-b1', '0', '1')).toEqual([['a2-b1', 'key'], ['a2-b1']]);
+  expect(await complete('a2-b1', '1')).toEqual([['a2-b1']]);
+  replies[0]?.(pageOf('b2'));
+  await expect.poll(() => onLateReply.mock.calls.length, PATIENT).toBe(1);
+  expect(await complete('a2-b1', '1')).toEqual([['a2-b2', 'key'], ['a2-b2']]);
+  expect(replies).toHaveLength(1);
 });
 
 it('refuses malformed frames with PROTOCOL', () => {

@@ -11,6 +11,8 @@ interface Outlet {
   isUsed: boolean;
   /** Whether the guest has received the first frame. */
   isConfirmed: boolean;
+  /** Whether some of its events have to wait. */
+  isLate: boolean;
 }
 
 /** The side of the leader: sends the events of one shard to the processes that lack it. */
@@ -30,7 +32,13 @@ export class Outlets {
     if (hasShard && frame.sequence === 0 && this.#outlets.get(from)?.stream.id !== frame.stream) {
       this.remove(from);
       const stream = new EventStream(this.#channel, Side.outlet, from, frame.stream);
-      this.#outlets.set(from, { number: ++this.#lastNumber, stream, isUsed: false, isConfirmed: false });
+      this.#outlets.set(from, {
+        number: ++this.#lastNumber,
+        stream,
+        isLate: false,
+        isUsed: false,
+        isConfirmed: false,
+      });
     }
     const outlet = this.#outlets.get(from);
     if (outlet?.stream.id !== frame.stream || !outlet.stream.accepts(frame)) {
@@ -62,14 +70,19 @@ export class Outlets {
 
   /** Sends the new events, and with `reportsProgress` also a new log index. Returns whether some have to wait. */
   send(reportsProgress: boolean): boolean {
-    let [hasTaken, isWaiting] = [false, false];
+    let isWaiting = false;
     for (const outlet of this.#outlets.values()) {
       if (outlet.isConfirmed && !outlet.isUsed) continue;
       const result = outlet.stream.sendNext(() => this.#native.takeEvents(outlet.number, reportsProgress));
       outlet.isConfirmed ||= result === 'sent';
-      isWaiting ||= result === 'full';
-      hasTaken = true;
+      outlet.isLate = this.#native.takeHasMore() || result === 'full';
+      isWaiting ||= outlet.isLate;
     }
-    return (hasTaken && this.#native.takeHasMore()) || isWaiting;
+    return isWaiting;
+  }
+
+  /** Whether the last {@link send} has left events for this guest. */
+  isLate(guest: MemberId): boolean {
+    return this.#outlets.get(guest)?.isLate ?? false;
   }
 }

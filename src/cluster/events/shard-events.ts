@@ -94,6 +94,11 @@ export class ShardEvents {
     return true;
   }
 
+  /** Whether events for a guest have to wait. Its outcomes must not overtake them. */
+  isLate(guest: MemberId): boolean {
+    return this.#outlets.isLate(guest);
+  }
+
   peerDown(peer: MemberId): void {
     this.#outlets.remove(peer);
     this.#guest.ended(peer);

@@ -22,8 +22,11 @@ export class Outbox {
   readonly #shard: ShardId;
   readonly #network: Pick<Network, 'hasCapacity' | 'send' | 'isUp'>;
   readonly #queues = new Map<MemberId, Queue>();
+  readonly #mustWait: (to: MemberId) => boolean;
 
-  constructor(shard: ShardId, network: Network) {
+  /** `mustWait` returns whether other frames for a process have to leave first. */
+  constructor(shard: ShardId, network: Network, mustWait: (to: MemberId) => boolean) {
+    this.#mustWait = mustWait;
     this.#shard = shard;
     this.#network = network;
   }
@@ -59,7 +62,7 @@ export class Outbox {
 
   #send(to: MemberId, queue: Queue): void {
     for (let sent = queue.waiting[0]; sent !== undefined; sent = queue.waiting[0]) {
-      if (!this.#network.hasCapacity(to, 'bulk', CONNECTION_BYTES_MAX)) break;
+      if (this.#mustWait(to) || !this.#network.hasCapacity(to, 'bulk', CONNECTION_BYTES_MAX)) break;
       const { frame, end } = encodePiece(this.#shard, sent, queue.offset);
       if (!this.#network.send(to, 'bulk', frame)) break;
       queue.bytes -= end - queue.offset;

@@ -82,7 +82,7 @@ export class SpreadShard implements ShardListener {
     this.#isPinned = (settings.hold ?? []).some(
       (tag) => shardOfSlot(native.slotOf(tag), settings.shards) === shard,
     );
-    this.#outbox = new Outbox(shard, network);
+    this.#outbox = new Outbox(shard, network, (to) => this.events?.isLate(to) ?? false);
     this.#ownReads = new OwnReads({
       shard,
       clock,

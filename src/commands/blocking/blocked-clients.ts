@@ -5,7 +5,8 @@
  *
  * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
  * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
- * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored.
+ * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
+ * a timeout waits for the first one.
  *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
@@ -119,6 +120,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   #repetition: { clear(): void } | undefined;
   /** The attempt in progress. */
   #attempt: OwnedAttempt<T> | undefined;
+  #firstAttempt: OwnedAttempt<T> | undefined;
   /** Set if the client has to stop. Called if the attempt in progress finds nothing. */
   #end: (() => void) | undefined;
 
@@ -150,9 +152,16 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     this.#id = wakeUpSocket.add(handle, kind, database, keys, `${format} ${signature}`, this);
     if (this.#signal !== undefined) watchAbort(this.#signal, this.#aborted);
     this.#clock = clock;
-    if (timeoutMs !== undefined)
-      this.#timer = this.#startTimer(timeoutMs, () => this.#stop(() => this.#resolve(this.#runner.nothing)));
+    if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
     this.#try('first');
+    this.#firstAttempt = this.#attempt;
+  }
+
+  /** A read that waits for a leader can outlast a short timeout, although the key has entries or the wrong type. */
+  #timedOut(): void {
+    const end = () => this.#resolve(this.#runner.nothing);
+    if (!this.#writes && this.#attempt !== undefined && this.#attempt === this.#firstAttempt) this.#end = end;
+    else this.#stop(end);
   }
 
   #startTimer(delayMs: number, callback: () => void): { clear(): void } {

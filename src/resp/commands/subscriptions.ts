@@ -1,4 +1,5 @@
 /** `SUBSCRIBE` and its relatives. `PUBLISH` and `PUBSUB` are commands of the store. */
+import { LeaderPages } from '../../feeds/leader-pages.js';
 import { Reader } from '../../feeds/local-sources.js';
 import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
 import { limits } from '../../limits.js';
@@ -115,13 +116,18 @@ export function subscriberReply(name: string, argv: readonly Buffer[]): string |
   return encode.error(`ERR Can't execute '${name.toLowerCase()}': ${allowed}`);
 }
 
+/** A leader may reply only after the page that has asked it, so the next request of the client takes that reply. */
+const leaderPagesOf = new WeakMap<Client, LeaderPages>();
+
 /** `HOLDFAST.CHANGES pattern [position]`, for light clients. Returns a page, after a short wait if it is empty. */
 export async function changesPage(
   [, pattern = Buffer.alloc(0), after]: readonly Buffer[],
-  _: Client,
+  client: Client,
   { keyspaces, executor }: ServerContext,
 ): Promise<string> {
-  const reader = new Reader(keyspaces, executor.leaderReads?.requestBytes);
+  if (executor.leaderReads !== undefined && !leaderPagesOf.has(client))
+    leaderPagesOf.set(client, new LeaderPages(executor.leaderReads.requestBytes));
+  const reader = new Reader(keyspaces, leaderPagesOf.get(client));
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
   const read = async () => (await reader.wholePage(pattern, after?.toString('latin1'))).toString('latin1');
   try {

@@ -86,7 +86,7 @@ export class Tracking {
 
   /** The id of the inbox for the keys that the scripts of the present request read, if they are tracked. */
   get scriptInbox(): number | undefined {
-    return this.#isWanted && !this.#isSpread ? this.#inbox.subscriber.id : undefined;
+    return this.#isWanted ? this.#inbox.subscriber.id : undefined;
   }
 
   /** Adds the prefixes, and replaces the other options. Returns false if the prefixes need too much memory. */
@@ -139,7 +139,7 @@ export class Tracking {
 
   /**
    * Whether the keys of a command are tracked before it runs. A script can read any key, so native code tracks its reads
-   * while it runs: see {@link scriptInbox}. With spread data it may run in another process, so its declared keys count.
+   * while it runs: see {@link scriptInbox}. With spread data it may run in another process, so its declared keys count too.
    */
   #isRead(name: string): boolean {
     return RUNS_SCRIPT.test(name.toLowerCase()) ? this.#isSpread : factOf(name)?.write === false;

@@ -129,14 +129,18 @@ impl Listeners {
         &self.history.journal
     }
 
-    /// Publishes a message. Returns the number of receivers on all peers.
-    fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+    fn record_message(&self, topic: Topic, channel: &[u8], message: &[u8]) {
         self.journal().record(Item::Message {
             topic,
             name: b"",
             channel,
             message,
         });
+    }
+
+    /// Publishes a message. Returns the number of receivers on all peers.
+    fn publish(&self, topic: Topic, channel: &[u8], message: &[u8]) -> usize {
+        self.record_message(topic, channel, message);
         self.broker
             .publish(topic, channel, message, !self.journal().is_guest())
     }
@@ -195,7 +199,12 @@ impl Notifier<'_> {
         for (class, prefix, suffix, message) in forms {
             if self.listeners.classes().has(class) {
                 let channel = [format!("__{prefix}@{}__:", self.database).as_bytes(), suffix].concat();
-                self.listeners.publish(Topic::Channel, &channel, message);
+                // All shards share the lock of the broker.
+                if self.listeners.broker.has_subscribers() {
+                    self.listeners.publish(Topic::Channel, &channel, message);
+                } else {
+                    self.listeners.record_message(Topic::Channel, &channel, message);
+                }
             }
         }
     }

@@ -16,6 +16,8 @@ struct Unconfirmed {
     after: u64,
     /// The number of the request that contains it. [`UNSENT`] before.
     request: u64,
+    /// Whether it has received events from an earlier source.
+    is_resumed: bool,
 }
 
 const UNSENT: u64 = u64::MAX;
@@ -51,9 +53,12 @@ impl Guest {
         }
         let key = (topic, name.clone());
         if is_wanted {
-            let (after, request) = (self.place.known.load(Ordering::Acquire), UNSENT);
-            self.unconfirmed
-                .insert(key.clone(), Unconfirmed { after, request });
+            let own = Unconfirmed {
+                after: self.place.known.load(Ordering::Acquire),
+                request: UNSENT,
+                is_resumed: false,
+            };
+            self.unconfirmed.insert(key.clone(), own);
         } else {
             self.unconfirmed.remove(&key);
         }
@@ -146,15 +151,13 @@ impl Broker {
         let mut table = self.table.lock();
         let names = table.names_for(place);
         let Some(guest) = table.guest(place) else { return };
+        let resumed = Unconfirmed {
+            after: guest.received,
+            request: UNSENT,
+            is_resumed: true,
+        };
         for key in &names {
-            let after = guest.unconfirmed.get(key).map_or(guest.received, |own| own.after);
-            guest.unconfirmed.insert(
-                key.clone(),
-                Unconfirmed {
-                    after,
-                    request: UNSENT,
-                },
-            );
+            guest.unconfirmed.entry(key.clone()).or_insert(resumed).request = UNSENT;
         }
         guest.unsent = names.into_iter().collect();
         guest.sent.clear();
@@ -163,12 +166,22 @@ impl Broker {
 
     /// Empties the caches that can contain keys of a shard. Each copy removes expired keys at its own time, so the next
     /// outlet may have passed an expiry that the last one had not reached.
+    ///
+    /// This ends the subscriptions to those keys, as any invalidation does. So the next outlet does not receive them.
     pub(in crate::keyspace) fn invalidate_shard(&self, place: &Place) {
-        let table = self.table.lock();
-        let is_cached = |key: &Name| shard_of(key, place.shards) == place.shard;
-        if !table.of(Topic::Prefix).is_empty() || table.of(Topic::Key).keys().any(is_cached) {
-            table.invalidate_all();
-        }
+        self.edit(|table| {
+            let keys = table.of(Topic::Key).iter();
+            let cached: Vec<_> = keys
+                .filter(|(key, _)| shard_of(key, place.shards) == place.shard)
+                .flat_map(|(key, all)| all.local.keys().map(|&id| (id, key.clone())))
+                .collect();
+            if !table.of(Topic::Prefix).is_empty() || !cached.is_empty() {
+                table.invalidate_all();
+            }
+            for (id, key) in cached {
+                table.remove(id, Topic::Key, key);
+            }
+        });
     }
 
     /// Adds changed subscriptions to `request`, and counts it unless it is still empty then.
@@ -184,7 +197,12 @@ impl Broker {
                 Item::Unsubscribe(key.0, &key.1).write(0, request);
                 continue;
             };
-            Item::Subscribe(key.0, &key.1).write(own.after, request);
+            let item = if own.is_resumed {
+                Item::Resume
+            } else {
+                Item::Subscribe
+            };
+            item(key.0, &key.1).write(own.after, request);
             own.request = number;
             guest.sent.push_back((number, key));
         }

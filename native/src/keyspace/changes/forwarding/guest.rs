@@ -41,6 +41,7 @@ impl Keyspace {
         place.known.fetch_max(index, Ordering::AcqRel);
         self.listeners.broker.begin_guest(place, index);
         journal.is_guest.store(true, Ordering::Release);
+        self.listeners.broker.invalidate_shard(place);
     }
 
     /// Ends the events from the leader, because this process holds the shard. Returns false if it has not applied all
@@ -61,7 +62,7 @@ impl Keyspace {
                 .request(self, &request)
                 .expect("the request is from this process");
         }
-        // The outlet has just been created, so the requests have already selected all records that it has passed.
+        // The outlet has just been created at the end of the journal, so one call returns all events.
         if let (Some(events), _) = outlet.take(self, true) {
             self.receive_events(&events)
                 .expect("the events are from this process");

@@ -30,6 +30,8 @@ pub enum Item<'a> {
     },
     /// Request: the guest needs the matching records of the entries after the index in the number.
     Subscribe(Topic, &'a [u8]),
+    /// Request: like `Subscribe`, for a subscription that has received the messages up to that index from another source.
+    Resume(Topic, &'a [u8]),
     /// Request: the end of a subscription.
     Unsubscribe(Topic, &'a [u8]),
     /// Request: blocked clients wait for a key.
@@ -40,7 +42,7 @@ pub enum Item<'a> {
     Follow,
     /// Events: the content of an awaited key.
     State(Database, &'a [u8], Found),
-    /// Events: a message for this subscription did not fit.
+    /// Events: this subscription may have missed a message.
     Dropped(Topic, &'a [u8]),
     /// Events, first item: the number counts the requests that the outlet has handled.
     Begin,
@@ -79,6 +81,7 @@ impl<'a> Item<'a> {
             Item::End => put(10, &[]),
             Item::Follow => put(11, &[]),
             Item::Dropped(topic, name) => put(12, &[&[topic as u8], name]),
+            Item::Resume(topic, name) => put(13, &[&[topic as u8], name]),
         }
     }
 
@@ -113,6 +116,7 @@ impl<'a> Item<'a> {
             (10, []) => Item::End,
             (11, []) => Item::Follow,
             (12, &[&[number], name]) => Item::Dropped(topic(number)?, name),
+            (13, &[&[number], name]) => Item::Resume(topic(number)?, name),
             _ => return None,
         };
         Some((number, item))

@@ -10,16 +10,33 @@ use std::sync::{Arc, OnceLock};
 /// A chunk of this size gets no further record.
 const CHUNK_BYTES: usize = 16 * 1024;
 /// The size that [`Journal::trim`] leaves. It covers the events that are on their way to a guest at a failover.
-const BYTES_MIN: u64 = 2 * 1024 * 1024;
+pub(super) const BYTES_MIN: u64 = 2 * 1024 * 1024;
 /// Above this size, records are dropped even if an outlet has not read them.
 const BYTES_MAX: u64 = 32 * 1024 * 1024;
+/// A message above [`BYTES_MIN`] is freed after this many calls of [`Journal::trim`], which take some seconds.
+pub(super) const LARGE_TRIMS_MAX: u32 = 400;
+
+/// The newest indexes in the records up to some offset.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Newest {
+    pub record: u64,
+    pub message: u64,
+}
 
 #[derive(Debug)]
 struct Chunk {
     offset: u64,
-    /// The index in the last record.
-    index: u64,
+    /// Includes all earlier chunks.
+    newest: Newest,
     records: Vec<u8>,
+    /// How often [`Journal::trim`] has left it, although it was the oldest chunk and above [`BYTES_MIN`].
+    trims: u32,
+}
+
+impl Chunk {
+    fn end(&self) -> u64 {
+        self.offset + self.records.len() as u64
+    }
 }
 
 /// The records. An offset counts all bytes that were ever recorded.
@@ -28,8 +45,8 @@ pub(super) struct Records {
     chunks: VecDeque<Chunk>,
     /// The offset of the next record.
     pub end: u64,
-    /// The records of the entries up to this index may be missing.
-    pub floor: u64,
+    /// Describes the missing records. The messages of the entries in a snapshot do not count, as on any follower.
+    floor: Newest,
     /// The newest entry that has begun.
     entry: u64,
     /// The newest entry that has ended.
@@ -51,8 +68,17 @@ impl Records {
 
     /// Returns an offset at or before the first record of the entries after `index`.
     pub fn offset_after(&self, index: u64) -> u64 {
-        let at = self.chunks.partition_point(|chunk| chunk.index <= index);
+        let at = self.chunks.partition_point(|chunk| chunk.newest.record <= index);
         self.chunks.get(at).map_or(self.end, |chunk| chunk.offset)
+    }
+
+    /// Returns the offset from which at least [`BYTES_MIN`] lead to `end`, and what precedes that offset.
+    pub fn recent(&self, end: u64) -> (u64, Newest) {
+        let at = self
+            .chunks
+            .partition_point(|chunk| chunk.end() + BYTES_MIN <= end);
+        let before = at.checked_sub(1).map(|at| &self.chunks[at]);
+        before.map_or((self.start(), self.floor), |chunk| (chunk.end(), chunk.newest))
     }
 
     /// Returns the records from `offset` on, each with its index and with the offset of the next one.
@@ -75,9 +101,8 @@ impl Records {
 
     /// Removes the chunks that end at or before `offset`.
     fn trim(&mut self, offset: u64) {
-        let is_old = |chunk: &mut Chunk| chunk.offset + chunk.records.len() as u64 <= offset;
-        while let Some(oldest) = self.chunks.pop_front_if(is_old) {
-            self.floor = oldest.index;
+        while let Some(oldest) = self.chunks.pop_front_if(|chunk| chunk.end() <= offset) {
+            self.floor = oldest.newest;
         }
     }
 
@@ -87,15 +112,19 @@ impl Records {
             self.trim(self.end.saturating_sub(BYTES_MAX));
             self.chunks.push_back(Chunk {
                 offset: self.end,
-                index: self.entry,
+                newest: self.chunks.back().map_or(self.floor, |last| last.newest),
+                trims: 0,
                 // The last record ends after `CHUNK_BYTES`, and a short one should not double the memory.
                 records: Vec::with_capacity(CHUNK_BYTES + 1024),
             });
         }
         if let Some(last) = self.chunks.back_mut() {
             item.write(self.entry, &mut last.records);
-            last.index = self.entry;
-            self.end = last.offset + last.records.len() as u64;
+            last.newest.record = self.entry;
+            if matches!(item, Item::Message { .. }) {
+                last.newest.message = self.entry;
+            }
+            self.end = last.end();
         }
     }
 }
@@ -177,7 +206,10 @@ impl Journal {
         *records = Records {
             // The offsets of all outlets are now before the start, which shows them that records are missing.
             end: records.end + 1,
-            floor: index,
+            floor: Newest {
+                record: index,
+                message: 0,
+            },
             entry: index,
             applied: index,
             ..Records::default()
@@ -196,9 +228,15 @@ impl Journal {
             place.is_watched.store(offset.is_some(), Ordering::Relaxed);
         }
         let mut records = self.lock();
-        // A huge message would otherwise keep its memory until enough further records have followed it.
-        let is_huge = records.end - records.start() > 2 * BYTES_MAX;
-        let old = records.end.saturating_sub(if is_huge { 0 } else { BYTES_MIN });
+        let mut old = records.end.saturating_sub(BYTES_MIN);
+        // A large message would otherwise keep its memory until enough further records have followed it.
+        let is_large = |chunk: &&mut Chunk| chunk.records.len() as u64 > BYTES_MIN;
+        if let Some(large) = records.chunks.front_mut().filter(is_large) {
+            large.trims = large.trims.saturating_add(1);
+            if large.trims >= LARGE_TRIMS_MAX || large.records.len() as u64 > 2 * BYTES_MAX {
+                old = old.max(large.end());
+            }
+        }
         records.trim(offset.map_or(old, |offset| offset.min(old)));
     }
 }

@@ -1,7 +1,7 @@
 //! Selects the events for one guest. It runs on the worker of the shard, and so never waits for the lock of a key.
 
 use super::item::{Item, Malformed};
-use super::journal::Records;
+use super::journal::{BYTES_MIN, Records};
 use crate::glob;
 use crate::keyspace::changes::broker::Topic;
 use crate::keyspace::{DATABASES, Database, DatabaseKey, Keyspace};
@@ -78,7 +78,7 @@ struct Events {
     items: Vec<u8>,
     /// Whether the caches of the guest must drop all keys, because of a flush or because events are missing.
     is_flushed: bool,
-    /// The subscriptions that have missed a message for lack of room.
+    /// The subscriptions that have missed a message.
     dropped: HashSet<(Topic, Box<[u8]>)>,
 }
 
@@ -115,6 +115,11 @@ impl Events {
 #[derive(Debug, Default)]
 pub struct Outlet {
     filter: Filter,
+    /// The subscriptions since events were last taken. They are replayed only then, so that one which is renewed
+    /// meanwhile selects no message twice.
+    added: Filter,
+    /// Those of them that continue after another source, and so must learn of missing messages.
+    resumed: HashSet<(Topic, Box<[u8]>)>,
     /// The keys of blocked clients, each with a bit for each database.
     awaited: HashMap<Box<[u8]>, u16>,
     /// The awaited keys that may differ from the state that the guest has.
@@ -125,18 +130,19 @@ pub struct Outlet {
     /// The records of all entries up to this index were read.
     index: u64,
     requests: u64,
-    /// The index and the sweep of the history when the guest last received events. `None` before the first time.
-    reported: Option<(u64, u64)>,
+    /// The index, the sweep of the history and the requests when the guest last received events. `None` before that.
+    reported: Option<(u64, u64, u64)>,
 }
 
 impl Outlet {
     /// The offset in the journal from which this outlet needs the records. `None` if it needs none.
     pub fn offset(&self) -> Option<u64> {
-        (!self.is_idle()).then_some(self.offset)
+        let replayed = if self.added.is_empty() { 0 } else { BYTES_MIN };
+        (!self.is_idle()).then_some(self.offset.saturating_sub(replayed))
     }
 
     fn is_idle(&self) -> bool {
-        self.filter.is_empty() && self.awaited.is_empty()
+        self.filter.is_empty() && self.added.is_empty() && self.awaited.is_empty()
     }
 
     /// Handles a request of the guest.
@@ -147,14 +153,18 @@ impl Outlet {
         if self.is_idle() {
             self.skip(&keyspace.listeners().journal().lock());
         }
-        let mut added = Filter::default();
         for (after, item) in Item::read_all(request)? {
             match item {
                 // A guest that knows no index yet has just started, and must not receive old messages.
-                Item::Subscribe(topic, name) => {
-                    added.0[topic as usize].insert(name.into(), if after == 0 { self.index } else { after });
+                Item::Subscribe(topic, name) | Item::Resume(topic, name) => {
+                    self.unsubscribe(topic, name);
+                    self.added.0[topic as usize]
+                        .insert(name.into(), if after == 0 { self.index } else { after });
+                    if matches!(item, Item::Resume(..)) && topic.has_messages() {
+                        self.resumed.insert((topic, name.into()));
+                    }
                 }
-                Item::Unsubscribe(topic, name) => drop(self.filter.0[topic as usize].remove(name)),
+                Item::Unsubscribe(topic, name) => self.unsubscribe(topic, name),
                 Item::Await(database, key) => {
                     *self.awaited.entry(key.into()).or_default() |= 1 << database;
                     self.outdated.insert((database, key.into()));
@@ -164,10 +174,6 @@ impl Outlet {
                 Item::Follow => {}
                 _ => return Err(Malformed),
             }
-        }
-        self.replay(&keyspace.listeners().journal().lock(), &added);
-        for (all, new) in self.filter.0.iter_mut().zip(added.0) {
-            all.extend(new);
         }
         self.requests += u64::from(!request.is_empty());
         Ok(())
@@ -182,6 +188,13 @@ impl Outlet {
         self.offset = complete.last().map_or(self.offset, |(.., next)| next);
     }
 
+    fn unsubscribe(&mut self, topic: Topic, name: &[u8]) {
+        self.filter.0[topic as usize].remove(name);
+        if self.added.0[topic as usize].remove(name).is_some() {
+            self.resumed.remove(&(topic, name.into()));
+        }
+    }
+
     fn release(&mut self, database: Database, key: &[u8]) {
         if let Some(databases) = self.awaited.get_mut(key) {
             *databases &= !(1 << database);
@@ -193,14 +206,25 @@ impl Outlet {
     }
 
     /// Selects the events of new subscriptions among the records that this outlet has already passed.
-    fn replay(&mut self, records: &Records, added: &Filter) {
-        let Some(after) = added.0.iter().flat_map(HashMap::values).copied().min() else {
+    /// Older records than the recent ones count as missing, because the journal is locked and heartbeats must continue.
+    fn replay(&mut self, records: &Records) {
+        let Some(after) = self.added.0.iter().flat_map(HashMap::values).copied().min() else {
             return;
         };
-        self.events.is_flushed |= after < records.floor;
-        let passed = records.read(records.offset_after(after));
+        let added = std::mem::take(&mut self.added);
+        let (start, missing) = records.recent(self.offset);
+        self.events.is_flushed |= after < missing.record;
+        // A new subscription names an index from before it was made, so the missing messages may not be meant for it.
+        let has_missed = |(topic, name): &(Topic, Box<[u8]>)| added.has(*topic, name, missing.message);
+        self.events
+            .dropped
+            .extend(self.resumed.drain().filter(has_missed));
+        let passed = records.read(records.offset_after(after).max(start));
         for (index, record, _) in passed.take_while(|&(.., next)| next <= self.offset) {
             added.select(index, record, &mut self.events);
+        }
+        for (all, new) in self.filter.0.iter_mut().zip(added.0) {
+            all.extend(new);
         }
     }
 
@@ -213,6 +237,10 @@ impl Outlet {
         if self.offset < records.start() {
             self.offset = records.start();
             self.events.is_flushed = true;
+            for topic in Topic::ALL.into_iter().filter(|topic| topic.has_messages()) {
+                let names = self.filter.names(topic, u64::MAX);
+                self.events.dropped.extend(names.map(|name| (topic, name.into())));
+            }
             self.outdate_all();
         }
         let (limit, mut last) = (self.offset + READ_BYTES_MAX, self.index);
@@ -252,6 +280,7 @@ impl Outlet {
         let is_complete = {
             let mut records = listeners.journal().lock();
             records.has_woken = false;
+            self.replay(&records);
             self.advance(&records)
         };
         let Events {
@@ -272,7 +301,8 @@ impl Outlet {
             }
         }
         let has_more = !is_complete || !self.outdated.is_empty();
-        let progress = Some((self.index, listeners.history.swept()));
+        // The guest remembers each subscription until its request is confirmed, also in a shard without new entries.
+        let progress = Some((self.index, listeners.history.swept(), self.requests));
         let has_news = self.reported.is_none() || (reports_progress && progress != self.reported);
         if items.is_empty() && !is_flushed && !has_news {
             return (None, has_more);

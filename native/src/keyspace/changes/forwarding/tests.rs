@@ -1,9 +1,11 @@
 use super::item::Item;
+use super::journal::LARGE_TRIMS_MAX;
 use super::{Malformed, Outlet};
 use crate::command::execute_now;
 use crate::keyspace::Keyspace;
 use crate::keyspace::blocking::{Kind, Reason};
 use crate::keyspace::changes::broker::Topic;
+use crate::keyspace::changes::history;
 use crate::keyspace::changes::tests::Reader;
 use proptest::prelude::*;
 
@@ -152,6 +154,111 @@ fn a_huge_message_overflows_its_subscribers_and_is_freed() {
 }
 
 #[test]
+fn a_dropped_shard_empties_the_caches_and_ends_their_subscriptions() {
+    let process = Process::holder();
+    process.subscribe(Topic::Flush, "");
+    process.subscribe(Topic::Key, "k");
+    process.keyspace.become_guest();
+    assert_eq!(process.client.inbox.take(b'*', u64::MAX).unwrap(), b"*0\r\n");
+    process.connect();
+    assert_eq!(process.keyspace.take_guest_request(), None);
+}
+
+#[test]
+fn an_idle_shard_confirms_each_request_once() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    guest.exchange(&leader, &mut outlet);
+    guest.subscribe(Topic::Channel, "reply");
+    let request = guest.keyspace.take_guest_request().unwrap();
+    outlet.request(&leader.keyspace, &request).unwrap();
+    let events = outlet.take(&leader.keyspace, true).0.unwrap();
+    assert_eq!(Item::read_all(&events).unwrap()[0], (1, Item::Begin));
+    assert_eq!(outlet.take(&leader.keyspace, true), (None, false));
+}
+
+#[test]
+fn a_subscription_that_is_renewed_while_the_connection_is_full_receives_a_message_once() {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    leader.apply(&["SPUBLISH c 1"]);
+    for _ in 0..2 {
+        guest.keyspace.listeners().broker.leave(&guest.client.inbox);
+        guest.subscribe(Topic::ShardChannel, "c");
+        let request = guest.keyspace.take_guest_request().unwrap();
+        outlet.request(&leader.keyspace, &request).unwrap();
+    }
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.messages(), "1");
+}
+
+/// Returns a guest with a confirmed subscription, after which the leader has applied `line` and has changed
+/// keys with this many MiB.
+fn late_guest(line: &str, mebibytes: usize) -> (Process, Process, Outlet) {
+    let (leader, guest) = (Process::holder(), Process::guest());
+    let mut outlet = guest.connect();
+    guest.subscribe(Topic::ShardChannel, "c");
+    guest.exchange(&leader, &mut outlet);
+    leader.apply(&[line]);
+    (0..mebibytes).for_each(|_| leader.apply_words(&[b"SET", &vec![0; 1 << 20], b"1"]));
+    (leader, guest, outlet)
+}
+
+#[test]
+fn an_outlet_that_has_missed_records_overflows_its_subscribers() {
+    let (leader, guest, mut outlet) = late_guest("SPUBLISH c 1", 34);
+    guest.exchange(&leader, &mut outlet);
+    assert_eq!(guest.client.take(), None);
+}
+
+#[test]
+fn a_resumed_subscription_overflows_only_if_messages_are_too_old_for_a_replay() {
+    for (line, mebibytes, expected) in [
+        ("SPUBLISH c 1", 1, Some("smessage c 1")),
+        ("SPUBLISH c 1", 4, None),
+        ("SET k 1", 4, Some("")),
+    ] {
+        let (leader, guest, _) = late_guest(line, mebibytes);
+        guest.exchange(&leader, &mut guest.connect());
+        assert_eq!(guest.client.take().as_deref(), expected);
+    }
+}
+
+#[test]
+fn a_new_subscription_ignores_missing_messages() {
+    let ((leader, ..), guest) = (late_guest("SPUBLISH c old", 4), Process::guest());
+    guest.subscribe(Topic::ShardChannel, "c");
+    leader.apply(&["SPUBLISH c new"]);
+    guest.exchange(&leader, &mut guest.connect());
+    assert_eq!(guest.messages(), "new");
+}
+
+#[test]
+fn an_idle_shard_frees_a_large_message() {
+    let leader = Process::holder();
+    leader.apply_words(&[b"SPUBLISH", b"c", &vec![0; 3 << 20]]);
+    let journal = leader.keyspace.listeners().journal();
+    (1..LARGE_TRIMS_MAX).for_each(|_| journal.trim(None));
+    assert_eq!(journal.lock().read(0).count(), 1);
+    journal.trim(None);
+    assert_eq!(journal.lock().read(0).count(), 0);
+}
+
+#[test]
+fn a_feed_from_before_the_first_news_begins_with_a_change_of_all_keys() {
+    let (keyspace, reader) = (Keyspace::new(), Reader::new());
+    keyspace.spread(0, 1, &Reader::new().inbox);
+    let read = |after| history::read(&[&keyspace], b"*", after, &reader.inbox).unwrap();
+    let start = read(None).position;
+    assert!(read(Some(&start)).changes.is_empty());
+    keyspace.note_applied_by_leader(7);
+    assert_eq!(reader.socket.take_ready(), [reader.inbox.id()]);
+    let page = read(Some(&start));
+    assert!(matches!(page.changes[..], [history::Change { key: None, .. }]));
+    assert_eq!(page.position, read(None).position);
+}
+
+#[test]
 fn a_push_wakes_as_many_waiters_as_it_has_elements() {
     let (leader, guest) = (Process::holder(), Process::guest());
     let (mut outlet, keyspace) = (guest.connect(), &guest.keyspace);
@@ -184,6 +291,7 @@ fn samples() -> [Vec<u8>; 2] {
         Item::Release(1, b"c"),
         Item::Unsubscribe(Topic::Key, b"k"),
         Item::Follow,
+        Item::Resume(Topic::Channel, b"r"),
     ];
     others.into_iter().for_each(|item| item.write(0, &mut request));
     let (leader, mut outlet) = (Process::holder(), Outlet::default());

@@ -114,6 +114,11 @@ impl Cursor {
         }
     }
 
+    /// Whether the position was made by a guest that had no news of the shard yet.
+    fn is_unknown(&self) -> bool {
+        self.history == u64::MAX && self.stamp.index == 0
+    }
+
     fn parse(text: &str) -> Option<Cursor> {
         let numbers = text.split('.').map(|digits| u64::from_str_radix(digits, 16).ok());
         let [store, history, next, index, ordinal, time_ms, swept] = numbers.collect::<Option<Vec<_>>>()?[..]
@@ -327,6 +332,19 @@ pub fn read(
     let mut parts: Vec<_> = cursors.iter().map(Cursor::format).collect();
     for (at, (shard, mut cursor)) in shards.iter().zip(cursors).enumerate() {
         let history = &shard.listeners.history;
+        if cursor.is_unknown() && cursor.store == store_of(shard) {
+            history.wait(reader);
+            cursor = Cursor::end_of(shard);
+            if cursor.is_unknown() {
+                continue;
+            }
+            // The writes since the position cannot be distinguished from older ones.
+            parts[at] = cursor.format();
+            changes.push(Change {
+                key: None,
+                position: parts.join("-"),
+            });
+        }
         if history.journal.is_guest() {
             remote.extend(cursor.is_before_leader(shard, reader)?.then_some(at));
             continue;
@@ -361,8 +379,7 @@ pub fn read(
 pub fn read_for_guest(shard: &Keyspace, pattern: &[u8], after: &[u8]) -> Result<Page, ReadError> {
     let cursor = str::from_utf8(after).ok().and_then(Cursor::parse);
     let (mut cursor, mut changes) = (cursor.ok_or(ReadError::Malformed)?, Vec::new());
-    let shards = shard.listeners.journal().place().map_or(1, |place| place.shards);
-    cursor.read((shard, shards), pattern, None, |cursor, key| {
+    cursor.read((shard, 1), pattern, None, |cursor, key| {
         changes.push(Change {
             key: key.map(Vec::from),
             position: cursor.format(),
