@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type LifeCycleDeps, leave } from '../../src/cluster/app/life-cycle.js';
 import type { HostStatus, PeerInfo } from '../../src/cluster/protocol.js';
 
-const SELF = { id: 1, runId: 1, isDurable: false };
+const SELF = { id: 1, runId: 'run', isDurable: false };
 const LIMITS = { timeoutMs: 10_000, isolatedMs: 1_000 };
 const STEP_MS = 1_000;
 

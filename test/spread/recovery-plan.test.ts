@@ -56,6 +56,11 @@ describe('the plan of a recovery', () => {
     expect(() => planRecoveries(DECIDED, surveys, [])).toThrow('needs no recovery');
   });
 
+  it('does not let the first entries of a shard replace the whole copy of a replica', () => {
+    const surveys = [survey(4, [9], { ...at(2), isComplete: false }), { ...survey(9, [4]), mayVote: false }];
+    expect(() => planRecoveries(DECIDED, surveys, [])).toThrow('p9');
+  });
+
   it('recovers a shard although its leader has not yet noticed the loss', () => {
     expect(planRecoveries(DECIDED, [survey(1, [], { isInContact: true })], [])).toMatchObject([{ id: 1 }]);
   });

@@ -17,6 +17,15 @@ const TAG = tagOf(1);
 const times = <T>(count: number, make: (n: number) => T): T[] =>
   Array.from({ length: count }, (_, n) => make(n));
 
+/** Returns a function that sends `WAIT`, each time with twice the timeout. A slow machine needs longer to ask the leaders. */
+function waitingLonger(redis: Redis, replicas: number): () => Promise<unknown> {
+  let timeoutMs = 25;
+  return () => {
+    timeoutMs *= 2;
+    return ask(redis, `WAIT ${replicas} ${timeoutMs}`);
+  };
+}
+
 describe('three members with two copies', () => {
   let cluster: TestCluster;
   let guest: Store;
@@ -103,7 +112,7 @@ describe('three members with two copies', () => {
       const local = Number(store !== guest);
       const replies = await Promise.all(['WAIT 1 0', `WAITAOF ${local} 1 0`].map((line) => ask(redis, line)));
       expect(replies).toEqual([1, [expect.toSatisfy((synced) => synced >= local), 1]]);
-      await expect.poll(() => ask(redis, 'WAIT 2 50'), PATIENT).toBe(1);
+      await expect.poll(waitingLonger(redis, 2), PATIENT).toBe(1);
     }
     expect(await cluster.store('a').waitaof({ replicas: 1, timeoutMs: 60_000 })).toEqual({
       local: true,
@@ -153,14 +162,14 @@ test('WAIT does not count a copy that lacks the write', async () => {
   const redis = connect(guest);
   await redis.set(TAG, 1);
   expect(await ask(redis, 'WAIT 2 0')).toBe(2);
-  await expect.poll(() => ask(redis, 'WAIT 3 50'), PATIENT).toBe(2);
+  await expect.poll(waitingLonger(redis, 3), PATIENT).toBe(2);
   const index = async () => Number(await guest.call('HOLDFAST.APPLIED'));
   const before = await index();
   await redis.set(tagOf(0), 1);
   expect(await index()).toBeGreaterThan(before);
   const held = await Promise.all(cluster.stores.map(heldShards));
-  await cluster.stop(cluster.names[held.findIndex((shards) => shards.includes(1))] ?? '');
+  await cluster.stop(cluster.stores[held.findIndex((shards) => shards.includes(1))]?.name ?? '');
   await redis.set(TAG, 2);
   expect(await ask(redis, 'WAIT 1 0')).toBe(1);
-  await expect.poll(() => ask(redis, 'WAIT 2 1000'), PATIENT).toBe(1);
+  await expect.poll(waitingLonger(redis, 2), PATIENT).toBe(1);
 });

@@ -71,7 +71,7 @@ class AttachedPeer implements AttachedEngine {
       clients: this.#clients,
       afterBarrier: native.attach(keyspaces, 'afterBarrier', false),
       linearizable: native.attach(keyspaces, 'linearizable', false),
-      blockedClients: new BlockedClients(),
+      blockedClients: new BlockedClients(undefined, status.moves !== undefined),
       isSpread: status.moves !== undefined,
     });
     for (const port of ports) {

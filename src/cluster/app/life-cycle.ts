@@ -5,7 +5,6 @@
 
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
 import { MoveWatch } from '../../engine/moves.js';
-import type { ShardId } from '../../engine/router.js';
 import type { Departure } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -62,7 +61,7 @@ export async function leave(
   { timeoutMs, isolatedMs, onProgress }: LeaveLimits,
 ): Promise<string | undefined> {
   const { clock } = deps;
-  const watches = new Map<ShardId, MoveWatch>();
+  const watches = new Map<string, MoveWatch>();
   let deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
@@ -107,16 +106,19 @@ function isLastCopy({ voters, awaitsVoter }: HostStatus, self: Departure): boole
 function handOverAdvances(
   status: HostStatus,
   self: Departure,
-  watches: Map<ShardId, MoveWatch>,
+  watches: Map<string, MoveWatch>,
   nowMs: Milliseconds,
 ): boolean {
   const { shard, term, copying = [] } = status;
-  const heir = copying.find(({ transfer }) => transfer !== undefined) ?? copying[0];
-  if (self.isDurable || heir === undefined || !isLastCopy(status, self)) return false;
-  const watch = watches.get(shard) ?? new MoveWatch();
-  watches.set(shard, watch);
-  const transfer = heir.transfer === undefined ? undefined : `${term}.${heir.transfer}`;
-  return watch.advances({ ...heir, transfer }, nowMs);
+  if (self.isDurable || !isLastCopy(status, self)) return false;
+  const advancing = copying.filter((follower) => {
+    const key = `${shard}.${follower.id}`;
+    const watch = watches.get(key) ?? new MoveWatch();
+    watches.set(key, watch);
+    const transfer = follower.transfer === undefined ? undefined : `${term}.${follower.transfer}`;
+    return watch.advances({ ...follower, transfer }, nowMs);
+  });
+  return advancing.length > 0;
 }
 
 function reasonOf(status: HostStatus, self: Departure): string {

@@ -61,7 +61,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly #peer: Peer;
   readonly #metrics: PeerMetrics;
   readonly #quorum: QuorumWatch;
-  readonly #blockedClients = new BlockedClients();
+  readonly #blockedClients: BlockedClients;
   readonly #executors: ReplicatedExecutor[] = [];
   /**
    * `application`: released when the store starts to close. `lasting`: released last, because pending calls
@@ -79,6 +79,7 @@ export class PeerEngine implements Engine, Cluster {
   #awaited: readonly AwaitedShard[] = [];
 
   constructor(options: CheckedOptions, events: EventEmitter<StoreEvents>, attempt: Attempt) {
+    this.#blockedClients = new BlockedClients(undefined, options.copies !== undefined);
     this.#options = options;
     this.dir = options.dir;
     this.#events = events;

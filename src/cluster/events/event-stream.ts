@@ -91,4 +91,9 @@ export class EventStream {
     if (isSent) this.#sent = (this.#sent + 1) >>> 0;
     return isSent ? 'sent' : 'full';
   }
+
+  /** Whether the next frame repeats one that the connection has refused. */
+  get hasRefused(): boolean {
+    return this.#refused !== undefined;
+  }
 }

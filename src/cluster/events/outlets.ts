@@ -73,9 +73,11 @@ export class Outlets {
     let isWaiting = false;
     for (const outlet of this.#outlets.values()) {
       if (outlet.isConfirmed && !outlet.isUsed) continue;
+      // A repeated frame lacks the events that have followed it.
+      const isRepeated = outlet.stream.hasRefused;
       const result = outlet.stream.sendNext(() => this.#native.takeEvents(outlet.number, reportsProgress));
       outlet.isConfirmed ||= result === 'sent';
-      outlet.isLate = this.#native.takeHasMore() || result === 'full';
+      outlet.isLate = this.#native.takeHasMore() || result === 'full' || isRepeated;
       isWaiting ||= outlet.isLate;
     }
     return isWaiting;

@@ -22,6 +22,7 @@ export interface SnapshotsHost
     | 'base'
     | 'holding'
     | 'followers'
+    | 'members'
     | 'bytesAfter'
     | 'configurationAt'
     | 'snapshotChunk'

@@ -15,6 +15,7 @@ import {
   encodeSnapshotOffer,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
+import { isCurrent } from '../followers.js';
 import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
@@ -87,6 +88,7 @@ export class Snapshots {
     if (now - this.#limitedAtMs >= LIMIT_EVERY_MS) {
       this.#limitedAtMs = now;
       this.#forgetGuests();
+      this.#forgetReplicas();
       host.limitWrites(this.#sent, this.#deps.logBytesMax);
     }
     if (this.#taking !== undefined || this.#receiver.isReceiving || now < this.#retryAtMs) return;
@@ -119,6 +121,14 @@ export class Snapshots {
     });
     this.#taking = done.then(() => undefined);
     this.#runReporting(this.#taking.then(() => {}));
+  }
+
+  /** C9: the log is kept for a replica only until it has caught up after its snapshot. */
+  #forgetReplicas(): void {
+    const { transport, host } = this.#deps;
+    for (const id of this.#sent.keys())
+      if (transport.isReplica(id) && !this.#outgoing.has(id) && isCurrent(host.raft, id))
+        this.#sent.delete(id);
   }
 
   /** A process that no longer follows must not slow down the writes by its old position when it asks again. */

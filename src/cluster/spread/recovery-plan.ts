@@ -51,7 +51,7 @@ function planShard(
   const generation = Math.max(recorded?.generation ?? 0, ...found.map(({ term }) => generationOf(term)));
   // Any copy may have the last acknowledged write, and the newest log contains the most of them (rule E2).
   const copies = found
-    .filter(({ hasCopy, mayVote }) => hasCopy && mayVote)
+    .filter((copy) => copy.hasCopy && copy.mayVote && !isOutdone(copy, found))
     .sort((a, b) => newestFirst(a, b) || isVoter(b) - isVoter(a) || +b.isComplete - +a.isComplete);
   const [best] = copies;
   const isCurrent = ({ last }: Found) => generationOf(last.term) === generation;
@@ -68,6 +68,12 @@ function planShard(
   const { id, name } = survivor;
   const recovery = { shard, generation: generation + 1, id, name, isEmpty: best === undefined };
   return { ...recovery, replaces, ...lossOf(recovery, survivor) };
+}
+
+/** Whether a process has only begun to copy a shard that a replica has completely. Its fragment must not replace that copy. */
+function isOutdone(copy: Found, found: readonly Found[]): boolean {
+  const isBetter = (other: Found) => other.hasCopy && other.isComplete && newestFirst(other, copy) < 0;
+  return !copy.isComplete && found.some((other) => !other.mayVote && isBetter(other));
 }
 
 /** Returns what the operator has to know about the data with which a shard continues. */

@@ -257,6 +257,8 @@ export interface Report {
   readonly clusterId: string;
   /** How many other members it reaches. */
   readonly reach: number;
+  /** With spread data: how many voters of shard 0 it reaches, including itself. Spares do not count, because only members reach them. */
+  readonly voters?: number | undefined;
   /** The shards that it leads. */
   readonly shards: readonly ShardReport[];
   /** Its port for Redis clients. */

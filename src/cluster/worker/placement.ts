@@ -40,14 +40,6 @@ export class Placement {
     return this.#up.size;
   }
 
-  /**
-   * Whether a connected member reaches more members than this process. That member does not count itself, but a replica
-   * counts it.
-   */
-  isCutOff(isReplica: boolean): boolean {
-    return [...this.#reach.values()].some((reach) => reach + Number(isReplica) > this.reach);
-  }
-
   /** A member is connected. */
   up(peer: MemberId, nowMs: Milliseconds): void {
     this.#up.set(peer, nowMs);

@@ -92,7 +92,8 @@ export class Sockets implements Network {
   #announced = '';
   #leaving = false;
   #isCutOff = false;
-  readonly #isReplica: boolean;
+  /** With spread data: what each connected process has reported as {@link Report.voters}. */
+  readonly #votersOf = new Map<MemberId, number>();
   /** What all connected processes have received. */
   #reportedState: string | undefined;
   /** Missing without a directory. */
@@ -109,7 +110,6 @@ export class Sockets implements Network {
     this.#self = memberOf(self, setup.settings.role);
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#membership = membership;
-    this.#isReplica = setup.settings.role === 'replica';
     this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
@@ -278,11 +278,13 @@ export class Sockets implements Network {
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const disk = this.#fsync && diskReportOf(this.#fsync, statuses);
     const { isStopping } = this.service;
-    const state = JSON.stringify([reach, disk, isStopping]);
+    const voters = this.#voters;
+    const state = JSON.stringify([reach, disk, isStopping, voters]);
     if (led.length === 0 && state === this.#reportedState) return;
     const frame = encodeJson(FrameKind.report, {
       clusterId: this.#membership.clusterId,
       reach,
+      voters,
       shards: led,
       disk,
       isStopping,
@@ -304,7 +306,7 @@ export class Sockets implements Network {
     // polled here.
     if (!this.known.members?.every(({ id }) => id === this.#self.id || this.isUp(id))) this.announce();
     if (this.#leaving) return;
-    const isCutOff = this.members?.placement !== undefined && this.#placement.isCutOff(this.#isReplica);
+    const isCutOff = [...this.#votersOf.values()].some((count) => count > (this.#voters ?? count));
     if (isCutOff !== this.#isCutOff) this.#owner.cutOff(isCutOff);
     this.#isCutOff = isCutOff;
     for (const move of this.#placement.moves(this.#self.id, statuses, native.boottimeMs())) {
@@ -384,6 +386,7 @@ export class Sockets implements Network {
     this.connected.delete(id);
     this.#stopping.delete(id);
     this.#placement.down(id);
+    this.#votersOf.delete(id);
     this.#subscribers.down(id);
     this.#respPorts.down(peer, this.known.members?.some(({ name }) => name === peer.name) ?? false);
     this.known.down(id);
@@ -431,6 +434,12 @@ export class Sockets implements Network {
     }
   }
 
+  /** See {@link Report.voters}. */
+  get #voters(): number | undefined {
+    const { members, placement } = this.members ?? {};
+    return placement && members?.filter(({ id }) => id === this.#self.id || this.isUp(id)).length;
+  }
+
   #reported(from: MemberId, report: Report): void {
     const { clusterId, reach, shards, resp, disk, isStopping, members } = report;
     const membership = this.#membership;
@@ -440,6 +449,7 @@ export class Sockets implements Network {
     if (sender === undefined) return;
     const hasNewPort = this.#respPorts.set(sender, resp);
     this.#placement.reported(from, reach);
+    if (report.voters !== undefined) this.#votersOf.set(from, report.voters);
     if (isStopping === true) this.#stopping.add(from);
     // A process without a cluster uses the members of a voter or of a working cluster. If only a replica is
     // left of a cluster that has ended, its members are outdated, and are ignored.

@@ -6,7 +6,7 @@
  * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
  * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
  * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
- * a timeout waits for the first one.
+ * with spread data a timeout waits for the first one.
  *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
@@ -145,7 +145,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   }
 
   /** Begins the wait. Throws if the client cannot wait, for example `BUSY`. */
-  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined): void {
+  start(timeoutMs: number | undefined, clock: KeyspaceClock | undefined, isSpread: boolean): void {
     const { kind, keys, signature } = this.#request;
     const { handle, format, database = 0 } = this.#runner;
     if (handle === undefined) throw new TypeError('a client can only wait for the keys of this process');
@@ -154,7 +154,7 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
     this.#clock = clock;
     if (timeoutMs !== undefined) this.#timer = this.#startTimer(timeoutMs, () => this.#timedOut());
     this.#try('first');
-    this.#firstAttempt = this.#attempt;
+    if (isSpread) this.#firstAttempt = this.#attempt;
   }
 
   /** A read that waits for a leader can outlast a short timeout, although the key has entries or the wrong type. */
@@ -321,10 +321,12 @@ export class BlockedClients {
   #pushes: Push[] = [];
   #refusal: HoldfastError | undefined;
   readonly #clock: KeyspaceClock | undefined;
+  readonly #isSpread: boolean;
 
   /** Timeouts run by `clock` if the keyspace follows the clock of a test, and otherwise in real time. */
-  constructor(clock?: KeyspaceClock) {
+  constructor(clock?: KeyspaceClock, isSpread = false) {
     this.#clock = clock;
+    this.#isSpread = isSpread;
   }
 
   /** Whether {@link follow} has to see the pushes. */
@@ -357,7 +359,7 @@ export class BlockedClients {
     const client = new BlockedClient(blocking, runner, write, signal, onEnd, onAttempt);
     this.#add(client, keys);
     try {
-      client.start(timeoutMs, this.#clock);
+      client.start(timeoutMs, this.#clock, this.#isSpread);
     } catch (error) {
       this.#remove(client, keys);
       throw error;

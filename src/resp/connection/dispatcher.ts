@@ -401,9 +401,9 @@ export class Dispatcher {
   #withCaller(request: Request, writes: boolean): Request {
     if (!RUNS_SCRIPT.test(request.command.name)) return request;
     const { tracking, monitor } = this.#client;
-    // With spread data, another process can run a read. There the id could name the trace of an unrelated client.
-    const trace = writes || this.#executor.leaderReads === undefined ? monitor.trace : 0;
-    const client = `${tracking?.scriptInbox ?? 0} ${trace}`;
+    // With spread data, another process can run a read. There the ids could name the inbox or trace of an unrelated client.
+    const mayRunElsewhere = !writes && this.#executor.leaderReads !== undefined;
+    const client = mayRunElsewhere ? '0 0' : `${tracking?.scriptInbox ?? 0} ${monitor.trace}`;
     return withCaller(this.#server.users.restrict(request, this.#client), { client });
   }
 

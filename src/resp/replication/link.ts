@@ -61,7 +61,7 @@ async function knownStaleness(server: ServerContext): Promise<number> {
   const stalenessMs = await server.store.staleness();
   if (!Number.isFinite(stalenessMs))
     throw new HoldfastError('NOT_READY', 'this peer has not caught up since its start; back up another one');
-  checkCopyIsComplete(server.keyspaces, server.isSpread);
+  checkCopyIsComplete(server.keyspaces);
   return Math.ceil(stalenessMs);
 }
 
