@@ -133,10 +133,14 @@ describe('a process that lacks the shard', () => {
     await member.call('XADD', `${tag}entries`, '1-1', 'f', 'v');
     await member.set(`${tag}text`, 1);
     const read = (key: string) => guest.call('XREAD', 'BLOCK', '1', 'STREAMS', `${tag}${key}`, '0');
-    const replies = Promise.all([read('entries'), read('text').catch((error) => error.code), read('none')]);
-    // The timers are then due before any reply is handled.
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
-    expect(await replies).toEqual([expect.anything(), 'WRONGTYPE', null]);
+    const readAll = () => {
+      const replies = Promise.all([read('entries'), read('text').catch((error) => error.code), read('none')]);
+      // The timers are then due before any reply is handled.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+      return replies;
+    };
+    // A leader that needs more than a second counts as missing.
+    await expect.poll(readAll, PATIENT).toEqual([expect.anything(), 'WRONGTYPE', null]);
   });
 
   it('computes a value once', async () => {

@@ -6,7 +6,7 @@
  * An attempt can remove an element. Once it was sent, it cannot be cancelled, and its reply must reach a client. So a
  * client that has to stop during an attempt waits for the reply, and stops only if there is none. An attempt that was not
  * sent yet, because there is no leader, is withdrawn. Attempts of commands that only read are ignored, except that
- * a timeout waits for the first one.
+ * a timeout waits briefly for the first one.
  *
  * Clients with the same command and keys make their attempts at the same time. The client that came first gets the first
  * element, whichever attempt finds it: the two clients exchange their attempts.
@@ -72,6 +72,9 @@ function textOf(argument: Argument, database = 0): string {
       : undefined;
   return `${database} ${(bytes ?? Buffer.from(String(argument))).toString('latin1')}`;
 }
+
+/** How long a timeout waits for the first attempt of a read. Without a leader, the wait still has to end. */
+const FIRST_ATTEMPT_MS = 1_000;
 
 /** What ends a wait. */
 export interface WaitEnd {
@@ -160,8 +163,11 @@ class BlockedClient<T> implements Waiter, AnyBlockedClient {
   /** A read that waits for a leader can outlast a short timeout, although the key has entries or the wrong type. */
   #timedOut(): void {
     const end = () => this.#resolve(this.#runner.nothing);
-    if (!this.#writes && this.#attempt !== undefined && this.#attempt === this.#firstAttempt) this.#end = end;
-    else this.#stop(end);
+    if (this.#writes || this.#attempt === undefined || this.#attempt !== this.#firstAttempt) this.#stop(end);
+    else {
+      this.#end = end;
+      this.#timer = this.#startTimer(FIRST_ATTEMPT_MS, () => this.#stop(end));
+    }
   }
 
   #startTimer(delayMs: number, callback: () => void): { clear(): void } {

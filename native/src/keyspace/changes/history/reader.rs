@@ -301,6 +301,18 @@ impl Cursor {
     }
 }
 
+fn empty_page_at_end(shards: &[&Keyspace]) -> Page {
+    let parts: Vec<_> = shards
+        .iter()
+        .map(|shard| Cursor::end_of(shard).format())
+        .collect();
+    Page {
+        changes: Vec::new(),
+        position: parts.join("-"),
+        remote: Vec::new(),
+    }
+}
+
 /// Returns the next changes of keys that match `pattern`. Without `after`, returns only the present position.
 /// If the page has no changes, `reader` is woken when another call can return some.
 ///
@@ -314,15 +326,7 @@ pub fn read(
 ) -> Result<Page, ReadError> {
     let (mut changes, mut remote) = (Vec::new(), Vec::new());
     let Some(after) = after else {
-        let parts: Vec<_> = shards
-            .iter()
-            .map(|shard| Cursor::end_of(shard).format())
-            .collect();
-        return Ok(Page {
-            changes,
-            position: parts.join("-"),
-            remote,
-        });
+        return Ok(empty_page_at_end(shards));
     };
     let cursors: Option<Vec<_>> = after.split('-').map(Cursor::parse).collect();
     let cursors = cursors.ok_or(ReadError::Malformed)?;
