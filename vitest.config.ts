@@ -34,7 +34,7 @@ const SLOW = [
   'test/failover/snapshots.test.ts',
   'test/failover/{slow,slow-network}.test.ts',
   'test/net/slow.test.ts',
-  'test/spread/{console,cut-off,operations}.test.ts',
+  'test/spread/{console,cut-off,operations,shard-saves}.test.ts',
   'test/failover/survivor.test.ts',
   'test/failover/waiting.test.ts',
   'test/failover/witness.test.ts',

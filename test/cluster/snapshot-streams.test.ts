@@ -101,6 +101,7 @@ class Peer {
         holding: { isSpread: false, isDropped: false } as Holding,
         base: this.base,
         followers: () => [],
+        members: { configuration: { members: [], outgoing: [] }, committed: true },
         status: () => ({ ...status, role: this.role }),
         bytesAfter: () => 0,
         configurationAt: () => configuration,

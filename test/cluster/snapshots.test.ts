@@ -100,6 +100,7 @@ const setUp = (overrides: Overrides = {}) => {
         holding: { isSpread: false, isDropped: false } as Holding,
         base: { index: 0, term: 0 },
         followers: () => [],
+        members: { configuration: { members: [], outgoing: [] }, committed: true },
         status: () => status,
         bytesAfter: (index) => (Math.max(0, status.lastIndex - index) * logBytes) / status.lastIndex,
         configurationAt: () => configuration,
