@@ -208,7 +208,7 @@ export const resharding: Question = {
     `has ${CALLERS} callers at full speed, and ${ARRIVALS_PER_SECOND} further calls/s that arrive at a fixed rate. Each read ` +
     'is compared with the last write, and so is each key in the end. All machines are processes on this computer, so ' +
     'six of them have no more cores than three, and cannot show a gain in throughput.',
-  seconds: { full: 360 },
+  seconds: { full: 810 },
   async run(context) {
     const extent = EXTENTS[context.size];
     const neededGb = (MEMORY_FACTOR * extent.megabytes) / 1_000;
