@@ -66,6 +66,7 @@ it('adding a voter is complete only when its new process has the vote', () => {
   connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
   expect(changes.request({ action: 'add', name: 'p3' })).toEqual({
     done: false,
+    hasBegun: true,
     reason: 'p3 copies the data',
   });
   run();

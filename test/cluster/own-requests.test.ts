@@ -34,7 +34,7 @@ function followerWithWrite() {
     session,
     timeoutMs: 10_000,
     clock: { now: () => 0, random32: () => 1 },
-    raft: { status: () => ({ role: 'follower', leader: 2, id: 1 }) },
+    raft: { status: () => ({ role: 'follower', leader: 2, id: 1 }), holding: { isSpread: false } },
     transport: {
       isUp: () => true,
       hasCapacity: () => true,

@@ -93,9 +93,9 @@ describe('handshake', () => {
 
   it('ignores unknown fields of an identity', () => {
     const b = acceptor('s');
-    b.receive(frameOf(encodeHello({ address: '[::1]:7000', zone: 'east' })));
+    b.receive(frameOf(encodeHello({ address: '[::1]:7000', colour: 'red' })));
     expect(b.claimed).toMatchObject({ name: 'a', address: '[::1]:7000', role: 'member' });
-    expect(b.claimed).not.toHaveProperty('zone');
+    expect(b.claimed).not.toHaveProperty('colour');
   });
 
   it('hands on the reason of a refusal', () => {

@@ -21,7 +21,7 @@ function redlockOf(instance: Instance, retryCount: number): Redlock {
 const redlock: Library = {
   name: 'redlock',
   connection: 'new Redlock([redis])',
-  differences: ['Pass one client, not one for each peer: all peers have the same keys.'],
+  differences: ['Pass one client, not one for each peer: all peers serve the same keys.'],
   takesIoredis: true,
   cases: {
     async 'lock and unlock'(a, b, name) {
