@@ -116,7 +116,7 @@ export class Health {
   /**
    * With `copies`: the numbers of the shards without a leader that this process reaches, as in the event `shardQuorum`.
    * If their members have failed, another process would serve a request no better, so this one stays ready. But if another
-   * member reaches more members than this process, the cause is probably its own network, and the state is `'no quorum'`.
+   * process reaches more members than this one, the cause is probably its own network, and the state is `'no quorum'`.
    *
    * @example
    * const isComplete = store.health.isReady && store.health.unavailableShards.length === 0;

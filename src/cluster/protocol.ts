@@ -215,7 +215,7 @@ export type HostEvent =
       readonly unavailableMs: number;
     }
   | { readonly event: 'peer'; readonly name: string; readonly up: boolean }
-  /** With spread data: whether another member reaches more members than this process. */
+  /** With spread data: whether another process reaches more members than this one. */
   | { readonly event: 'cutOff'; readonly isCutOff: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
   | ({ readonly event: 'move' } & StoreEvents['move'][0])

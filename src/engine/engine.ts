@@ -39,7 +39,7 @@ export interface ShardStatus {
   readonly leased: boolean;
   /** Whether this peer follows and holds a read lease, so that its reads need not ask the leader. */
   readonly hasReadLease: boolean;
-  /** Whether this peer has caught up since it started. */
+  /** Whether this peer has caught up since it started. With `copies`, it is also true for a shard that the peer need not hold. */
   readonly ready: boolean;
   /** Milliseconds since the last message from the leader. 0 on the leader. */
   readonly silentMs: number;

@@ -1,5 +1,5 @@
 /** Brings the shards of a cluster with spread data into the memory of this process, one at a time. */
-import { addAbortListener } from 'node:events';
+import { untilAborted } from '../commands/blocking/abort-watch.js';
 import type { Spread } from './engine.js';
 
 /**
@@ -18,19 +18,9 @@ export class ShardVisits {
   /** Runs `work` while this process has the shard, with all writes that were acknowledged before the call. */
   borrow<T>(shard: number, work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const earlier = this.#idle;
-    const result = unlessAborted(earlier, signal).then(() => this.spread.borrow(shard, work, signal));
+    const result = untilAborted(earlier, signal).then(() => this.spread.borrow(shard, work, signal));
     // A call that is aborted while it waits must not let the next one start early.
     this.#idle = Promise.allSettled([earlier, result]).then(() => {});
     return result;
   }
-}
-
-/** Waits for `done`, or rejects with the reason of the signal. */
-export async function unlessAborted(done: Promise<unknown>, signal: AbortSignal | undefined): Promise<void> {
-  let listener: Disposable | undefined;
-  const aborted = new Promise((resolve) => {
-    listener = signal && addAbortListener(signal, resolve);
-  });
-  await Promise.race([done, aborted]).finally(() => listener?.[Symbol.dispose]());
-  signal?.throwIfAborted();
 }

@@ -1,8 +1,9 @@
 /** Keeps a shard in the memory of this process for a while, for work that needs all of its keys (rule H1). */
+
+import { untilAborted } from '../../commands/blocking/abort-watch.js';
 import type { Spread } from '../../engine/engine.js';
 import { TRANSFERS_PER_MOVE_MAX } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
-import { unlessAborted } from '../../engine/shard-visits.js';
 import { HoldfastError } from '../../errors.js';
 import { sleep } from '../../timers.js';
 import { decodeText } from './client.js';
@@ -36,17 +37,17 @@ export function spreadOf(
       const client = peer.client(shard);
       peer.borrow(shard, 1);
       try {
+        const checkAttempts = await attemptLimit(peer, shard);
         // Copying can take minutes, so there is no time limit. Instead, the read fails if the shard has no leader or the store
         // closes. Its reply also follows all messages that the worker has sent before, so `isHeld` is not outdated.
-        const checkAttempts = await attemptLimit(peer, shard);
         for (;;) {
           // A shard without a leader replies only after `timeoutMs`, and `close()` must not wait that long for a backup.
-          await unlessAborted(client.reads.request(['PING'], decodeText), signal);
+          await untilAborted(client.reads.request(['PING'], decodeText), signal);
           if (client.isHeld) break;
           await checkAttempts();
           await sleep(ASK_EVERY_MS);
         }
-        await unlessAborted(client.barrier(), signal);
+        await untilAborted(client.barrier(), signal);
         return await work();
       } finally {
         peer.borrow(shard, -1);

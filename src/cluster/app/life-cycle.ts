@@ -83,6 +83,7 @@ export async function leave(
     if (late.hasMajority) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
+    // Unlike `some`, `filter` shows each shard to its watch, which compares it with the previous round.
     if (waiting.filter((shard) => handOverAdvances(shard, self, watches, clock.now())).length > 0) {
       deadlineMs = clock.now() + timeoutMs;
       onProgress?.();

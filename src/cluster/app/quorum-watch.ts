@@ -78,7 +78,7 @@ export class QuorumWatch {
   }
 
   /**
-   * Another member has begun or ceased to reach more members than this process. A member that returns connects to one
+   * Another process has begun or ceased to reach more members than this one. A member that returns connects to one
    * process after the other. Without the delay, all but the first would be unready for that moment.
    */
   cutOffChanged(isCutOff: boolean): void {

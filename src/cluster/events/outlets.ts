@@ -72,8 +72,10 @@ export class Outlets {
   send(reportsProgress: boolean): boolean {
     let isWaiting = false;
     for (const outlet of this.#outlets.values()) {
-      if (outlet.isConfirmed && !outlet.isUsed) continue;
-      // A repeated frame lacks the events that have followed it.
+      // The replies for a guest wait while its outlet is late, so even an unused outlet must get the chance to clear that flag.
+      if (outlet.isConfirmed && !outlet.isUsed && !outlet.isLate) continue;
+      // A frame that the connection has refused is sent again unchanged, so it lacks the events of later entries. The outlet
+      // stays late for one more round. Otherwise the reply to a write could overtake the invalidation of its key.
       const isRepeated = outlet.stream.hasRefused;
       const result = outlet.stream.sendNext(() => this.#native.takeEvents(outlet.number, reportsProgress));
       outlet.isConfirmed ||= result === 'sent';

@@ -138,7 +138,7 @@ export class ShardHost {
     deps.log.onDurable = (persist) => deps.guard(() => this.#durable(persist));
   }
 
-  /** Whether this peer has caught up since it started. */
+  /** Whether this peer has caught up since it started. With spread data, false again when it ceases to follow the log. */
   get ready(): boolean {
     return this.#readiness.isReady;
   }

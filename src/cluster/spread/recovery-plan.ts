@@ -70,7 +70,10 @@ function planShard(
   return { ...recovery, replaces, ...lossOf(recovery, survivor) };
 }
 
-/** Whether a process has only begun to copy a shard that a replica has completely. Its fragment must not replace that copy. */
+/**
+ * Whether `copy` may be only a fragment, while a replica has a complete copy with a newer log. A recovery from `copy` would
+ * overwrite the data of that replica, so the operator must get the chance to save it first.
+ */
 function isOutdone(copy: Found, found: readonly Found[]): boolean {
   const isBetter = (other: Found) => other.hasCopy && other.isComplete && newestFirst(other, copy) < 0;
   return !copy.isComplete && found.some((other) => !other.mayVote && isBetter(other));

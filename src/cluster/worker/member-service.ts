@@ -257,7 +257,10 @@ export interface Report {
   readonly clusterId: string;
   /** How many other members it reaches. */
   readonly reach: number;
-  /** With spread data: how many voters of shard 0 it reaches, including itself. Spares do not count, because only members reach them. */
+  /**
+   * With spread data: how many members of shard 0 it reaches, including itself if it is one. Unlike `reach`, it omits
+   * spares. Only members connect to a spare, so each replica would otherwise appear to be cut off.
+   */
   readonly voters?: number | undefined;
   /** The shards that it leads. */
   readonly shards: readonly ShardReport[];

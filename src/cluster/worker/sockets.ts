@@ -63,7 +63,7 @@ export interface SocketsOwner {
   reported(from: MemberId, shards: readonly ShardReport[], disk: DiskReport | undefined): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
-  /** With spread data: another member has begun or ceased to reach more members than this process. */
+  /** With spread data: another process has begun or ceased to reach more members than this one. */
   cutOff(isCutOff: boolean): void;
   /** The founding record could not be stored. */
   failed(error: unknown): void;

@@ -35,6 +35,17 @@ export function unwatchAbort(signal: AbortSignal, onAbort: () => void): void {
   watches.delete(signal);
 }
 
+/** Settles as `promise` does, or rejects with the reason of `signal` as soon as that is aborted. */
+export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(signal.reason);
+    if (signal.aborted) onAbort();
+    else watchAbort(signal, onAbort);
+    void promise.then(resolve, reject).finally(() => unwatchAbort(signal, onAbort));
+  });
+}
+
 function notify(callbacks: ReadonlySet<() => void>): void {
   for (const callback of [...callbacks]) callback();
 }

@@ -5,10 +5,11 @@ import type { Bytes } from '../../native/addon.js';
 import { clearInterval, setInterval } from '../../timers.js';
 import type { AsyncCommands } from '../api/async.js';
 import { keyId } from '../api/watch.js';
+import { untilAborted } from '../blocking/abort-watch.js';
 import type { ExpiryOptions } from '../families/strings.js';
 import type { Bulk } from '../variants.js';
 import { Claim, claimIdOf, RENEW_MS } from './claim.js';
-import { Deadline, untilAborted } from './deadline.js';
+import { Deadline } from './deadline.js';
 
 /** The computations of a client API. A symbol, so that it is not part of the public API. */
 export const COMPUTATIONS = Symbol('computations');

@@ -5,17 +5,6 @@ import { clearTimeout, setTimeout } from '../../timers.js';
 import { unwatchAbort, watchAbort } from '../blocking/abort-watch.js';
 import { keyNameOf } from './schema.js';
 
-/** Settles as `promise` does, or rejects with the reason of `signal` as soon as that is aborted. */
-export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return promise;
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(signal.reason);
-    if (signal.aborted) onAbort();
-    else watchAbort(signal, onAbort);
-    void promise.then(resolve, reject).finally(() => unwatchAbort(signal, onAbort));
-  });
-}
-
 /** A signal that is aborted with `TIMEOUT` after `timeoutMs`, or earlier together with another signal. */
 export class Deadline {
   readonly #controller = new AbortController();

@@ -4,12 +4,13 @@ import type { Bytes } from '../../native/addon.js';
 import { whole } from '../../option-checks.js';
 import type { AsyncCommands } from '../api/async.js';
 import { bytes, positive } from '../arguments.js';
+import { untilAborted } from '../blocking/abort-watch.js';
 import { type ExpiryOptions, stringWrites } from '../families/strings.js';
 import { checkNames, checkSignal } from '../options.js';
 import type { Bulk } from '../variants.js';
 import { claimIdOf, readText } from './claim.js';
 import type { Computations, Job } from './computations.js';
-import { Deadline, untilAborted } from './deadline.js';
+import { Deadline } from './deadline.js';
 import {
   checkSchema,
   outputOf,

@@ -31,7 +31,7 @@ export class SpreadSource extends RemoteSource {
     this.mayCountKeys = rules.readsAllKeys;
   }
 
-  /** `INFO keyspace` counts only the keys of this process, but `DBSIZE` asks all shards. */
+  /** The connection has all permissions, so the rules of the user decide which databases and counts are shown. */
   override async databases(): Promise<Database[]> {
     const sizes: number[] = [];
     for (let db = 0; db < limits.databases; db++) {

@@ -50,7 +50,7 @@ export interface WantedPosition {
 export async function catchUp(server: ServerContext): Promise<void> {
   const reply = String(await server.executor.execute(requestOf(['DBSIZE']), 2, 'barrier'));
   if (reply.startsWith('-')) throw new HoldfastError('ERR', reply.slice(1).trim());
-  checkCopyIsComplete(server.keyspaces, server.executor.leaderReads !== undefined);
+  checkCopyIsComplete(server.keyspaces);
 }
 
 /**
