@@ -67,8 +67,12 @@ const URGENT: ReadonlySet<Message['type']> = new Set([
   'leaseReturn',
 ]);
 
-/** Queued bytes above which no snapshot chunk is sent. So an entry waits for two chunks at most. */
-const CHUNKS_WAITING_BYTES_MAX = 256 * 1024;
+/**
+ * Queued bytes above which no snapshot chunk is sent. They include the frames on their way to the thread with the sockets.
+ * With room for a single chunk, a busy process would send only one in each turn of its event loops. The shards take
+ * turns on the connection (rule G3), so only frames of the same shard wait for all queued chunks.
+ */
+const CHUNKS_WAITING_BYTES_MAX = 1024 * 1024;
 
 /** The connections to other peers, for one shard. */
 export class ShardTransport {
