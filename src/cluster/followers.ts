@@ -50,11 +50,21 @@ export function votersStatus(raft: View): { voters: readonly MemberId[]; current
   return { voters, current };
 }
 
-/** Returns the copy with the longest log, which can take over the leadership. */
+/**
+ * G9: whether a follower would keep the calls of its shard waiting if it became the leader now.
+ *
+ * A new member can receive a log of many megabytes much faster than it applies the entries. It then has the whole log, and
+ * wins an election. But it serves nothing until it has applied the first entry of its own term.
+ */
+export function isReplaying(raft: Pick<Raft, 'followers'>, id: MemberId): boolean {
+  return raft.followers().some((follower) => follower.id === id && follower.isReplaying);
+}
+
+/** Returns the copy with the longest log, which can take over the leadership. One that replays comes last (rule G9). */
 export function heirOf(raft: Pick<Raft, 'followers' | 'members'>): MemberId | undefined {
   const copies = copiesOf(raft.members.configuration);
   const candidates = raft
     .followers()
     .filter(({ id, state, lostState }) => state === 'replicate' && copies.includes(id) && !lostState);
-  return candidates.sort((a, b) => b.match - a.match)[0]?.id;
+  return candidates.sort((a, b) => Number(a.isReplaying) - Number(b.isReplaying) || b.match - a.match)[0]?.id;
 }

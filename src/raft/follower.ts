@@ -1,5 +1,6 @@
 import type { Configuration } from './configuration.js';
 import type { Core } from './core.js';
+import { REPLAY_BYTES_MAX } from './limits.js';
 import { ReadLease } from './read-lease.js';
 import type {
   Append,
@@ -142,7 +143,14 @@ export class Follower {
       wantsLease: this.readLease.request(),
       wantsLog: holding.needsLog,
       lacksData: holding.isDropped && installing === undefined,
+      isReplaying: this.#isReplaying,
     });
+  }
+
+  /** G9: whether the committed entries that wait to be applied exceed {@link REPLAY_BYTES_MAX}. */
+  get #isReplaying(): boolean {
+    const { log, applied, commit } = this.#core;
+    return applied < commit && log.lowestIndexWithin(commit, REPLAY_BYTES_MAX) > applied;
   }
 
   onLeaseGrant(message: LeaseGrant): void {
@@ -244,6 +252,7 @@ export class Follower {
       wantsLease: false,
       wantsLog: false,
       lacksData: false,
+      isReplaying: false,
     });
   }
 }

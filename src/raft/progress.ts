@@ -87,7 +87,9 @@ export class Progress {
   /** H1, H7: what the follower has reported in its newest heartbeat reply. */
   wantsLog = false;
   lacksData = false;
-  /** Replies to heartbeats up to this time are outdated for these two fields. */
+  /** G9: what the follower has reported in the same reply. */
+  isReplaying = false;
+  /** Replies to heartbeats up to this time are outdated for these three fields. */
   reportedAt: Milliseconds = Number.NEGATIVE_INFINITY;
 
   constructor(id: MemberId, next: LogIndex, now: Milliseconds) {
@@ -183,8 +185,8 @@ export class Progress {
   }
 
   status(votes: boolean): FollowerStatus {
-    const { id, match, lostState, lacksData } = this;
+    const { id, match, lostState, lacksData, isReplaying } = this;
     const state = lacksData && this.state === 'replicate' ? 'probe' : this.state;
-    return { id, votes, match, state, lostState, lacksData };
+    return { id, votes, match, state, lostState, lacksData, isReplaying };
   }
 }

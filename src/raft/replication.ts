@@ -285,6 +285,7 @@ export class Replication {
     progress.reportedAt = message.sentAt;
     progress.wantsLog = message.wantsLog;
     progress.lacksData = message.lacksData;
+    progress.isReplaying = message.isReplaying;
     // A follower that asks again later must not count as current before it has replied to entries (rule C3).
     if (!this.#receivesLog(progress)) progress.becomeProbe(this.#core.log.lastIndex + 1, this.#core.now);
   }

@@ -117,6 +117,8 @@ export interface HeartbeatReply extends Envelope {
   readonly wantsLog: boolean;
   /** H7: whether the follower has dropped its data, so that only a snapshot can continue its log. */
   readonly lacksData: boolean;
+  /** G9: whether the follower still has to apply many committed entries. */
+  readonly isReplaying: boolean;
 }
 /**
  * Entries of the leader's log. The follower accepts them only if its log has `prevTerm` at `prevIndex`
@@ -387,4 +389,6 @@ export interface FollowerStatus {
   readonly lostState: boolean;
   /** H7: the follower has dropped its data, and needs a snapshot that is not older than its commit index. */
   readonly lacksData: boolean;
+  /** G9: the follower still has to apply many committed entries, and would do that before it serves as the leader. */
+  readonly isReplaying: boolean;
 }

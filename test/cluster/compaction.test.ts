@@ -3,7 +3,7 @@ import { lowestWriteRate, writeRate } from '../../src/cluster/shard/compaction.j
 import type { FollowerStatus } from '../../src/raft/types.js';
 
 const follower = (id: number, match: number, state: FollowerStatus['state']): FollowerStatus => {
-  return { id, votes: true, match, state, lostState: false, lacksData: false };
+  return { id, votes: true, match, state, lostState: false, lacksData: false, isReplaying: false };
 };
 
 /** A leader of two followers, with a log of 1,000 entries of 1,000 bytes. */

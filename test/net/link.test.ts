@@ -89,6 +89,7 @@ describe('link', () => {
       wantsLease: true,
       wantsLog: true,
       lacksData: false,
+      isReplaying: false,
     });
     await until(() => b.frames.length === 2);
     const [heartbeats, replies] = b.frames.map(({ frame }) => frame);

@@ -97,6 +97,7 @@ describe('messages', () => {
       wantsLease: false,
       wantsLog: true,
       lacksData: false,
+      isReplaying: false,
     } as const;
     const { body } = only(encodeHeartbeatReplies([{ shard: 0, message: reply }]));
     expect(() => decodeHeartbeats(body)).toThrow(/heartbeatReply among heartbeats/);

@@ -40,6 +40,7 @@ export const heartbeatReply: fc.Arbitrary<HeartbeatReply> = fc.record({
   wantsLease: fc.boolean(),
   wantsLog: fc.boolean(),
   lacksData: fc.boolean(),
+  isReplaying: fc.boolean(),
 });
 
 export const message: fc.Arbitrary<Message> = fc.oneof(

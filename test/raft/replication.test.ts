@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { heirOf, isReplaying } from '../../src/cluster/followers.js';
 import { InvariantError } from '../../src/raft/invariant.js';
-import { TIMERS } from '../../src/raft/limits.js';
+import { REPLAY_BYTES_MAX, TIMERS } from '../../src/raft/limits.js';
 import type { Append, Entry, Message } from '../../src/raft/types.js';
 import { between, Cluster, from, ofType, to, without } from './cluster.js';
 
@@ -359,4 +360,21 @@ describe('pipelining', () => {
     cluster.sync(2);
     expect(acks(cluster.wire).at(-1)).toBe(4);
   });
+});
+
+it('a follower with the whole log is the last heir until it has applied the entries (G9)', () => {
+  const cluster = led();
+  const leader = cluster.raft(1);
+  const write = (bytes: number) => {
+    cluster.propose(1, 'x'.repeat(bytes));
+    cluster.run(3 * TIMERS.heartbeatMs);
+  };
+  cluster.member(2).autoApply = false;
+  write(REPLAY_BYTES_MAX / 2);
+  expect([isReplaying(leader, 2), heirOf(leader)]).toEqual([false, 2]);
+  write(REPLAY_BYTES_MAX / 2);
+  expect([isReplaying(leader, 2), isReplaying(leader, 3), heirOf(leader)]).toEqual([true, false, 3]);
+  cluster.apply(2);
+  cluster.run(2 * TIMERS.heartbeatMs);
+  expect([isReplaying(leader, 2), heirOf(leader)]).toEqual([false, 2]);
 });

@@ -49,6 +49,7 @@ const layouts: { readonly [T in MessageType]: Layout<MessageOf<T>> } = {
     wantsLease: 'flag',
     wantsLog: 'flag',
     lacksData: 'flag',
+    isReplaying: 'flag',
   },
   append: {
     prevIndex: 'count',
