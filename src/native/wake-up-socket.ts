@@ -17,6 +17,9 @@ export interface Waiter {
   failed(error: HoldfastError): void;
 }
 
+/** The part of the wake-up socket that the shards of a worker use. The simulator replaces it. */
+export type WakeUps = Pick<WakeUpSocket, 'register' | 'close'>;
+
 class WakeUpSocket {
   readonly #waiters = new Map<number, Waiter>();
   #socket: Socket | undefined;
@@ -51,7 +54,7 @@ class WakeUpSocket {
   }
 
   /** Like {@link subscriber}, for the native object that `open` creates with the id of the socket. */
-  register<T extends { readonly id: number }>(open: (socket: number) => T, waiter: Waiter): T {
+  register<T extends Pick<NativeSubscriber, 'id' | 'close'>>(open: (socket: number) => T, waiter: Waiter): T {
     this.#socket ??= this.#open();
     const subscriber = open(this.#id);
     if (this.#keepsAlive) this.#socket.ref();

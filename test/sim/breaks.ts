@@ -26,6 +26,7 @@ import type {
   Timers,
 } from '../../src/raft/types.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import { EVENT_DEFECTS } from './events/breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
 
@@ -439,6 +440,7 @@ const defects = {
   },
   ...READ_LEASE_DEFECTS,
   ...SPREAD_DEFECTS,
+  ...EVENT_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

@@ -12,6 +12,7 @@ import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
+import { ProcessEvents } from './events/process-events.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
 import { VirtualReplica, VirtualWitness } from './replica.js';
@@ -46,6 +47,8 @@ export class Process {
   readonly freshness: Float64Array;
   /** Real time. */
   readonly startedAt: number;
+  /** Its publisher and subscribers, in schedules with events. */
+  readonly events: ProcessEvents | undefined;
   readonly #disk: DiskThread;
   readonly #files: VirtualSnapshotFiles;
   #hasBegun = false;
@@ -60,6 +63,7 @@ export class Process {
     this.freshness = new Float64Array(shards.length);
     this.#disk = new DiskThread(this, peer.disk);
     this.#files = new VirtualSnapshotFiles(this, peer.disk);
+    this.events = world.messages && new ProcessEvents(world, world.messages, peer, this);
     this.replicas = shards.map((shard) => this.#newReplica(shard));
     this.reads = this.replicas.map(({ id }) => native.attach([id], 'local', false));
     this.linearizable = this.replicas.map(({ id }) => native.attach([id], 'linearizable', false));
@@ -84,6 +88,7 @@ export class Process {
       {
         clock: this.clock,
         io: this.#files,
+        wakeUps: this.events?.wakeUps,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
         witness: (id) => new VirtualWitness(id),
@@ -127,6 +132,7 @@ export class Process {
     if (this.#waiting === undefined) {
       work();
       this.#checkAlarm();
+      if (!this.#hasEnded) this.events?.stepped();
     } else this.#waiting[phase].push(work);
   }
 
@@ -156,6 +162,7 @@ export class Process {
     this.#hasEnded = true;
     this.#files.end();
     this.#disk.end();
+    this.events?.wakeUps.end();
     for (const handle of [...this.reads, ...this.linearizable, ...this.plain]) handle.release();
     for (const { id } of this.replicas) native.replicaClose(id);
   }
@@ -163,9 +170,12 @@ export class Process {
   #newReplica(shard: number): VirtualReplica {
     const { state } = this.#world.truths[shard] ?? {};
     const term = () => this.worker.host(shard)?.raft.status().term ?? 0;
-    return new VirtualReplica(native.replicaCreate(), {
+    return new VirtualReplica(this.events?.createReplica() ?? native.replicaCreate(), {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
-      onRestored: () => this.#world.onRare(this.#peer),
+      onRestored: (index) => {
+        this.events?.restored(shard, index);
+        this.#world.onRare(this.#peer);
+      },
       onLease: (untilMs, begins) => {
         state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);
@@ -293,6 +303,7 @@ export class Process {
     const world = this.#world;
     if (isShardReply(message)) this.clients[message.shard]?.receive(message);
     else if (message.type === 'fault') world.faulted(this.#peer, message.failure);
+    else if (message.type === 'ready') this.events?.ready(message.shard);
     else if (message.type === 'event') world.event(this.#peer, message.event);
   }
 }

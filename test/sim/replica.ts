@@ -10,7 +10,7 @@ export interface ReplicaOptions {
   /** Called after each entry. */
   readonly onApplied: (entry: Entry, replica: VirtualReplica) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
-  readonly onRestored: () => void;
+  readonly onRestored: (index: number) => void;
   /** Called when the lease of a leader is published. `begins`: there was none before. */
   readonly onLease: (untilMs: number, begins: boolean) => void;
   /** Called when the read lease begins or is renewed. */
@@ -71,7 +71,7 @@ export class VirtualReplica extends Replica {
 
   override restore(mark: SnapshotMark, state: MachineState): void {
     super.restore(mark, state);
-    this.#options.onRestored();
+    this.#options.onRestored(mark.index);
   }
 
   /** The native gate compares leases with the real clock, so it stays closed. */

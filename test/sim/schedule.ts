@@ -23,6 +23,8 @@ export interface Report {
   readonly moves: number;
   /** Generations of shards that operators have begun. */
   readonly recoveries: number;
+  /** Messages that subscribers have received from shards that their process lacked. */
+  readonly forwarded: number;
   /** Equal for equal seeds. */
   readonly hash: number;
   /** The first broken promise; undefined if all were kept. */
@@ -44,6 +46,7 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
     const healthy = heal(world, faults);
     await finishMoves(world, healthy);
     await settle(world, healthy);
+    await finishMessages(world, healthy);
     await checkLists(world, healthy);
     if (world.swarm.spread?.isFaultless) checkNoFailure(world);
   });
@@ -83,6 +86,13 @@ export async function finishMoves(world: World, healthy: readonly Peer[]): Promi
   check(mayMove || spread.moves === 0, 'no move after a restart', () => `${spread.moves} moves`);
 }
 
+/** Each subscriber receives the remaining messages (rule H9). */
+async function finishMessages(world: World, healthy: readonly Peer[]): Promise<void> {
+  const missing = () => healthy.map(({ process }) => process?.events?.missing).find(Boolean);
+  await runUntil(world, world.scheduler.now + TIMEOUT_MS, () => missing() === undefined);
+  check(missing() === undefined, 'no lost message', () => `${missing()}`);
+}
+
 function checkNoFailure(world: World): void {
   const { failure } = world.clients.find((client) => client.failure !== undefined) ?? {};
   check(failure === undefined, 'no failed call', () => `${failure?.code}: ${failure?.message}`);
@@ -111,6 +121,7 @@ export async function reportOf(seed: number, world: World, schedule: () => Promi
     replaced: world.replaced,
     moves: world.spread?.moves ?? 0,
     recoveries: world.recoveries?.count ?? 0,
+    forwarded: world.messages?.forwarded ?? 0,
     hash: world.hash,
     failure,
   };

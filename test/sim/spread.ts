@@ -23,6 +23,8 @@ export interface SpreadSwarm {
   readonly isFaultless?: boolean;
   /** Whether a shard loses its majority, and is recovered. */
   readonly losesMajority?: boolean;
+  /** Whether the processes publish and subscribe. See `events/`. */
+  readonly hasEvents?: boolean;
 }
 
 const REPORT_EVERY_MS = 150;

@@ -27,6 +27,7 @@ import { Logs } from './checkers/logs.js';
 import { NewestState } from './checkers/states.js';
 import { check, Violation } from './checkers/violation.js';
 import { Client } from './client.js';
+import { Messages } from './events/messages.js';
 import { Network } from './network.js';
 import { Peer } from './peer.js';
 import { Random } from './random.js';
@@ -77,6 +78,7 @@ export class World {
   readonly founding: FoundingRecord;
   readonly spread: Spread | undefined;
   readonly recoveries: Recoveries | undefined;
+  readonly messages: Messages | undefined;
   /** Also those that have lost their data. The next one has the next id. */
   readonly peers: Peer[] = [];
   /** Of all processes, also of those that have ended. */
@@ -121,6 +123,7 @@ export class World {
     this.founding = this.#found();
     this.spread = this.swarm.spread && new Spread(this, this.swarm.spread);
     this.recoveries = this.swarm.spread?.losesMajority ? new Recoveries(this) : undefined;
+    this.messages = this.swarm.spread?.hasEvents ? new Messages(this) : undefined;
     this.truths = Array.from({ length: this.swarm.shards }, () => ({
       elections: new Elections(),
       logs: new Logs(),
@@ -410,6 +413,7 @@ export class World {
       if (groupMs !== undefined) truth.logs.time(index, groupMs);
       if (!truth.logs.applies(peer.id, applied, current)) return this.checkReadLease(peer, shard);
       this.releases.committed(shard, entry);
+      this.messages?.committed(shard, index, peer);
       if (index === truth.logs.committed) this.spread?.committed(shard, entry, peer);
       truth.logs.durable(applied, this.#isOnQuorum(peer, shard, entry));
       for (const other of this.peers) this.#checkLease(peer, other, shard, commitTermOf(peer, shard));

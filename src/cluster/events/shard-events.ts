@@ -5,7 +5,7 @@
  */
 import { native } from '../../native/addon.js';
 import type { NativeForwarding } from '../../native/addon-forwarding.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import type { WakeUps } from '../../native/wake-up-socket.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import type { LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -17,7 +17,7 @@ import { Outlets } from './outlets.js';
 /** How soon frames are sent that wait for a connection or for the lock of a key. Neither causes an event. */
 const RETRY_MS = 2;
 /** How long `open()` waits for the first news of a lacked shard. A shard without a leader must not prevent the start. */
-const FIRST_NEWS_MS = 2_000;
+export const FIRST_NEWS_MS = 2_000;
 
 /** Dependencies of {@link ShardEvents}. */
 export interface ShardEventsDeps extends Channel {
@@ -27,6 +27,7 @@ export interface ShardEventsDeps extends Channel {
   readonly replica: number;
   readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying'>;
   readonly clock: Clock;
+  readonly wakeUps: WakeUps;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
 }
@@ -45,10 +46,10 @@ export class ShardEvents {
   #isClosed = false;
 
   constructor(deps: ShardEventsDeps) {
-    const { replica, shard, shards, clock, guard } = deps;
+    const { replica, shard, shards, clock, wakeUps, guard } = deps;
     this.#deps = deps;
     // If the wake-up socket fails, frames are only sent later, by `maintain`.
-    this.#native = wakeUpSocket.register((socket) => native.forwardingOpen(replica, shard, shards, socket), {
+    this.#native = wakeUps.register((socket) => native.forwardingOpen(replica, shard, shards, socket), {
       ready: () => guard(() => this.update()),
       failed: () => {},
     });
@@ -128,7 +129,7 @@ export class ShardEvents {
   close(): void {
     this.#isClosed = true;
     this.#cancelRetry?.();
-    wakeUpSocket.close(this.#native);
+    this.#deps.wakeUps.close(this.#native);
   }
 
   get #hasShard(): boolean {

@@ -46,7 +46,7 @@ export interface SpreadShardDeps {
   readonly network: Network;
   readonly reports: LeaderReports;
   readonly clock: Clock;
-  readonly platform: Pick<Platform, 'forwardsEvents'>;
+  readonly platform: Pick<Platform, 'wakeUps'>;
   readonly post: PostFromShard;
   readonly guard: (work: () => void) => void;
 }
@@ -99,8 +99,9 @@ export class SpreadShard implements ShardListener {
       guard: (work) => this.#guard(work),
     });
     this.#divideLimit();
-    if (shard !== 0 && deps.platform.forwardsEvents)
-      this.events = new ShardEvents({ ...deps, shards: settings.shards, replica: machine.id });
+    const { wakeUps } = deps.platform;
+    if (shard !== 0 && wakeUps !== undefined)
+      this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, replica: machine.id });
     host.listener = this;
     host.own.isIsolated = () => this.#isIsolated;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });

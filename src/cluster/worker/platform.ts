@@ -1,6 +1,7 @@
 import { open, rename, rm } from 'node:fs/promises';
 import type { VersionRange } from '../../log/entry-version.js';
 import { native } from '../../native/addon.js';
+import { type WakeUps, wakeUpSocket } from '../../native/wake-up-socket.js';
 import { openPrivate } from '../../private-files.js';
 import { Rules } from '../../raft/rules.js';
 import type { Limits } from '../../raft/types.js';
@@ -52,8 +53,8 @@ export interface Platform {
   readonly versions: VersionRange;
   /** Decisions and limits of the Raft core. */
   readonly raft: { readonly rules: Rules; readonly limits: Partial<Limits> };
-  /** Whether shards send their events to processes that lack them. That needs the wake-up socket of a real thread. */
-  readonly forwardsEvents?: boolean;
+  /** Reports that native code has events or subscriptions to send. Without it, shards exchange no events (rule H9). */
+  readonly wakeUps?: WakeUps | undefined;
   /** Returns the state machine of a native replica. */
   machine(replica: number): Replica;
   /** The same on a witness. */
@@ -86,7 +87,7 @@ export const processPlatform: Platform = {
   io: systemIo,
   versions: native.clusterVersions,
   raft: { rules: new Rules(), limits: {} },
-  forwardsEvents: true,
+  wakeUps: wakeUpSocket,
   machine: (replica) => new Replica(replica),
   witness: (replica) => new WitnessReplica(replica),
 };

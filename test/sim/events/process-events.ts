@@ -1,0 +1,188 @@
+import { decodeText } from '../../../src/cluster/app/client.js';
+import { FIRST_NEWS_MS } from '../../../src/cluster/events/shard-events.js';
+import { HoldfastError } from '../../../src/errors.js';
+import { native } from '../../../src/native/addon.js';
+import { type NativeSubscriber, Topic } from '../../../src/native/addon-subscriber.js';
+import type { LogIndex } from '../../../src/raft/types.js';
+import { decodeReplies } from '../../../src/resp-codec/reply.js';
+import { check } from '../checkers/violation.js';
+import type { Peer } from '../peer.js';
+import type { Process } from '../process.js';
+import type { World } from '../world.js';
+import { Deliveries } from './deliveries.js';
+import { MESSAGES_KEY, type Messages, type ShardMessages } from './messages.js';
+import { VirtualWakeUps } from './wake-ups.js';
+
+const CHANNELS = ['c1', 'c2'];
+const PUBLISH_EVERY_MS = 25;
+const PENDING_MAX = 5;
+/** The mean lifetimes of the subscriptions of a process. Short ones test the start, and long ones the changes of the source. */
+const LIFETIMES_MS = [30, 300, 1e9];
+
+interface Subscription {
+  readonly name: string;
+  readonly subscriber: NativeSubscriber;
+  /** By shard. */
+  readonly deliveries: readonly Deliveries[];
+}
+
+/** One shard, as this process receives it. */
+interface Source extends ShardMessages {
+  /** The messages up to this index may be missing, because a journal that has served this process began after it. */
+  skipped: LogIndex;
+  /** Whether `open()` no longer waits for the shard. */
+  isOpen: boolean;
+  /** Whether the process is sure to know an index. Before that, a subscription begins when it reaches a leader. */
+  hasNews: boolean;
+}
+
+/** The publisher and the subscribers of one process. */
+export class ProcessEvents {
+  readonly wakeUps: VirtualWakeUps;
+  readonly #world: World;
+  readonly #messages: Messages;
+  readonly #peer: Peer;
+  readonly #process: Process;
+  readonly #sources: readonly Source[];
+  readonly #subscriptions = new Set<Subscription>();
+  readonly #replicas: number[] = [];
+  readonly #startedAtMs: number;
+  #count = 0;
+  #pending = 0;
+
+  constructor(world: World, messages: Messages, peer: Peer, process: Process) {
+    this.#world = world;
+    this.#messages = messages;
+    this.#peer = peer;
+    this.#process = process;
+    this.#startedAtMs = process.now;
+    this.wakeUps = new VirtualWakeUps(process);
+    this.#sources = messages.shards.map((shard) => ({ ...shard, skipped: 0, isOpen: false, hasNews: false }));
+  }
+
+  /** Describes a message that a subscriber still has to receive, if there is one. */
+  get missing(): string | undefined {
+    for (const { name, deliveries } of this.#subscriptions) {
+      for (const [shard, { skipped }] of this.#sources.entries()) {
+        const message = deliveries[shard]?.missing(skipped);
+        if (message !== undefined) return `${name} does not receive ${JSON.stringify(message)}`;
+      }
+    }
+    return undefined;
+  }
+
+  /** Creates the native replica of the next shard. All of them share the subscribers, as in a real process. */
+  createReplica(): number {
+    const id = native.replicaCreate(undefined, this.#replicas[0]);
+    this.#replicas.push(id);
+    return id;
+  }
+
+  /** The worker has reported a shard as ready. After the last one, `open()` resolves and the application begins. */
+  ready(shard: number): void {
+    const source = this.#sources[shard] as Source;
+    if (source.isOpen) return;
+    source.isOpen = true;
+    source.hasNews ||= this.#process.now < this.#startedAtMs + FIRST_NEWS_MS;
+    if (!this.#sources.every(({ isOpen }) => isOpen)) return;
+    for (const lifetimeMs of LIFETIMES_MS) this.#subscribe(lifetimeMs);
+    this.#publishLater();
+  }
+
+  /** The process has loaded the snapshot at `index`. */
+  restored(shard: number, index: LogIndex): void {
+    const { snapshots } = this.#sources[shard] as Source;
+    snapshots.set(this.#peer.id, Math.max(index, snapshots.get(this.#peer.id) ?? 0));
+  }
+
+  /** Called after each callback of the process. */
+  stepped(): void {
+    for (const [shard, source] of this.#sources.entries()) {
+      const host = this.#peer.host(shard);
+      if (host === undefined) continue;
+      const journal = host.ready ? this.#peer.id : host.raft.status().leader;
+      source.skipped = Math.max(source.skipped, source.snapshots.get(journal) ?? 0);
+    }
+    this.wakeUps.poll();
+  }
+
+  #subscribe(lifetimeMs: number): void {
+    const { random } = this.#world;
+    const [topic, channel] = random.pick([
+      [Topic.channel, random.pick(CHANNELS)],
+      [Topic.pattern, 'c*'],
+      [Topic.shardChannel, random.pick(this.#sources).channel],
+    ] as const);
+    const name = `${this.#nextName()} (${channel})`;
+    const matches = (other: string) => (topic === Topic.pattern ? CHANNELS : [channel]).includes(other);
+    const subscription: Subscription = {
+      name,
+      deliveries: this.#sources.map(({ log, hasNews }) => new Deliveries(name, log, matches, hasNews)),
+      subscriber: this.wakeUps.register((socket) => native.subscriberOpen(this.#replicas, socket), {
+        ready: () => this.#read(subscription) || renew(),
+        failed: () => {},
+      }),
+    };
+    const renew = () => {
+      if (!this.#subscriptions.delete(subscription)) return;
+      this.wakeUps.close(subscription.subscriber);
+      this.#subscribe(lifetimeMs);
+    };
+    this.#world.trace(() => `${name} subscribes`);
+    subscription.subscriber.subscribe(topic, Buffer.from(channel));
+    this.#subscriptions.add(subscription);
+    this.#process.after(random.around(lifetimeMs), 'io', () => this.#world.isCalm || renew());
+  }
+
+  /** Checks the messages in the inbox. Returns false if the subscriber was removed because messages are missing. */
+  #read({ name, subscriber, deliveries }: Subscription): boolean {
+    for (let taken = subscriber.take(false); taken?.length !== 0; taken = subscriber.take(false)) {
+      if (taken === null) {
+        // The journals of a schedule stay far below their limit, so only a snapshot removes records.
+        const hasReason = this.#sources.some(({ skipped }, shard) => shard > 0 && skipped > 0);
+        check(hasReason, 'no needless overflow', () => `${name} is removed`);
+        return false;
+      }
+      for (const parts of decodeReplies(taken, false) as string[][]) {
+        const [channel = '', text = ''] = parts.slice(-2);
+        const shard = Number.parseInt(text, 10);
+        const source = this.#sources[shard] as Source;
+        this.#world.trace(() => `${name} receives ${text}`);
+        deliveries[shard]?.received(channel, text, source.skipped);
+        source.hasNews = true;
+        if (!this.#peer.host(shard)?.ready) this.#messages.forwarded++;
+      }
+    }
+    return true;
+  }
+
+  #publishLater(): void {
+    this.#process.after(this.#world.random.around(PUBLISH_EVERY_MS), 'io', () => {
+      if (this.#world.isCalm) return;
+      this.#publishLater();
+      if (this.#pending < PENDING_MAX) void this.#publish().catch((error) => this.#world.failed(error));
+    });
+  }
+
+  async #publish(): Promise<void> {
+    const { random } = this.#world;
+    const shard = random.int(0, this.#sources.length - 1);
+    const channel = random.pick([...CHANNELS, (this.#sources[shard] as Source).channel]);
+    const text = `${shard}/${this.#nextName()}`;
+    const commands = [
+      ['RPUSH', MESSAGES_KEY, `${channel} ${text}`],
+      [CHANNELS.includes(channel) ? 'PUBLISH' : 'SPUBLISH', channel, text],
+    ];
+    this.#pending++;
+    try {
+      await this.#process.clients[shard]?.transaction(commands, decodeText);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+    }
+    this.#pending--;
+  }
+
+  #nextName(): string {
+    return `${this.#peer.id}.${this.#peer.runs}.${++this.#count}`;
+  }
+}
