@@ -87,7 +87,7 @@ export async function finishMoves(world: World, healthy: readonly Peer[]): Promi
 }
 
 /** Each subscriber receives the remaining messages (rule H9). */
-async function finishMessages(world: World, healthy: readonly Peer[]): Promise<void> {
+export async function finishMessages(world: World, healthy: readonly Peer[]): Promise<void> {
   const missing = () => healthy.map(({ process }) => process?.events?.missing).find(Boolean);
   await runUntil(world, world.scheduler.now + TIMEOUT_MS, () => missing() === undefined);
   check(missing() === undefined, 'no lost message', () => `${missing()}`);

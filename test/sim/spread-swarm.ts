@@ -1,4 +1,5 @@
 /** The kinds of schedules with spread data. They are drawn only if they are requested, because they are long. */
+import { eventFlavours } from './events/flavours.js';
 import type { Random } from './random.js';
 import type { FaultKind, Swarm } from './swarm.js';
 
@@ -144,21 +145,7 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
         weights: only({ transfer: 1, borrow: 1 }),
       };
     },
-    /** Processes publish and subscribe, while leaders change and shards move, are borrowed and are dropped (rule H9). */
-    events: (random: Random): Partial<Swarm> => {
-      const swarm = moves(random) as Swarm;
-      return {
-        ...swarm,
-        network: { ...swarm.network, queueBytesMax: random.pick([1e7, 1e7, 300]) },
-        spread: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
-        peers: 4,
-        shards: random.pick([2, 3]),
-        thinkMs: 200,
-        faultsMs: 4_000,
-        faultEveryMs: 100,
-        weights: { ...swarm.weights, reshard: 1, borrow: 1.5, transfer: 2, cutPair: 0.5 },
-      };
-    },
+    ...eventFlavours(moves, only),
     /** Each shard has a single copy, which is only in the memory of processes that open and close. */
     lastCopies: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),

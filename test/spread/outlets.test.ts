@@ -22,7 +22,7 @@ it('releases the replies for a guest without subscriptions after its first frame
   const outlets = new Outlets({ shard: 1, network }, forwarding);
   outlets.requested(GUEST, { stream: 1, sequence: 0, items: NO_ITEMS }, true);
   const lateAfterRounds = [1, 2, 3].map(() => {
-    outlets.send(false);
+    outlets.send(false, true);
     return outlets.isLate(GUEST);
   });
   expect(lateAfterRounds).toEqual([true, true, false]);

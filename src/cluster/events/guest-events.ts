@@ -18,11 +18,17 @@ export class GuestEvents {
   /** When the stream sends an empty request. Infinite after the first reply. */
   #probeAtMs = 0;
   #openAtMs = 0;
+  #hasReceived = false;
 
   constructor(channel: Channel, native: NativeForwarding, clock: Clock) {
     this.#channel = channel;
     this.#native = native;
     this.#clock = clock;
+  }
+
+  /** Whether any outlet has ever replied. */
+  get hasReceived(): boolean {
+    return this.#hasReceived;
   }
 
   /** Receives the events from `leader`, or from no process if it is 0. Returns whether something has to wait. */
@@ -47,8 +53,10 @@ export class GuestEvents {
     if (stream?.peer !== from || stream.id !== frame.stream) {
       sendEnd(this.#channel, from, frame.stream, Side.guest);
     } else if (!stream.accepts(frame)) this.close();
-    else if (this.#native.receive(frame.items)) this.#probeAtMs = Number.POSITIVE_INFINITY;
-    else {
+    else if (this.#native.receive(frame.items)) {
+      this.#probeAtMs = Number.POSITIVE_INFINITY;
+      this.#hasReceived = true;
+    } else {
       this.close();
       throw protocolError('malformed events');
     }

@@ -68,10 +68,20 @@ export class Outlets {
     }
   }
 
-  /** Sends the new events, and with `reportsProgress` also a new log index. Returns whether some have to wait. */
-  send(reportsProgress: boolean): boolean {
+  /**
+   * Sends the new events, and with `reportsProgress` also a new log index. Returns whether some have to wait.
+   *
+   * A new outlet stays silent until this process `isCurrent`, which means that it has applied an entry of its term.
+   * Before that, the guest may have received later entries from the previous leader. It would count its new subscriptions
+   * as served up to those entries, and lose their messages if the leader changed again.
+   */
+  send(reportsProgress: boolean, isCurrent: boolean): boolean {
     let isWaiting = false;
     for (const outlet of this.#outlets.values()) {
+      if (!outlet.isConfirmed && !isCurrent) {
+        outlet.isLate = true;
+        continue;
+      }
       // The replies for a guest wait while its outlet is late, so even an unused outlet must get the chance to clear that flag.
       if (outlet.isConfirmed && !outlet.isUsed && !outlet.isLate) continue;
       // A frame that the connection has refused is sent again unchanged, so it lacks the events of later entries. The outlet

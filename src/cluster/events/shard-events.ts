@@ -25,7 +25,7 @@ export interface ShardEventsDeps extends Channel {
   readonly self: MemberId;
   /** The id of the native replica. */
   readonly replica: number;
-  readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying'>;
+  readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying' | 'applied'>;
   readonly clock: Clock;
   readonly wakeUps: WakeUps;
   /** Runs a callback. An exception faults the store. */
@@ -57,11 +57,15 @@ export class ShardEvents {
     this.#outlets = new Outlets(deps, this.#native);
   }
 
-  /** Whether `open()` has to wait. Without a log index, a subscription or a feed would not know where it begins. */
+  /**
+   * Whether `open()` has to wait. Without a log index, a subscription or a feed would not know where it begins.
+   * The index of a heartbeat is not enough: a restarted leader reports that of its snapshot while it applies its log
+   * again, and a subscription would receive all those old messages. An outlet replies only after that.
+   */
   awaitsNews(): boolean {
     const now = this.#deps.clock.now();
     this.#startedAtMs ??= now;
-    return !this.#isHolder && this.#knownIndex === 0 && now < this.#startedAtMs + FIRST_NEWS_MS;
+    return !this.#isHolder && !this.#guest.hasReceived && now < this.#startedAtMs + FIRST_NEWS_MS;
   }
 
   /** A leader has applied the entry at `index`. */
@@ -117,8 +121,10 @@ export class ShardEvents {
     const { self, host, clock, guard } = this.#deps;
     this.#chooseSource();
     if (!this.#hasShard) this.#outlets.endAll();
-    const leader = this.#isHolder || host.ready ? 0 : host.raft.status().leader;
-    const waits = [this.#guest.follow(leader === self ? 0 : leader), this.#outlets.send(reportsProgress)];
+    const { leader, term } = host.raft.status();
+    const source = this.#isHolder || host.ready || leader === self ? 0 : leader;
+    const isCurrent = host.raft.termAt(host.applied) === term;
+    const waits = [this.#guest.follow(source), this.#outlets.send(reportsProgress, isCurrent)];
     if (!waits.includes(true)) return;
     this.#cancelRetry ??= clock.after(RETRY_MS, () => {
       this.#cancelRetry = undefined;

@@ -40,12 +40,12 @@ export const EVENT_DEFECTS = {
     text: 'H9: a new leader does not continue after the last index that the guest has received',
     seed: 1,
     install: withoutIndex(Tag.resume),
-    flavour: 'events',
+    flavour: 'unrulyEvents',
   },
   'new-holder-repeats': {
     text: 'H9: a process that gains a shard delivers again what it has received while it copied the shard',
     seed: 1,
     install: withoutIndex(Tag.end, (worker, shard) => worker.host(shard)?.raft.holding.needsLog === true),
-    flavour: 'events',
+    flavour: 'borrowedEvents',
   },
 } as const satisfies Readonly<Record<string, Defect>>;

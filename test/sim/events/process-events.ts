@@ -17,7 +17,7 @@ const CHANNELS = ['c1', 'c2'];
 const PUBLISH_EVERY_MS = 25;
 const PENDING_MAX = 5;
 /** The mean lifetimes of the subscriptions of a process. Short ones test the start, and long ones the changes of the source. */
-const LIFETIMES_MS = [30, 300, 1e9];
+const LIFETIMES_MS = [30, 300, 300, 1e9];
 
 interface Subscription {
   readonly name: string;
@@ -34,6 +34,8 @@ interface Source extends ShardMessages {
   isOpen: boolean;
   /** Whether the process is sure to know an index. Before that, a subscription begins when it reaches a leader. */
   hasNews: boolean;
+  /** The number of messages that are too old for any subscriber of this process. */
+  old: number;
 }
 
 /** The publisher and the subscribers of one process. */
@@ -57,7 +59,11 @@ export class ProcessEvents {
     this.#process = process;
     this.#startedAtMs = process.now;
     this.wakeUps = new VirtualWakeUps(process);
-    this.#sources = messages.shards.map((shard) => ({ ...shard, skipped: 0, isOpen: false, hasNews: false }));
+    this.#sources = messages.shards.map((known, shard) => {
+      // A leader from before the start may be deposed without knowing it, and then reports an old index.
+      const old = world.leader(shard) === undefined ? known.log.messages.length : 0;
+      return { ...known, old, skipped: 0, isOpen: false, hasNews: false };
+    });
   }
 
   /** Describes a message that a subscriber still has to receive, if there is one. */
@@ -74,6 +80,8 @@ export class ProcessEvents {
   /** Creates the native replica of the next shard. All of them share the subscribers, as in a real process. */
   createReplica(): number {
     const id = native.replicaCreate(undefined, this.#replicas[0]);
+    // The cron thread runs in real time, and an outlet reports each of its sweeps with a frame.
+    native.setActiveExpire(id, false);
     this.#replicas.push(id);
     return id;
   }
@@ -83,9 +91,10 @@ export class ProcessEvents {
     const source = this.#sources[shard] as Source;
     if (source.isOpen) return;
     source.isOpen = true;
-    source.hasNews ||= this.#process.now < this.#startedAtMs + FIRST_NEWS_MS;
+    source.hasNews = this.#process.now < this.#startedAtMs + FIRST_NEWS_MS;
+    if (!source.hasNews) source.old = 0;
     if (!this.#sources.every(({ isOpen }) => isOpen)) return;
-    for (const lifetimeMs of LIFETIMES_MS) this.#subscribe(lifetimeMs);
+    for (const lifetimeMs of LIFETIMES_MS) this.subscribe(lifetimeMs);
     this.#publishLater();
   }
 
@@ -106,11 +115,14 @@ export class ProcessEvents {
     this.wakeUps.poll();
   }
 
-  #subscribe(lifetimeMs: number): void {
+  /** Adds a subscriber to a random name. Another one replaces it after about `lifetimeMs`. */
+  subscribe(lifetimeMs: number): void {
     const { random } = this.#world;
     const [topic, channel] = random.pick([
       [Topic.channel, random.pick(CHANNELS)],
       [Topic.pattern, 'c*'],
+      // Only the first subscriber to a name causes a request to the leader, so this pattern is unique.
+      [Topic.pattern, `c[12${this.#count}]`],
       [Topic.shardChannel, random.pick(this.#sources).channel],
     ] as const);
     const name = `${this.#nextName()} (${channel})`;
@@ -126,7 +138,7 @@ export class ProcessEvents {
     const renew = () => {
       if (!this.#subscriptions.delete(subscription)) return;
       this.wakeUps.close(subscription.subscriber);
-      this.#subscribe(lifetimeMs);
+      this.subscribe(lifetimeMs);
     };
     this.#world.trace(() => `${name} subscribes`);
     subscription.subscriber.subscribe(topic, Buffer.from(channel));
@@ -149,6 +161,8 @@ export class ProcessEvents {
         const source = this.#sources[shard] as Source;
         this.#world.trace(() => `${name} receives ${text}`);
         deliveries[shard]?.received(channel, text, source.skipped);
+        const isNew = (source.log.positionOf(text) ?? 0) >= source.old;
+        check(isNew, 'no message from before a restart', () => `${name} receives ${text}`);
         source.hasNews = true;
         if (!this.#peer.host(shard)?.ready) this.#messages.forwarded++;
       }

@@ -1,0 +1,100 @@
+/** Subscribers in simulated clusters with spread data (rule H9). */
+import { expect, it } from 'vitest';
+import type { Peer } from '../peer.js';
+import { finishMessages, reportOf, runSchedule } from '../schedule.js';
+import { World } from '../world.js';
+
+const SLOW = { timeout: 120_000 };
+
+it.each(['events', 'borrowedEvents', 'unrulyEvents'] as const)(
+  'delivers each message once and in order: %s',
+  SLOW,
+  async (flavour) => {
+    const { failure, forwarded } = await runSchedule(1, { flavour });
+    expect(failure).toBeUndefined();
+    expect(forwarded).toBeGreaterThan(20);
+  },
+);
+
+it('replays a schedule with events exactly', SLOW, async () => {
+  const run = () => runSchedule(2, { flavour: 'events', swarm: { faultsMs: 1_000 } });
+  expect(await run()).toEqual(await run());
+});
+
+/** Three processes without faults, after a second of messages. Two of them hold shard 1. */
+class Scene {
+  readonly world = new World(1, {
+    flavour: 'borrowedEvents',
+    swarm: {
+      spread: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
+      peers: 3,
+      shards: 2,
+      snapshotLogBytes: 5_000,
+      apply: { slowChance: 0, slowMs: 0 },
+    },
+  });
+
+  /** Runs `play`, and then requires that all subscribers receive their messages. Returns the first violation. */
+  async run(play: (leader: Peer, follower: Peer, guest: Peer) => Promise<void>): Promise<Error | undefined> {
+    const { world } = this;
+    const { failure } = await reportOf(1, world, async () => {
+      world.network.calm(1e9);
+      for (const peer of world.peers) world.start(peer);
+      await this.pass(1_000);
+      const leader = world.leader(1) as Peer;
+      const follower = world.peers.find((peer) => peer !== leader && world.holds(peer, 1)) as Peer;
+      await play(leader, follower, world.peers.find((peer) => !world.holds(peer, 1)) as Peer);
+      await this.pass(500);
+      world.isCalm = true;
+      await finishMessages(world, world.peers);
+    });
+    return failure;
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.world.run(this.world.scheduler.now + ms);
+  }
+
+  async transfer(from: Peer, to: Peer): Promise<void> {
+    from.run(1, (host) => host.transfer(to.id));
+    await this.pass(150);
+    expect(this.world.leader(1)?.id).toBe(to.id);
+  }
+}
+
+it('loses no message of a new subscription while a leader lags and is replaced', SLOW, async () => {
+  const scene = new Scene();
+  const { network } = scene.world;
+  const failure = await scene.run(async (leader, follower, guest) => {
+    follower.run(1, (host) => void host.holdApply());
+    // The first leader never receives the new subscriptions, but its events for the older ones still arrive.
+    network.cut(guest.id, leader.id);
+    for (let count = 0; count < 20; count++) guest.process?.events?.subscribe(1e9);
+    await scene.pass(200);
+    await scene.transfer(leader, follower);
+    network.heal();
+    await scene.transfer(follower, leader);
+    follower.run(1, (host) => host.releaseApply());
+  });
+  expect(failure).toBeUndefined();
+});
+
+it('delivers no old message while a restarted leader applies its log again', SLOW, async () => {
+  const scene = new Scene();
+  const { world } = scene;
+  const failure = await scene.run(async () => {
+    for (const peer of world.peers) peer.end('kill');
+    for (const peer of world.peers) world.start(peer);
+    for (const peer of world.peers) world.network.started(peer.id);
+    const [first, second] = world.peers.filter((peer) => world.holds(peer, 1)) as [Peer, Peer];
+    await world.run(world.scheduler.now + 1_000, () =>
+      [first, second].every((peer) => peer.host(1) !== undefined),
+    );
+    // The snapshot has the index that the leader reports until it has applied the rest of its log.
+    for (const peer of [first, second]) peer.run(1, (host) => void host.holdApply());
+    await scene.pass(1_500);
+    expect(world.leader(1)?.host(1)?.applied).toBeGreaterThan(0);
+    for (const peer of [first, second]) peer.run(1, (host) => host.releaseApply());
+  });
+  expect(failure).toBeUndefined();
+});

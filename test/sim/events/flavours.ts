@@ -1,0 +1,52 @@
+/** The kinds of schedules in which processes publish and subscribe (rule H9). */
+import type { Random } from '../random.js';
+import type { FaultKind, Swarm } from '../swarm.js';
+
+/** Returns the flavours by their names. They build on the flavour `moves`. */
+export function eventFlavours(
+  moves: (random: Random) => Partial<Swarm>,
+  only: (chosen: Partial<Record<FaultKind, number>>) => Swarm['weights'],
+) {
+  const events = (random: Random) => {
+    const swarm = moves(random) as Pick<Swarm, 'network' | 'weights'>;
+    return {
+      ...swarm,
+      network: { ...swarm.network, queueBytesMax: random.pick([1e7, 1e7, 300]) },
+      spread: { copies: random.pick([1, 2, 2, 3]), zones: 0, membersMax: 5, hasEvents: true },
+      peers: 4,
+      shards: random.pick([2, 2, 3]),
+      thinkMs: 500,
+      faultsMs: 3_000,
+      faultEveryMs: 70,
+      weights: { ...swarm.weights, reshard: 1, borrow: 1.5, transfer: 2, cutPair: 0.5 },
+    };
+  };
+  return {
+    /** Leaders change, and shards move and are dropped, while processes crash and are cut off. */
+    events,
+    /** Guests gain a shard without a move, and lose it again. */
+    borrowedEvents: (random: Random): Partial<Swarm> => ({
+      ...events(random),
+      spread: { copies: 1, zones: 0, membersMax: 0, hasEvents: true },
+      shards: 3,
+      faultsMs: 1_500,
+      buggify: 0,
+      weights: only({ borrow: 1 }),
+    }),
+    /** Streams break all the time, and new leaders have applied fewer entries than their guests have received. */
+    unrulyEvents: (random: Random): Partial<Swarm> => {
+      const swarm = events(random);
+      return {
+        ...swarm,
+        network: { ...swarm.network, delayMs: 4, reorder: true, noticeMs: 1_000 },
+        apply: { slowChance: 0.15, slowMs: 50 },
+        spread: { copies: 2, zones: 0, membersMax: 0, hasEvents: true },
+        shards: 2,
+        faultsMs: 2_000,
+        faultEveryMs: 20,
+        buggify: 0,
+        weights: only({ transfer: 4, oneWay: 0.5, heal: 1 }),
+      };
+    },
+  };
+}
