@@ -1,5 +1,6 @@
 /** The state that results from committed entries, and the native replica that contains it. */
 import { type Native, type NativeReplicaState, type NativeRoom, native } from '../../native/addon.js';
+import type { ShardMemory } from '../../native/addon-spread.js';
 import { wakeUpSocket } from '../../native/wake-up-socket.js';
 import type { Entry, LogIndex, SnapshotMark, Term } from '../../raft/types.js';
 import { processClock } from '../clock.js';
@@ -157,6 +158,11 @@ export class Replica implements StateMachine {
 
   collectRead(): Outcomes {
     return this.#native.replicaCollect(this.id, true) ?? undefined;
+  }
+
+  /** H10: returns the size and the limit of a shard with spread data, or null without a memory limit. */
+  memory(): ShardMemory | null {
+    return this.#native.replicaMemory(this.id);
   }
 
   /** H7: frees the keys and the sessions. Only {@link restore} can follow. */

@@ -235,7 +235,7 @@ export class SpreadShard implements ShardListener {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
-      const memory = native.replicaMemory(this.#deps.machine.id) ?? undefined;
+      const memory = this.#deps.machine.memory() ?? undefined;
       return {
         isHeld: host.ready,
         copies: [...new Set(copies)],

@@ -2,7 +2,6 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
-import { native } from '../../native/addon.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
@@ -14,6 +13,7 @@ import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
 import { ShardHost, type ShardHostDeps } from '../shard/shard-host.js';
 import { DiskLog, MemoryLog, type ShardLog } from '../shard/shard-log.js';
+import type { Replica } from '../shard/state-machine.js';
 import type { SnapshotsDeps } from '../snapshot/snapshot-deps.js';
 import { type SnapshotState, SnapshotStore } from '../snapshot/snapshot-store.js';
 import { Snapshots } from '../snapshot/snapshots.js';
@@ -101,7 +101,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const sendSnapshot = (to: MemberId): void =>
     transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to);
   const host = newHost(deps, { raft, machine, log, transport, groupClock, sendSnapshot });
-  const changes = newChanges(deps, host, groupClock);
+  const changes = newChanges(deps, host, machine, groupClock);
   const parts: WitnessDeps = {
     shard,
     self: deps.self,
@@ -203,6 +203,7 @@ function newHost(
 function newChanges(
   deps: ShardDeps,
   host: ShardHost,
+  machine: Pick<Replica, 'memory'>,
   groupClock: GroupClock,
 ): Pick<OpenedShard, 'members' | 'versions' | 'moves'> {
   const { shard, network, setup } = deps;
@@ -226,7 +227,7 @@ function newChanges(
       replaceAfterMs,
       peers: settings.peers,
       memoryConflict: (current, members) =>
-        moves && memoryConflict(current, members, native.replicaMemory(deps.replica), deps.reports),
+        moves && memoryConflict(current, members, machine.memory(), deps.reports),
     }),
     versions: new VersionChanges({ ...shared, groupClock, versions, rollbackWindowMs }),
   };
