@@ -7,6 +7,7 @@ const SLOW = [
   'test/acl/*.test.ts',
   'test/tls/{peers,clients}.test.ts',
   'test/scripts/*.test.ts',
+  'test/sim/breaks.test.ts',
   'test/spread/{all-shards,backups,calls,commands,events,memory,moves,recovery}.test.ts',
   'test/api/{hammer,loading}.test.ts',
   'test/api/no-memory.test.ts',
@@ -63,6 +64,7 @@ const SLOW = [
 /** Test files that take about a minute or more. */
 const LONGEST = [
   'test/sim/sim.test.ts',
+  'test/sim/breaks.test.ts',
   'test/failover/chaos.test.ts',
   'test/failover/life-cycle.test.ts',
   'test/failover/slow.test.ts',

@@ -68,7 +68,7 @@ beforeAll(() => void buildPorcupine(), 600_000);
 afterEach(() => void vi.restoreAllMocks());
 
 test.each(VISIBLE)('both checkers reject a history of %s', { timeout: 120_000 }, async (broken) => {
-  const first = BREAKS[broken].seed;
+  const first = BREAKS[broken].seed ?? 1;
   for (let seed = first; seed < first + 100; seed++) {
     const { violations, illegal } = await judge(await historyOf(seed, broken, true), KEY_LIMIT_MS);
     if (violations.length === 0 || illegal.length === 0) continue;

@@ -121,7 +121,7 @@ const defects = {
   },
   'vote-not-durable': {
     text: 'E2: a restarted voter has forgotten its vote',
-    seed: 32,
+    seed: 44,
     install: () =>
       replace(LogFile, 'open', (original) => (dir, options) => {
         const opened = original.call(LogFile, dir, options);
@@ -161,7 +161,7 @@ const defects = {
   },
   'lease-after-transfer': {
     text: 'E9: the lease goes on after leadership was handed over',
-    seed: 5,
+    seed: 11,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, relinquished: false }, now),
@@ -170,7 +170,7 @@ const defects = {
   },
   'transfer-before-barrier': {
     text: 'E9: leadership is handed over before the own barrier ends',
-    seed: 304,
+    seed: 331,
     rules: rules({ mayTransfer: () => true }),
     flavour: 'usurpers',
   },

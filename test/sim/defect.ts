@@ -1,5 +1,5 @@
 import { Rules } from '../../src/raft/rules.js';
-import type { Flavour } from './swarm.js';
+import type { Flavour, Swarm } from './swarm.js';
 
 /** A defect that is built in on purpose. The simulator must find it. */
 export interface Defect {
@@ -9,10 +9,15 @@ export interface Defect {
   readonly rules?: Rules;
   /** Changes code for all peers. Returns a function that restores it. */
   readonly install?: () => () => void;
-  /** A schedule that finds it. `npm run sim -- --break` prints a new one after a change of the protocol. */
-  readonly seed: number;
+  /**
+   * A schedule that finds it. `npm run sim -- --break` prints a new one after a change of the protocol. Missing if most
+   * schedules find it. Prefer that, because each change of the timing makes a stored seed worthless.
+   */
+  readonly seed?: number;
   /** The kind of schedule that finds it most often. */
   readonly flavour?: Flavour;
+  /** Narrows the flavour down to the schedules that find it soon. */
+  readonly swarm?: Partial<Swarm>;
 }
 
 /** Replaces a method of a class. Returns a function that restores it. */

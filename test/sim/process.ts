@@ -12,6 +12,7 @@ import type { Configuration } from '../../src/raft/configuration.js';
 import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
+import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
 import { VirtualReplica, VirtualWitness } from './replica.js';
@@ -166,6 +167,8 @@ export class Process {
     return new VirtualReplica(native.replicaCreate(), {
       onApplied: (entry, replica) => this.#world.applied(this.#peer, shard, entry, replica),
       onRestored: () => this.#world.onRare(this.#peer),
+      onDropped: () => this.#world.spread?.dropped(this.#peer, shard),
+      memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);

@@ -16,7 +16,7 @@ const ASK_EVERY_MS = 100;
 const PATIENCE_MS = 2_000;
 const RECOVERY_MS_MAX = 30_000;
 /** A process that knows a decision acts on it within this time. */
-const FENCE_MS = 200;
+const FENCE_MS = 50;
 
 /**
  * Loses the voters, plays the operators, and knows which writes may be lost. Callers use other keys in each generation. So
@@ -215,13 +215,13 @@ export class Recoveries {
     }
   }
 
-  /** Checks regularly that a process does not lead a generation of which it knows the end. */
+  /** Checks regularly that a process has left each generation of which it knows the end. */
   watch(peer: Peer, process: Process): void {
     const { recoveries = [] } = process.network.members ?? {};
     process.after(FENCE_MS, 'timers', () => {
       for (const { shard, generation } of recoveries) {
-        const isFenced = !peer.host(shard)?.leads || generationIn(process, shard) >= generation;
-        check(isFenced, 'fence', () => `${peer.id} leads shard ${shard} in a generation that has ended`);
+        const isFenced = generationIn(process, shard) >= generation;
+        check(isFenced, 'fence', () => `${peer.id} stays in a generation of shard ${shard} that has ended`);
       }
       this.watch(peer, process);
     });

@@ -3,6 +3,7 @@ import { type MachineState, type Outcomes, Replica } from '../../src/cluster/sha
 import { WitnessReplica } from '../../src/cluster/worker/witness.js';
 import { entryVersion } from '../../src/log/entry-version.js';
 import { type NativeRoom, native } from '../../src/native/addon.js';
+import type { ShardMemory } from '../../src/native/addon-spread.js';
 import type { Entry, SnapshotMark } from '../../src/raft/types.js';
 
 /** What a {@link VirtualReplica} reports, and how long entries take. */
@@ -11,6 +12,10 @@ export interface ReplicaOptions {
   readonly onApplied: (entry: Entry, replica: VirtualReplica) => void;
   /** Called when the keys of a snapshot are in the keyspace. */
   readonly onRestored: () => void;
+  /** Called when the process frees the keys of the shard. */
+  readonly onDropped: () => void;
+  /** Returns the size and the limit of the shard. */
+  readonly memory: () => ShardMemory | null;
   /** Called when the lease of a leader is published. `begins`: there was none before. */
   readonly onLease: (untilMs: number, begins: boolean) => void;
   /** Called when the read lease begins or is renewed. */
@@ -72,6 +77,15 @@ export class VirtualReplica extends Replica {
   override restore(mark: SnapshotMark, state: MachineState): void {
     super.restore(mark, state);
     this.#options.onRestored();
+  }
+
+  override drop(): void {
+    super.drop();
+    this.#options.onDropped();
+  }
+
+  override memory(): ShardMemory | null {
+    return this.#options.memory();
   }
 
   /** The native gate compares leases with the real clock, so it stays closed. */

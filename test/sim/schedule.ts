@@ -76,7 +76,8 @@ export async function finishMoves(world: World, healthy: readonly Peer[]): Promi
   // A change that a leader has appended can still commit.
   const left = () =>
     spread.unfinished ?? spread.surplus(healthy) ?? (world.isSettled ? undefined : 'a change does not end');
-  await runUntil(world, scheduler.now + 3 * TIMEOUT_MS + swarm.shards * 3_000, () => left() === undefined);
+  const patienceMs = (swarm.spread?.isFaultless ? 0 : 3 * TIMEOUT_MS) + swarm.shards * 3_000;
+  await runUntil(world, scheduler.now + patienceMs, () => left() === undefined);
   check(left() === undefined, 'liveness', () => `${left()}`);
   spread.checkTable();
   const mayMove = swarm.weights.reshard + swarm.weights.exile > 0 || world.recoveries !== undefined;

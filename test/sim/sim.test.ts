@@ -1,45 +1,25 @@
 import { describe, expect, it, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
-import { BREAKS, type Break } from './breaks.js';
 import { runHarmless } from './harmless.js';
-import { type Report, runSchedule } from './schedule.js';
+import { runSchedule } from './schedule.js';
+import { explain, search, UNTIMED } from './search.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
-import { FAULTS, type FaultKind, type Flavour, type Swarm } from './swarm.js';
-import { World, type WorldOptions } from './world.js';
+import { only, type Swarm } from './swarm.js';
+import { World } from './world.js';
 
-/** Runs schedules until one of them finds something. */
-async function search(
-  first: number,
-  schedules: number,
-  options: WorldOptions = {},
-): Promise<Report | undefined> {
-  for (let seed = first; seed < first + schedules; seed++) {
-    const report = await runSchedule(seed, options);
-    if (report.failure !== undefined) return report;
-  }
-  return undefined;
-}
-
-function explain(report: Report | undefined, flavour?: Flavour): string {
-  if (report === undefined) return 'nothing';
-  const only = flavour === undefined ? '' : ` --flavour ${flavour}`;
-  return `${report.failure?.message}; replay: npm run sim -- --seed ${report.seed} --schedules 1${only} --trace`;
-}
-
-const quiet = Object.fromEntries(FAULTS.map((kind) => [kind, 0])) as Record<FaultKind, number>;
 const light = { clients: 1, pendingMax: 1, thinkMs: 50, snapshotLogBytes: 1e9 } as const;
 
-describe('simulated clusters', () => {
-  it('keep every promise in schedules with known seeds', { timeout: 120_000 }, async () => {
+describe('simulated clusters', UNTIMED, () => {
+  it('keep every promise in schedules with known seeds', async () => {
     expect(explain(await search(1, 15))).toBe('nothing');
   });
 
-  it('let a deposed leader apply its commits while its read leases run', { timeout: 120_000 }, async () => {
+  it('let a deposed leader apply its commits while its read leases run', async () => {
     expect(explain(await search(221_419_916, 1))).toBe('nothing');
   });
 
-  it('replace a member after its silent connection has closed', { timeout: 120_000 }, async () => {
+  it('replace a member after its silent connection has closed', async () => {
     expect(explain(await search(50_009_109, 1))).toBe('nothing');
   });
 
@@ -47,19 +27,19 @@ describe('simulated clusters', () => {
     expect(explain(await search(61_003_948, 1))).toBe('nothing');
   });
 
-  it('keep every promise in schedules with new seeds', { timeout: 120_000 }, async () => {
+  it('keep every promise in schedules with new seeds', async () => {
     const first = Math.floor(Math.random() * 2 ** 31);
     console.log(`sim: new seeds from ${first}`);
     expect(explain(await search(first, 10))).toBe('nothing');
   });
 
-  it('lose nothing while their members change', { timeout: 120_000 }, async () => {
+  it('lose nothing while their members change', async () => {
     expect(explain(await search(1, 5, { flavour: 'memberChanges' }), 'memberChanges')).toBe('nothing');
     const swarm = { faultsMs: 3_000 };
     expect(explain(await search(1, 1, { flavour: 'replacements', swarm }), 'replacements')).toBe('nothing');
   });
 
-  it('load snapshots while they arrive, without directories (S3, S4)', { timeout: 120_000 }, async () => {
+  it('load snapshots while they arrive, without directories (S3, S4)', async () => {
     const options = { flavour: 'streams', swarm: { faultsMs: 1_500 } } as const;
     const loads = vi.spyOn(VirtualSnapshotFiles.prototype, 'loadStream');
     const first = await runSchedule(1, options);
@@ -70,15 +50,12 @@ describe('simulated clusters', () => {
     expect(await runSchedule(1, options)).toEqual(first);
   });
 
-  it('keep working while processes open and close in any timing (C12 to C14)', {
-    timeout: 120_000,
-  }, async () => {
+  it('keep working while processes open and close in any timing (C12 to C14)', async () => {
     expect(explain(await search(1, 6, { flavour: 'lifeCycles' }), 'lifeCycles')).toBe('nothing');
   });
 
   it.each(['holders', 'returningHolders', 'bypassedHolders'] as const)(
     'serve no stale read under a read lease: %s',
-    { timeout: 120_000 },
     async (flavour) => {
       const reports = [await runSchedule(1, { flavour }), await runSchedule(2, { flavour })];
       expect(
@@ -91,46 +68,54 @@ describe('simulated clusters', () => {
     },
   );
 
-  it.each(['moves', 'calmMoves', 'exiles', 'guests', 'spreadLifeCycles'] as const)(
-    'lose nothing with spread data: %s',
-    { timeout: 120_000 },
-    async (flavour) => {
-      const { failure, moves } = await runSchedule(flavour === 'guests' ? 1 : 2, { flavour });
-      expect(failure).toBeUndefined();
-      expect(moves > 0).toBe(flavour !== 'guests');
-    },
-  );
+  it.each([
+    ['moves', 6_000],
+    ['calmMoves', 2_000],
+    ['fullMoves', 1_500],
+    ['stalledMoves', 3_000],
+    ['exiles', 8_000],
+    ['guests', 4_000],
+    ['spreadLifeCycles', 1_500],
+  ] as const)('lose nothing with spread data: %s', async (flavour, faultsMsMax) => {
+    // A schedule can end without a move, for example if all of its requests are refused.
+    let moves = 0;
+    for (let seed = flavour === 'guests' ? 1 : 2; seed < 10; seed++) {
+      const report = await runSchedule(seed, { flavour, faultsMsMax });
+      expect(report.failure).toBeUndefined();
+      moves += report.moves;
+      if (moves > 0 || flavour === 'guests') break;
+    }
+    expect(moves > 0).toBe(flavour !== 'guests');
+  });
 
-  it('continue a shard that has lost its majority (H11)', { timeout: 120_000 }, async () => {
+  it('continue a shard that has lost its majority (H11)', async () => {
     const { failure, recoveries } = await runSchedule(1, { flavour: 'shardRecoveries' });
     expect(failure).toBeUndefined();
     expect(recoveries).toBeGreaterThan(0);
   });
 
-  it('commit an aborted change with the previous voters alone (C11)', { timeout: 120_000 }, async () => {
-    const swarm = { peers: 3, faultEveryMs: 100, weights: { ...quiet, remove: 1, isolate: 0.5 } };
+  it('commit an aborted change with the previous voters alone (C11)', async () => {
+    const swarm = { peers: 3, faultEveryMs: 100, weights: only({ remove: 1, isolate: 0.5 }) };
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();
   });
 
   it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)(
     'lose nothing with a witness: %s',
-    { timeout: 120_000 },
     async (flavour) => {
       expect(explain(await search(1, 2, { flavour }), flavour)).toBe('nothing');
     },
   );
 
-  it('lose nothing while two releases alternate (V4)', { timeout: 120_000 }, async () => {
+  it('lose nothing while two releases alternate (V4)', async () => {
     expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
   });
 
-  it('keep their leader through short pauses and cut-off followers', { timeout: 120_000 }, async () => {
+  it('keep their leader through short pauses and cut-off followers', async () => {
     for (const seed of [1, 2, 3]) expect((await runHarmless(seed)).failure).toBeUndefined();
   });
 
   it.each(ROUND_TRIPS_MS)(
     'finish every operation with round trips of %i ms (E13; TE17)',
-    { timeout: 120_000 },
     async (roundTripMs) => {
       const { failure } = await runSchedule(roundTripMs, { flavour: 'slowNetwork', swarm: { roundTripMs } });
       expect(failure).toBeUndefined();
@@ -143,21 +128,13 @@ describe('simulated clusters', () => {
     expect(worlds.some(({ swarm }) => swarm.hasWitness)).toBe(true);
   });
 
-  it('replay exactly', { timeout: 60_000 }, async () => {
+  it('replay exactly', async () => {
     for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));
   });
 });
 
-describe('a protocol that is broken on purpose', () => {
-  it.each(Object.keys(BREAKS) as Break[])('is found: %s', { timeout: 120_000 }, async (broken) => {
-    // The stored seed finds the defect at once. After a change of the protocol, a later one may be the first.
-    const report = await search(BREAKS[broken].seed, 100, { broken });
-    expect(report, 'not found in 100 schedules').toBeDefined();
-    // Without the defect, the same schedule finds nothing.
-    expect(explain(await search(report?.seed ?? 0, 1, { broken, isIntact: true }))).toBe('nothing');
-  });
-
-  it('is noticed when clocks leave their bound (TL9)', { timeout: 120_000 }, async () => {
+describe('a broken assumption', UNTIMED, () => {
+  it('is noticed when clocks leave their bound (TL9)', async () => {
     const swarm: Partial<Swarm> = {
       peers: 3,
       shards: 1,
@@ -167,20 +144,20 @@ describe('a protocol that is broken on purpose', () => {
       ...light,
       faultsMs: 1_000,
       faultEveryMs: 300,
-      weights: { ...quiet, usurp: 1, heal: 1 },
+      weights: only({ usurp: 1, heal: 1 }),
     };
     const found = await search(1, 100, { swarm });
     expect(found?.failure?.message ?? '').toMatch(/lease exclusivity|fresh \w+ read/);
   });
 });
 
-describe('the outage after a crash', () => {
+describe('the outage after a crash', UNTIMED, () => {
   const swarm: Partial<Swarm> = {
     peers: 3,
     shards: 1,
     timers: TIMERS,
     limits: {},
-    weights: quiet,
+    weights: only({}),
     ...light,
     faultEveryMs: 1e9,
     buggify: 0,
@@ -217,7 +194,7 @@ describe('the outage after a crash', () => {
     }
   }
 
-  it('is about 200 ms at default timers when the links close', { timeout: 60_000 }, async () => {
+  it('is about 200 ms at default timers when the links close', async () => {
     const outages: number[] = [];
     for (let seed = 1; seed <= 15; seed++) outages.push(await outage(seed));
     outages.sort((a, b) => a - b);

@@ -4,7 +4,9 @@ import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { OwnRequests } from '../../src/cluster/shard/own-requests.js';
 import { Session } from '../../src/cluster/shard/session.js';
 import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { partsOf } from '../../src/cluster/spread/budgets.js';
 import { LeaderReads } from '../../src/cluster/spread/leader-reads.js';
+import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import { OwnReads } from '../../src/cluster/spread/own-reads.js';
 import { plannedMoves, withMove } from '../../src/cluster/spread/placement-table.js';
@@ -13,6 +15,8 @@ import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
 import type { Message } from '../../src/raft/types.js';
 import { type Defect, replace, replaceGetter } from './defect.js';
+import type { SpreadSwarm } from './spread.js';
+import { only, type Swarm } from './swarm.js';
 
 /** Changes the messages that a Raft core receives. */
 function beforeStep(change: (message: Message, raft: Raft) => Message): () => () => void {
@@ -98,40 +102,74 @@ function fenceOfSurvivor(): () => void {
   };
 }
 
+/** Runs `work` as if all leaders had reported empty shards. */
+function withoutSizes<T>(work: () => T): T {
+  const restore = replace(LeaderReports.prototype, 'get', (original) => {
+    return function (this: LeaderReports, shard) {
+      const report = original.call(this, shard);
+      return report && { ...report, usedBytes: 0 };
+    };
+  });
+  try {
+    return work();
+  } finally {
+    restore();
+  }
+}
+
+/** Four members with two copies of four shards are full, so that no member has room for a further one. */
+const FULL = { policy: 'noeviction', partsMax: 3 } as const;
+
+/** Only `p3` has room for the shard of `p4`, but holds it already. So another member must pass a shard to `p3` first. */
+const CHAIN = {
+  table: [[], ['p1', 'p2'], ['p1', 'p2'], ['p3', 'p4']],
+  request: { action: 'remove', name: 'p4' },
+} as const;
+
+/** Returns a small cluster without faults, in which only the members change. */
+function small(spread: Partial<SpreadSwarm> & Pick<SpreadSwarm, 'copies'>): Partial<Swarm> {
+  return {
+    spread: { zones: 0, membersMax: 4, isFaultless: true, ...spread },
+    peers: 3,
+    shards: 3,
+    thinkMs: 200,
+    faultEveryMs: 100,
+    weights: only({ reshard: 1 }),
+  };
+}
+
 export const SPREAD_DEFECTS = {
   'log-for-all': {
     text: 'H1: each process follows each log',
-    seed: 1,
     install: () => replaceGetter(Holding.prototype, 'needsLog', () => true),
-    flavour: 'moves',
+    flavour: 'calmMoves',
+    swarm: { ...small({ copies: 1 }), shards: 2, faultsMs: 300, weights: only({}) },
   },
   'drop-as-voter': {
     text: 'H1: a process drops a shard as soon as the table omits it, although it still votes',
-    seed: 2,
     install: () => replaceGetter(Holding.prototype, 'mayVote', () => false),
-    flavour: 'moves',
+    flavour: 'stalledMoves',
   },
   'guest-read-without-barrier': {
     text: 'H2: a leader executes the reads of guests without a lease or a read barrier',
-    seed: 5,
     install: unconfirmedReads,
-    flavour: 'guests',
+    flavour: 'busyUsurpers',
+    swarm: { spread: { copies: 3, zones: 0, membersMax: 0 }, peers: 3, shards: 2 },
   },
   'guest-reads-out-of-order': {
     text: 'H2: the reply to a read counts although an earlier read is executed after it',
+    // Three frames must overtake each other around a write, which happens in about one of ten of these short schedules.
     seed: 8,
     install: unorderedReads,
     flavour: 'unrulyGuests',
   },
   'outcome-after-a-gap': {
     text: 'H3: a guest accepts an outcome although an earlier one is missing',
-    seed: 4,
     install: unorderedOutcomes,
-    flavour: 'guests',
+    flavour: 'unrulyGuests',
   },
   'table-without-zones': {
     text: 'H4: the placement table ignores the zones',
-    seed: 1,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -143,11 +181,11 @@ export const SPREAD_DEFECTS = {
           return next && { ...next, members: kept };
         };
       }),
-    flavour: 'moves',
+    flavour: 'calmMoves',
+    swarm: { ...small({ copies: 2, zones: 2 }), shards: 4, faultsMs: 300, weights: only({}) },
   },
   'all-moves-at-once': {
     text: 'H5: the next move begins while a shard is being copied',
-    seed: 1,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -157,10 +195,10 @@ export const SPREAD_DEFECTS = {
         };
       }),
     flavour: 'calmMoves',
+    swarm: { ...small({ copies: 3 }), peers: 4, shards: 5 },
   },
   'removal-before-moves': {
     text: 'H5: a member is removed while it still votes in other shards',
-    seed: 1,
     install: () =>
       replace(Moves.prototype, 'next', (original) => {
         return function (this: Moves, current, isAvailable) {
@@ -170,11 +208,11 @@ export const SPREAD_DEFECTS = {
             : original.call(this, current, isAvailable);
         };
       }),
-    flavour: 'moves',
+    flavour: 'calmMoves',
+    swarm: small({ copies: 2, membersMax: 3 }),
   },
   'source-leaves-first': {
     text: 'H6: the source of a move loses its vote before the target has the data',
-    seed: 1,
     install: beforeChange((next, host) => {
       const { members } = host.raft.members.configuration;
       const source = next.members.find(({ id }) => id !== 0 && id !== host.raft.status().id);
@@ -188,11 +226,11 @@ export const SPREAD_DEFECTS = {
         members: next.members.map((one) => (one === source ? withoutVote(one) : one)),
       };
     }),
-    flavour: 'moves',
+    flavour: 'calmMoves',
+    swarm: { ...small({ copies: 3 }), peers: 4 },
   },
   'drop-forgets-log': {
     text: 'H7: a process that has dropped a shard judges candidates as if its log were empty',
-    seed: 1,
     install: beforeStep((message, { holding }) => {
       const isRequest = message.type === 'vote' || message.type === 'preVote';
       return isRequest && holding.isDropped
@@ -203,16 +241,21 @@ export const SPREAD_DEFECTS = {
   },
   'entries-after-drop': {
     text: 'H7: a process continues its log after a drop, without a snapshot',
-    seed: 3,
     install: beforeStep((message, { holding }) => {
       if (holding.isWanted) holding.isDropped = false;
       return message;
     }),
-    flavour: 'moves',
+    flavour: 'calmMoves',
+    swarm: {
+      ...small({ copies: 1 }),
+      snapshotLogBytes: 1e9,
+      faultsMs: 10_000,
+      faultEveryMs: 400,
+      weights: only({ borrow: 1 }),
+    },
   },
   'last-copy-ends': {
     text: 'H8: the last copy of a shard ends with its process',
-    seed: 1,
     install: () =>
       replace(MemberChanges.prototype, 'status', (original) => {
         return function (this: MemberChanges) {
@@ -221,9 +264,51 @@ export const SPREAD_DEFECTS = {
       }),
     flavour: 'lastCopies',
   },
+  'removal-ignores-memory': {
+    text: 'H10: a member is removed although a shard will not fit into the others',
+    install: () =>
+      replace(MemberChanges.prototype, 'request', (original) => {
+        return function (this: MemberChanges, request) {
+          return withoutSizes(() => original.call(this, request));
+        };
+      }),
+    flavour: 'fullMoves',
+    swarm: { ...small({ copies: 2, memory: FULL }), peers: 4, shards: 5 },
+  },
+  'move-ignores-memory': {
+    text: 'H10: a member in a new zone receives all shards, although they do not fit',
+    install: () =>
+      replace(Moves.prototype, 'next', (original) => {
+        return function (this: Moves, current, isAvailable) {
+          return withoutSizes(() => original.call(this, current, isAvailable));
+        };
+      }),
+    flavour: 'fullMoves',
+    swarm: {
+      ...small({ copies: 2, membersMax: 5, hasNewZone: true, memory: FULL }),
+      peers: 4,
+      shards: 5,
+      faultsMs: 10_000,
+      faultEveryMs: 1_000,
+    },
+  },
+  'fullest-member-first': {
+    text: 'H10: a full member receives a shard before it has passed one on',
+    install: () =>
+      replace(Moves.prototype, 'next', (original) => {
+        return function (this: Moves, current, isAvailable) {
+          const next = original.call(this, current, isAvailable);
+          if (next?.placement === current.placement) return next;
+          const tables = plannedMoves(current).map((move) => withMove(current.placement ?? [], move));
+          const [placement] = tables.sort((a, b) => partsOf(b) - partsOf(a));
+          return next && placement ? { ...next, placement } : next;
+        };
+      }),
+    flavour: 'calmMoves',
+    swarm: { ...small({ copies: 2, scripted: CHAIN }), peers: 4, shards: 4 },
+  },
   'no-fence': {
     text: 'H11: only the survivor ends the previous generation of a shard',
-    seed: 6,
     install: fenceOfSurvivor,
     flavour: 'shardRecoveries',
   },

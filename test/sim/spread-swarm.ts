@@ -62,6 +62,15 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       }),
     };
   };
+  const calmMoves = (random: Random): Partial<Swarm> => ({
+    ...moves(random),
+    ...brisk(random),
+    spread: { copies: random.pick([1, 2, 3]), zones: 0, membersMax: 5, isFaultless: true },
+    peers: 3,
+    faultsMs: 5_000,
+    buggify: 0,
+    weights: only({ reshard: 1, borrow: 1, transfer: 1 }),
+  });
   return {
     /** Members are added, removed and replaced, while processes crash, lose their disks and are cut off. */
     moves,
@@ -83,18 +92,33 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       }),
     }),
     /** Moves without faults. No call may fail. */
-    calmMoves: (random: Random): Partial<Swarm> => {
-      const swarm = moves(random);
-      return {
-        ...swarm,
-        ...brisk(random),
-        spread: { copies: random.pick([1, 2, 3]), zones: 0, membersMax: 5, isFaultless: true },
-        peers: 3,
-        faultsMs: 5_000,
-        buggify: 0,
-        weights: only({ reshard: 1, borrow: 1, transfer: 1 }),
-      };
-    },
+    calmMoves,
+    /** The same with a shard that fills its part of the memory, so that removals are refused and moves wait (rule H10). */
+    fullMoves: (random: Random): Partial<Swarm> => ({
+      ...calmMoves(random),
+      spread: {
+        copies: 2,
+        zones: 0,
+        membersMax: 5,
+        isFaultless: true,
+        hasNewZone: random.chance(0.5),
+        memory: { policy: random.pick(['noeviction', 'volatile-lru', 'allkeys-lru'] as const), partsMax: 3 },
+      },
+      peers: 4,
+      shards: random.pick([4, 5]),
+      faultsMs: 3_000,
+    }),
+    /** The target of each move stands still for longer than a process keeps a shard that it does not use (rule H7). */
+    stalledMoves: (random: Random): Partial<Swarm> => ({
+      ...calmMoves(random),
+      spread: { copies: random.pick([2, 3]), zones: 0, membersMax: 4, stallMs: 2_000 },
+      peers: 4,
+      shards: 3,
+      thinkMs: 5_000,
+      faultsMs: 8_000,
+      faultEveryMs: 300,
+      weights: only({ reshard: 1 }),
+    }),
     /** A voter misses a move, and then campaigns among the processes that have dropped the shard. */
     exiles: (random: Random): Partial<Swarm> => ({
       ...moves(random),

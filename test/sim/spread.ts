@@ -1,13 +1,20 @@
 /** Schedules with spread data (section 2.23): the reports of the leaders, faults that concern moves, and their checks. */
 
+import { isDeepStrictEqual } from 'node:util';
 import { firstConfiguration } from '../../src/cluster/members/founding.js';
 import { membersOfRow, plannedMoves, rowOf } from '../../src/cluster/spread/placement-table.js';
 import { shardReportOf } from '../../src/cluster/worker/member-service.js';
 import type { MemberRequest } from '../../src/engine/member-requests.js';
-import { type Configuration, decodeConfiguration, votersOf } from '../../src/raft/configuration.js';
+import {
+  type Configuration,
+  decodeConfiguration,
+  type PlacementTable,
+  votersOf,
+} from '../../src/raft/configuration.js';
 import { generationOf, startOf } from '../../src/raft/generation.js';
-import type { Entry } from '../../src/raft/types.js';
+import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
+import { checkMemory, type MemorySwarm } from './memory.js';
 import type { Peer } from './peer.js';
 import type { Process } from './process.js';
 import type { World } from './world.js';
@@ -23,9 +30,18 @@ export interface SpreadSwarm {
   readonly isFaultless?: boolean;
   /** Whether a shard loses its majority, and is recovered. */
   readonly losesMajority?: boolean;
+  /** Whether the founding members are in one zone, and all later ones in another. */
+  readonly hasNewZone?: boolean;
+  /** For how long the target of each move stands still, so that the source keeps its vote. */
+  readonly stallMs?: number;
+  readonly memory?: MemorySwarm;
+  /** The first table and the only request of the operator, for a case that random requests rarely reach. */
+  readonly scripted?: { readonly table: PlacementTable; readonly request: MemberRequest };
 }
 
 const REPORT_EVERY_MS = 150;
+/** H7: a process keeps a shard for at least this time after the loss of its vote. */
+const KEPT_MS = 1_000;
 
 const namesOf = ({ members }: Configuration) => members.filter(({ id }) => id !== 0).map(({ name }) => name);
 
@@ -37,6 +53,8 @@ export class Spread {
   readonly #committed: Configuration[];
   /** By shard: the members that have had a vote since they entered its configuration. */
   readonly #holders: string[][];
+  /** By shard and id: until when a previous voter still has the data. */
+  readonly #keptUntil = new Map<string, number>();
   /** The shortest row that any table has had. Requests at the same time can leave fewer members than `copies`. */
   #fewestMembers: number;
   /** The number of copies that have been placed on another member. */
@@ -80,7 +98,8 @@ export class Spread {
   /** Returns a request that changes the members, and starts a process for it if necessary. */
   nextRequest(): MemberRequest {
     const { random, peers, replica } = this.#world;
-    const { copies, membersMax } = this.#swarm;
+    const { copies, membersMax, scripted } = this.#swarm;
+    if (scripted !== undefined) return scripted.request;
     const staying = this.decided.members.filter(({ isLeaving }) => !isLeaving);
     const { name } = random.pick(staying);
     if (staying.length >= membersMax || (staying.length > copies && random.chance(0.5)))
@@ -88,7 +107,9 @@ export class Spread {
     const leaving = this.decided.members.find(({ isLeaving }) => isLeaving);
     const mayStart = this.#world.ids.length <= membersMax;
     const other = (replica ?? (mayStart ? this.#world.join(`p${peers.length + 1}`) : leaving))?.name ?? name;
-    return random.chance(0.3) ? { action: 'replace', name, by: other } : { action: 'add', name: other };
+    // A replacement waits for its process, so the leader would know the new zone in time to refuse it.
+    const replaces = random.chance(0.3) && !this.#swarm.hasNewZone;
+    return replaces ? { action: 'replace', name, by: other } : { action: 'add', name: other };
   }
 
   /** Follows a shard for some time, so that the process gains and drops it without a move. */
@@ -96,6 +117,15 @@ export class Spread {
     const change = (change: 1 | -1) => process?.worker.application({ type: 'borrow', shard, change });
     process?.enter('io', () => change(1));
     process?.after(this.#world.random.around(300), 'io', () => change(-1));
+  }
+
+  /** H1: checks that a process which has dropped a shard has no vote by its own log. */
+  dropped(peer: Peer, shard: number): void {
+    // H11: a member that starts a shard without keys drops what it has, whatever its log contains.
+    if (this.#swarm.losesMajority) return;
+    this.#world.checked(() =>
+      check(!peer.votes(shard), 'drop without a vote', () => `${peer.id} drops shard ${shard} as a voter`),
+    );
   }
 
   /** Checks a configuration when the first peer applies it. */
@@ -109,10 +139,15 @@ export class Spread {
     this.#world.trace(() => `shard ${shard} commits ${JSON.stringify(next)}`);
     const before = this.#committed[shard] as Configuration;
     this.#committed[shard] = next;
-    if (shard === 0) this.#world.recoveries?.decided(next);
-    if (shard === 0) this.#checkDecision(before, next);
-    else {
+    if (shard === 0) {
+      this.#world.recoveries?.decided(next);
+      this.#checkDecision(before, next);
+      if (this.#swarm.isFaultless) checkMemory(this.#world, before, next);
+      this.#stallTargets(before, next);
+    } else {
       this.#countMoves(shard, next);
+      for (const id of votersOf(before))
+        this.#keptUntil.set(`${shard} ${id}`, this.#world.scheduler.now + KEPT_MS);
       if (this.#world.swarm.storage !== undefined) return;
       const least = Math.min(votersOf(before).length, this.#fewestMembers);
       check(
@@ -121,6 +156,16 @@ export class Spread {
         () => `shard ${shard} has only ${namesOf(next)}`,
       );
     }
+  }
+
+  #stallTargets(before: Configuration, next: Configuration): void {
+    const { peers, scheduler, isCalm } = this.#world;
+    const { stallMs } = this.#swarm;
+    if (stallMs === undefined || isCalm) return;
+    const isTarget = ({ name }: Peer) =>
+      this.#shards.some((shard) => rowOf(next, shard).includes(name) && !rowOf(before, shard).includes(name));
+    // The target can be the process that applies this entry, and a pause cannot begin within a callback.
+    for (const peer of peers.filter(isTarget)) scheduler.after(0, () => peer.pause(stallMs));
   }
 
   #countMoves(shard: number, next: Configuration): void {
@@ -150,15 +195,23 @@ export class Spread {
         () => `${name} is removed, but votes in shard ${held}`,
       );
     }
-    const moving = this.#shards.filter((shard) => {
-      const voters = votersOf(this.#committed[shard] as Configuration);
-      return membersOfRow(next, shard).some(({ id, isLeaving }) => !isLeaving && !voters.includes(id));
-    });
-    check(
-      !this.#swarm.isFaultless || moving.length <= 1,
-      'one move at a time',
-      () => `shards ${moving} move`,
+    if (this.#swarm.isFaultless && !isDeepStrictEqual(before.placement, next.placement))
+      this.#checkOneMove(next);
+  }
+
+  /**
+   * H5: checks the start of a move. Two moves can run later, if the removal of a target is cancelled. A target that has just
+   * lost its vote does not count. The last report can still name it as a voter, and it still has the data (rule H7).
+   */
+  #checkOneMove(next: Configuration): void {
+    const { now } = this.#world.scheduler;
+    const lacksData = (shard: number, id: MemberId) =>
+      !votersOf(this.#committed[shard] as Configuration).includes(id) &&
+      now >= (this.#keptUntil.get(`${shard} ${id}`) ?? 0);
+    const moving = this.#shards.filter((shard) =>
+      membersOfRow(next, shard).some(({ id, isLeaving }) => !isLeaving && lacksData(shard, id)),
     );
+    check(moving.length <= 1, 'one move at a time', () => `shards ${moving} move`);
   }
 
   get #shards(): number[] {
@@ -206,7 +259,7 @@ export class Spread {
 
   /** H4: checks the final table without the help of the planner. */
   checkTable(): void {
-    const { copies, zones } = this.#swarm;
+    const { copies, zones, hasNewZone } = this.#swarm;
     const members = this.decided.members.filter(({ id }) => id !== 0);
     const rows = this.#shards.map((shard) => membersOfRow(this.decided, shard));
     const text = () => JSON.stringify(this.decided);
@@ -222,6 +275,6 @@ export class Spread {
       text,
     );
     const loads = members.map((member) => rows.filter((row) => row.includes(member)).length);
-    check(zones > 0 || Math.max(...loads) - Math.min(...loads) <= 1, 'even placement', text);
+    check(zones > 0 || hasNewZone || Math.max(...loads) - Math.min(...loads) <= 1, 'even placement', text);
   }
 }

@@ -171,7 +171,8 @@ function timers(random: Random): Timers {
   };
 }
 
-function only(chosen: Partial<Record<FaultKind, number>>): Record<FaultKind, number> {
+/** Returns weights with which no other faults than the chosen ones occur. */
+export function only(chosen: Partial<Record<FaultKind, number>>): Record<FaultKind, number> {
   const none = Object.fromEntries(FAULTS.map((kind) => [kind, 0])) as Record<FaultKind, number>;
   return { ...none, ...chosen };
 }

@@ -63,6 +63,8 @@ export interface WorldOptions {
   readonly flavour?: Flavour | undefined;
   readonly trace?: ((line: string) => void) | undefined;
   readonly swarm?: Partial<Swarm>;
+  /** Ends the faults after this time at the latest. Until then, the schedule is the same as without this option. */
+  readonly faultsMsMax?: number;
 }
 
 /** Everything of one schedule: the peers, the network between them, and the checkers. */
@@ -100,19 +102,23 @@ export class World {
   /** Called when a leader hands its leadership over. */
   onHandOver: (peer: Peer) => void = () => {};
 
-  constructor(seed: number, { broken, isIntact, flavour, trace, swarm }: WorldOptions = {}) {
+  constructor(seed: number, options: WorldOptions = {}) {
+    const { broken, isIntact, flavour, trace, swarm, faultsMsMax = Number.POSITIVE_INFINITY } = options;
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
-    const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, flavour === undefined ? undefined : 1);
+    const isMixed = flavour === undefined && defect?.seed !== undefined;
+    const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, isMixed ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
     const varied = isPlain ? drawn : vary(drawn, new Random(~seed));
     const mayAddReaders = broken === undefined && swarm === undefined && !drawn.spread?.losesMajority;
-    this.swarm = {
+    const whole = {
       failFast: !isPlain && seed % 4 === 0,
       ...(mayAddReaders ? withReaders(varied, new Random(seed ^ 0x5bd1e995)) : varied),
+      ...(flavour === undefined && defect?.swarm),
       ...swarm,
     };
+    this.swarm = { ...whole, faultsMs: Math.min(whole.faultsMs, faultsMsMax) };
     const installed = isIntact ? undefined : defect;
     this.rules = installed?.rules ?? new Rules();
     this.#restore = installed?.install?.();
@@ -156,7 +162,10 @@ export class World {
       version: 1,
       members,
       shards,
-      ...(spread && { copies: spread.copies, placement: firstPlacement(members, shards, spread.copies) }),
+      ...(spread && {
+        copies: spread.copies,
+        placement: spread.scripted?.table ?? firstPlacement(members, shards, spread.copies),
+      }),
       timers: this.swarm.timers,
     };
   }
@@ -166,8 +175,10 @@ export class World {
   }
 
   zoneOf(name: string): { zone?: string } {
-    const { zones = 0 } = this.swarm.spread ?? {};
-    return zones === 0 ? {} : { zone: `z${Number(name.slice(1)) % zones}` };
+    const { zones = 0, hasNewZone } = this.swarm.spread ?? {};
+    const number = Number(name.slice(1));
+    if (hasNewZone) return { zone: number > this.swarm.peers ? 'new' : 'old' };
+    return zones === 0 ? {} : { zone: `z${number % zones}` };
   }
 
   /** Whether a peer has to follow the log of a shard. */
