@@ -13,6 +13,7 @@ import type { Entry, MemberId } from '../../src/raft/types.js';
 import { check } from './checkers/violation.js';
 import { DiskThread } from './disk-thread.js';
 import { ProcessEvents } from './events/process-events.js';
+import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
 import { VirtualReplica, VirtualWitness } from './replica.js';
@@ -176,6 +177,8 @@ export class Process {
         this.events?.restored(shard, index);
         this.#world.onRare(this.#peer);
       },
+      onDropped: () => this.#world.spread?.dropped(this.#peer, shard),
+      memory: () => memoryOf(this.#world, shard),
       onLease: (untilMs, begins) => {
         state?.leased(term(), this.realTime(untilMs));
         if (begins) this.#readAll(shard);

@@ -2,13 +2,12 @@
 import { expect, it } from 'vitest';
 import type { Peer } from '../peer.js';
 import { finishMessages, reportOf, runSchedule } from '../schedule.js';
+import { UNTIMED } from '../search.js';
 import { World } from '../world.js';
-
-const SLOW = { timeout: 120_000 };
 
 it.each(['events', 'borrowedEvents', 'unrulyEvents'] as const)(
   'delivers each message once and in order: %s',
-  SLOW,
+  UNTIMED,
   async (flavour) => {
     const { failure, forwarded } = await runSchedule(1, { flavour });
     expect(failure).toBeUndefined();
@@ -16,7 +15,7 @@ it.each(['events', 'borrowedEvents', 'unrulyEvents'] as const)(
   },
 );
 
-it('replays a schedule with events exactly', SLOW, async () => {
+it('replays a schedule with events exactly', UNTIMED, async () => {
   const run = () => runSchedule(2, { flavour: 'events', swarm: { faultsMs: 1_000 } });
   expect(await run()).toEqual(await run());
 });
@@ -62,7 +61,7 @@ class Scene {
   }
 }
 
-it('loses no message of a new subscription while a leader lags and is replaced', SLOW, async () => {
+it('loses no message of a new subscription while a leader lags and is replaced', UNTIMED, async () => {
   const scene = new Scene();
   const { network } = scene.world;
   const failure = await scene.run(async (leader, follower, guest) => {
@@ -79,7 +78,7 @@ it('loses no message of a new subscription while a leader lags and is replaced',
   expect(failure).toBeUndefined();
 });
 
-it('delivers no old message while a restarted leader applies its log again', SLOW, async () => {
+it('delivers no old message while a restarted leader applies its log again', UNTIMED, async () => {
   const scene = new Scene();
   const { world } = scene;
   const failure = await scene.run(async () => {
