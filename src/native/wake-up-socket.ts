@@ -18,7 +18,10 @@ export interface Waiter {
 }
 
 /** The part of the wake-up socket that the shards of a worker use. The simulator replaces it. */
-export type WakeUps = Pick<WakeUpSocket, 'register' | 'close'>;
+export interface WakeUps {
+  register<T extends Pick<NativeSubscriber, 'id' | 'close'>>(open: (socket: number) => T, waiter: Waiter): T;
+  close(registered: Pick<NativeSubscriber, 'id' | 'close'>): void;
+}
 
 class WakeUpSocket {
   readonly #waiters = new Map<number, Waiter>();
@@ -54,7 +57,7 @@ class WakeUpSocket {
   }
 
   /** Like {@link subscriber}, for the native object that `open` creates with the id of the socket. */
-  register<T extends Pick<NativeSubscriber, 'id' | 'close'>>(open: (socket: number) => T, waiter: Waiter): T {
+  register<T extends { readonly id: number }>(open: (socket: number) => T, waiter: Waiter): T {
     this.#socket ??= this.#open();
     const subscriber = open(this.#id);
     if (this.#keepsAlive) this.#socket.ref();
