@@ -17,6 +17,12 @@ export interface Waiter {
   failed(error: HoldfastError): void;
 }
 
+/** The part of the wake-up socket that the shards of a worker use. The simulator replaces it. */
+export interface WakeUps {
+  register<T extends Pick<NativeSubscriber, 'id' | 'close'>>(open: (socket: number) => T, waiter: Waiter): T;
+  close(registered: Pick<NativeSubscriber, 'id' | 'close'>): void;
+}
+
 class WakeUpSocket {
   readonly #waiters = new Map<number, Waiter>();
   #socket: Socket | undefined;

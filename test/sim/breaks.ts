@@ -26,6 +26,7 @@ import type {
   Timers,
 } from '../../src/raft/types.js';
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
+import { EVENT_DEFECTS } from './events/breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
 
@@ -121,7 +122,7 @@ const defects = {
   },
   'vote-not-durable': {
     text: 'E2: a restarted voter has forgotten its vote',
-    seed: 32,
+    seed: 44,
     install: () =>
       replace(LogFile, 'open', (original) => (dir, options) => {
         const opened = original.call(LogFile, dir, options);
@@ -161,7 +162,7 @@ const defects = {
   },
   'lease-after-transfer': {
     text: 'E9: the lease goes on after leadership was handed over',
-    seed: 5,
+    seed: 11,
     rules: rules({
       leaseServes: (view: LeaseState, now: Milliseconds) =>
         standard.leaseServes({ ...view, relinquished: false }, now),
@@ -170,7 +171,7 @@ const defects = {
   },
   'transfer-before-barrier': {
     text: 'E9: leadership is handed over before the own barrier ends',
-    seed: 304,
+    seed: 331,
     rules: rules({ mayTransfer: () => true }),
     flavour: 'usurpers',
   },
@@ -439,6 +440,7 @@ const defects = {
   },
   ...READ_LEASE_DEFECTS,
   ...SPREAD_DEFECTS,
+  ...EVENT_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;
 
 export type Break = keyof typeof defects;

@@ -5,7 +5,7 @@
  */
 import { native } from '../../native/addon.js';
 import type { NativeForwarding } from '../../native/addon-forwarding.js';
-import { wakeUpSocket } from '../../native/wake-up-socket.js';
+import type { WakeUps } from '../../native/wake-up-socket.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import type { LogIndex, MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -17,7 +17,7 @@ import { Outlets } from './outlets.js';
 /** How soon frames are sent that wait for a connection or for the lock of a key. Neither causes an event. */
 const RETRY_MS = 2;
 /** How long `open()` waits for the first news of a lacked shard. A shard without a leader must not prevent the start. */
-const FIRST_NEWS_MS = 2_000;
+export const FIRST_NEWS_MS = 2_000;
 
 /** Dependencies of {@link ShardEvents}. */
 export interface ShardEventsDeps extends Channel {
@@ -25,8 +25,9 @@ export interface ShardEventsDeps extends Channel {
   readonly self: MemberId;
   /** The id of the native replica. */
   readonly replica: number;
-  readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying'>;
+  readonly host: Pick<ShardHost, 'raft' | 'ready' | 'leads' | 'applying' | 'applied'>;
   readonly clock: Clock;
+  readonly wakeUps: WakeUps;
   /** Runs a callback. An exception faults the store. */
   readonly guard: (work: () => void) => void;
 }
@@ -45,10 +46,10 @@ export class ShardEvents {
   #isClosed = false;
 
   constructor(deps: ShardEventsDeps) {
-    const { replica, shard, shards, clock, guard } = deps;
+    const { replica, shard, shards, clock, wakeUps, guard } = deps;
     this.#deps = deps;
     // If the wake-up socket fails, frames are only sent later, by `maintain`.
-    this.#native = wakeUpSocket.register((socket) => native.forwardingOpen(replica, shard, shards, socket), {
+    this.#native = wakeUps.register((socket) => native.forwardingOpen(replica, shard, shards, socket), {
       ready: () => guard(() => this.update()),
       failed: () => {},
     });
@@ -56,11 +57,15 @@ export class ShardEvents {
     this.#outlets = new Outlets(deps, this.#native);
   }
 
-  /** Whether `open()` has to wait. Without a log index, a subscription or a feed would not know where it begins. */
+  /**
+   * Whether `open()` has to wait. Without a log index, a subscription or a feed would not know where it begins.
+   * The index of a heartbeat is not enough: a restarted leader reports that of its snapshot while it applies its log
+   * again, and a subscription would receive all those old messages. An outlet replies only after that.
+   */
   awaitsNews(): boolean {
     const now = this.#deps.clock.now();
     this.#startedAtMs ??= now;
-    return !this.#isHolder && this.#knownIndex === 0 && now < this.#startedAtMs + FIRST_NEWS_MS;
+    return !this.#isHolder && !this.#guest.hasReceived && now < this.#startedAtMs + FIRST_NEWS_MS;
   }
 
   /** A leader has applied the entry at `index`. */
@@ -116,8 +121,10 @@ export class ShardEvents {
     const { self, host, clock, guard } = this.#deps;
     this.#chooseSource();
     if (!this.#hasShard) this.#outlets.endAll();
-    const leader = this.#isHolder || host.ready ? 0 : host.raft.status().leader;
-    const waits = [this.#guest.follow(leader === self ? 0 : leader), this.#outlets.send(reportsProgress)];
+    const { leader, term } = host.raft.status();
+    const source = this.#isHolder || host.ready || leader === self ? 0 : leader;
+    const isCurrent = host.raft.termAt(host.applied) === term;
+    const waits = [this.#guest.follow(source), this.#outlets.send(reportsProgress, isCurrent)];
     if (!waits.includes(true)) return;
     this.#cancelRetry ??= clock.after(RETRY_MS, () => {
       this.#cancelRetry = undefined;
@@ -128,7 +135,7 @@ export class ShardEvents {
   close(): void {
     this.#isClosed = true;
     this.#cancelRetry?.();
-    wakeUpSocket.close(this.#native);
+    this.#deps.wakeUps.close(this.#native);
   }
 
   get #hasShard(): boolean {

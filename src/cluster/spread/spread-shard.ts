@@ -46,7 +46,7 @@ export interface SpreadShardDeps {
   readonly network: Network;
   readonly reports: LeaderReports;
   readonly clock: Clock;
-  readonly platform: Pick<Platform, 'forwardsEvents'>;
+  readonly platform: Pick<Platform, 'wakeUps'>;
   readonly post: PostFromShard;
   readonly guard: (work: () => void) => void;
 }
@@ -99,8 +99,9 @@ export class SpreadShard implements ShardListener {
       guard: (work) => this.#guard(work),
     });
     this.#divideLimit();
-    if (shard !== 0 && deps.platform.forwardsEvents)
-      this.events = new ShardEvents({ ...deps, shards: settings.shards, replica: machine.id });
+    const { wakeUps } = deps.platform;
+    if (shard !== 0 && wakeUps !== undefined)
+      this.events = new ShardEvents({ ...deps, wakeUps, shards: settings.shards, replica: machine.id });
     host.listener = this;
     host.own.isIsolated = () => this.#isIsolated;
     if (shard === 0) post({ type: 'holds', shard, isHeld: true });
@@ -235,7 +236,7 @@ export class SpreadShard implements ShardListener {
       const voters = electorateOf(members.configuration);
       const named = [...members.configuration.members, ...(network.members?.members ?? [])];
       const copies = voters.flatMap((voter) => named.find(({ id }) => id === voter)?.name ?? []);
-      const memory = native.replicaMemory(this.#deps.machine.id) ?? undefined;
+      const memory = this.#deps.machine.memory() ?? undefined;
       return {
         isHeld: host.ready,
         copies: [...new Set(copies)],
