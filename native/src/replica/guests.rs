@@ -9,6 +9,10 @@
 
 use super::{Outcomes, Replica, SessionId, SessionRun};
 
+/// When the replies of an entry for guests have this size, the further ones are left out. Short requests can have long
+/// replies, and a total of 4 GiB would fit neither its length field nor a Buffer. That would fault the leader.
+const COLLECTED_BYTES_MAX: usize = if cfg!(test) { 1 << 20 } else { 1 << 30 };
+
 /// The sessions for which this process collects outcomes. They are no part of the replicated state.
 #[derive(Debug, Default)]
 pub(super) struct Guests {
@@ -33,6 +37,12 @@ impl Replica {
         self.guests
             .as_ref()
             .is_some_and(|guests| guests.sessions.contains(&session))
+    }
+
+    /// Whether `outcomes` of a guest may take a further reply. Otherwise the guest asks for it, as for a lost one.
+    pub(super) fn has_room_for_guest(&self, outcomes: &Outcomes) -> bool {
+        let collected = self.guests.as_ref().map_or(0, |guests| guests.collected.len());
+        collected + outcomes.size() < COLLECTED_BYTES_MAX
     }
 
     pub(super) fn keep_for_guest(&mut self, session: SessionId, outcomes: Outcomes) {

@@ -426,7 +426,9 @@ impl Replica {
                 Some(long) => self.run_request(&long, payload, seed, is_own),
                 None => self.run_request(request, payload, seed, is_own),
             };
-            if let (Some(outcomes), Some(reply)) = (outcomes.as_deref_mut(), &reply) {
+            if let (Some(outcomes), Some(reply)) = (outcomes.as_deref_mut(), &reply)
+                && (is_own || self.has_room_for_guest(outcomes))
+            {
                 outcomes.reply(seq, reply);
             }
             self.sessions

@@ -48,6 +48,11 @@ impl Outcomes {
         self.0
     }
 
+    /// The number of bytes.
+    pub fn size(&self) -> usize {
+        self.0.len()
+    }
+
     /// Whether there are none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
