@@ -251,4 +251,8 @@ test('a shard without a majority fails the reads that need it', async () => {
       message: expect.stringContaining('shard 3'),
     });
   await expect(clientOf(guest).keys('*')).rejects.toThrow('shard 3');
+
+  // A write to all shards fails as well, but only after it has changed the others.
+  expect(await failure(() => guest.flushall())).toMatchObject({ code: 'NO_QUORUM', mayTakeEffect: true });
+  expect(await guest.get(KEYS.find((key) => shardOf(key) === 0) as string)).toBeNull();
 });

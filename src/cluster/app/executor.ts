@@ -76,7 +76,7 @@ function run<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: ReadStrat
     if (writes) deps.blockedClients.follow(requests);
     const [first] = replies;
     if (first === undefined) throw new RangeError(`there is no shard ${route}`);
-    return replies.length === 1 ? first : afterAllShards(replies).then(() => first);
+    return replies.length === 1 ? first : afterAllShards(replies, writes).then(() => first);
   }
   const reply = strategy === 'quickest' ? operation.read(deps.linearizable, requests) : undefined;
   if (reply !== undefined) return reply;
@@ -99,11 +99,20 @@ function readSpread<R>(deps: ExecutorDeps, operation: Operation<R>, strategy: Re
 /**
  * Waits for the replies of all shards, and rejects if one has failed. `ERR` has the lowest priority. Otherwise a repeated
  * `FUNCTION LOAD` would report that the library exists, although a shard without a leader still lacks it.
+ *
+ * The error of one shard describes only that shard. If it has no majority, `FLUSHALL` has still emptied the others, and the
+ * caller must not conclude that nothing has happened.
  */
-export async function afterAllShards(replies: readonly Promise<unknown>[]): Promise<void> {
+export async function afterAllShards(replies: readonly Promise<unknown>[], writes = true): Promise<void> {
   const results = await Promise.allSettled(replies);
   const errors = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
-  if (errors.length > 0) throw errors.find((error) => error?.code !== 'ERR') ?? errors[0];
+  if (errors.length === 0) return;
+  const error = errors.find((one) => one?.code !== 'ERR') ?? errors[0];
+  const isPartial = writes && (errors.length < results.length || errors.some((one) => one?.mayTakeEffect));
+  if (!isPartial || !(error instanceof HoldfastError) || error.code === 'ERR' || error.mayTakeEffect)
+    throw error;
+  const text = `${error.message} in one shard, but other shards may have executed it`;
+  throw new HoldfastError(error.code, text, { mayTakeEffect: true, cause: error });
 }
 
 /**
