@@ -73,8 +73,14 @@ describe('the plan of a recovery', () => {
   });
 
   it('names a process that was not surveyed', () => {
-    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4])])).toBeUndefined();
-    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4, 1])])).toContain('p5 is connected to p1');
+    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4])], 'p4')).toBeUndefined();
+    expect(gapOf(DECIDED, [survey(4, [5]), survey(5, [4, 1])], 'p4')).toContain('p5 is connected to p1');
+  });
+
+  it('waits for the connection to a spare only on a member', () => {
+    const surveys = [survey(4, [5]), survey(5, [4, 99])];
+    expect(gapOf(DECIDED, surveys, 'p4')).toContain('p5 is connected to a spare');
+    expect(() => gapOf(DECIDED, surveys, 'replica')).toThrow('Repeat this on a member, such as p5');
   });
 
   it('accepts only one of two plans, although the second planner has seen the fence', () => {

@@ -93,13 +93,26 @@ function lossOf(
   return { warning: `${name} has no vote and has not caught up, so its copy may lack any part of the keys` };
 }
 
-/** Returns why the surveys may omit a copy or a leader, or undefined if they cover all processes that any of them reaches. */
-export function gapOf({ members }: Configuration, surveys: readonly Survey[]): string | undefined {
+/**
+ * Returns why the surveys may omit a copy or a leader, or undefined if they cover all processes that any of them reaches.
+ *
+ * @param asker - The name of the process that has taken the surveys.
+ * @throws HoldfastError `ERR` if waiting cannot help, because only members connect to a spare.
+ */
+export function gapOf(
+  { members }: Configuration,
+  surveys: readonly Survey[],
+  asker: string,
+): string | undefined {
   for (const { name, connected } of surveys) {
     const missing = connected.find((id) => surveys.every((survey) => survey.id !== id));
     if (missing === undefined) continue;
-    const other = members.find(({ id }) => id === missing)?.name ?? 'a spare';
-    return `${name} is connected to ${other}, but the asked process is not. Repair that connection, or ask ${name}`;
+    const other = members.find(({ id }) => id === missing)?.name;
+    if (other === undefined && members.every((member) => member.name !== asker))
+      throw refused(
+        `${asker} is no member, so it cannot ask a running spare for its copies. Repeat this on a member, such as ${name}`,
+      );
+    return `${name} is connected to ${other ?? 'a spare'}, but the asked process is not. Repair that connection, or ask ${name}`;
   }
   return undefined;
 }

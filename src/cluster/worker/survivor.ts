@@ -57,7 +57,7 @@ async function planShards(
   if (silent >= 0)
     return { done: false, reason: `${(others[silent] ?? survivor.self).name} has not reported its shards` };
   const complete = surveys.filter((survey) => survey !== undefined);
-  const gap = gapOf(decided, complete);
+  const gap = gapOf(decided, complete, survivor.self.name);
   if (gap !== undefined) return { done: false, reason: gap };
   return { done: true, plan: planRecoveries(decided, complete, emptyShards) };
 }
