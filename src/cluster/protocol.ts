@@ -126,6 +126,8 @@ export interface HostStatus extends RaftStatus {
   readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
+  /** With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. */
+  readonly awaitsMove?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. */
   readonly moves?: readonly MoveStatus[];
   /** With spread data, in shard 0: the option `copies`. */
@@ -136,10 +138,10 @@ export interface HostStatus extends RaftStatus {
   readonly attempts?: TransferAttempts | undefined;
 }
 
-/** How often a process has begun to receive a snapshot of a shard. */
+/** How often a process has begun to receive a snapshot of a shard, or the leader could not take one. */
 export interface TransferAttempts {
   readonly count: number;
-  /** Why it has ended the last transfer that failed. */
+  /** Why the last failed attempt has ended. */
   readonly refusal: string | undefined;
 }
 

@@ -9,6 +9,8 @@ export interface MoveProgress {
   readonly totalBytes?: number | undefined;
   /** Without a running transfer: the number of log entries that the member lacks. */
   readonly lag?: number | undefined;
+  /** Why the previous transfer of a snapshot has failed, such as a full disk of the leader or of the member. */
+  readonly failure?: string | undefined;
 }
 
 /** The moves for which a change of the members waits. */
@@ -38,7 +40,12 @@ export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' 
 }
 
 /** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
-export function progressText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
+export function progressText(progress: MoveProgress): string | undefined {
+  const failure = progress.failure && `the last transfer has failed: ${progress.failure}`;
+  return [failure, amountText(progress)].filter(Boolean).join('; ') || undefined;
+}
+
+function amountText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
   if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;
   if (totalBytes === undefined) return 'the leader prepares a snapshot';
   return `${Math.floor(sentBytes / MB)} of about ${Math.ceil(Math.max(sentBytes, totalBytes) / MB)} MB sent`;

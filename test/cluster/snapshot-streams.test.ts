@@ -12,6 +12,7 @@ import { Snapshots } from '../../dist/cluster/snapshot/snapshots.js';
 import { systemIo } from '../../dist/cluster/worker/platform.js';
 import { native } from '../../dist/native/addon.js';
 import { FrameKind } from '../../dist/net/codec/frame.js';
+import type { Departure } from '../../dist/raft/configuration.js';
 import type { Holding } from '../../dist/raft/holding.js';
 import { takeSnapshot } from '../../dist/rdb/index.js';
 import { TestClock } from './test-clock.js';
@@ -45,6 +46,7 @@ class Peer {
   readonly events: string[] = [];
   role: 'leader' | 'follower';
   isReplica = false;
+  readonly departures: Departure[] = [];
   applied: number;
   /** The log starts after this entry. */
   readonly base = { index: 0, term: 0 };
@@ -101,7 +103,7 @@ class Peer {
         holding: { isSpread: false, isDropped: false } as Holding,
         base: this.base,
         followers: () => [],
-        members: { configuration: { members: [], outgoing: [] }, committed: true },
+        members: { configuration: { ...configuration, departures: this.departures }, committed: true },
         status: () => ({ ...status, role: this.role }),
         bytesAfter: () => 0,
         configurationAt: () => configuration,
@@ -400,6 +402,21 @@ test('a transfer ends when the log no longer continues it, and the next one leav
   follower.resume();
   await loaded(follower);
   expect(follower.applied).toBe(10);
+});
+
+test('a leader that closes repeats an overtaken transfer at once', async () => {
+  const leader = leaderWithData();
+  const follower = await stalled(leader, 2);
+  leader.applied = 10;
+  leader.base.index = 10;
+  leader.snapshots.tick();
+  await expect.poll(() => leader.events, LONG).toEqual(['failed 2']);
+  leader.keyspace.flushall();
+  leader.departures.push({ id: LEADER, runId: 'run', isDurable: false });
+  leader.snapshots.send(2);
+  follower.resume();
+  await expect.poll(() => leader.events, LONG).toHaveLength(2);
+  expect(leader.events).toEqual(['failed 2', 'sent 2']);
 });
 
 test('a load that has failed refuses further bytes', async () => {

@@ -1,16 +1,23 @@
 /** With spread data, every way to save or to compare the data covers all shards, from any process. */
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
 import { Cluster, Redis } from 'ioredis';
 import { describe, expect, it, vi } from 'vitest';
-import { SnapshotFiles } from '../../src/log/snapshot-files.js';
 import { run } from '../cli/run-cli.js';
 import { temporaryDirectory } from '../support/cluster.js';
 import { redisVersion } from '../support/redis.js';
 import { startRedisCluster } from '../support/redis-cluster.js';
-import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
+import {
+  blockDrafts,
+  borrowAndDrop,
+  heldShards,
+  openGuest,
+  openSpread,
+  startSpare,
+  tagOf,
+} from '../support/spread.js';
 import { nextFailure, startPrimary } from '../upstream/support.js';
 
 const LONG = { timeout: 30_000, interval: 50 };
@@ -48,21 +55,24 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
     await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
     const path = join(dir.path, 'all.rdb');
     await fill(guest);
-    await guest.save(path);
-    // After it has dropped the shard, the process needs a snapshot.
-    const snapshots = async () => (await guest.status()).shards[1]?.snapshots;
-    await vi.waitFor(async () => expect(await snapshots()).toMatchObject({ count: 1, runningMs: -1 }), LONG);
-    const { term = 0, applied = 0 } = (await cluster.store('a').status()).shards[1] ?? {};
-    // Directories take the names of the drafts for the next indexes.
-    const drafts = Array.from({ length: 100 }, (_, later) => {
-      const files = SnapshotFiles.open(join(dir.path, 'guest', 'shard-1'));
-      return Array.from({ length: 12 }, () => files.draftPath({ term, index: applied + later }));
-    }).flat();
-    for (const draft of drafts) mkdirSync(draft);
+    await borrowAndDrop(guest);
+    const unblock = blockDrafts(join(dir.path, 'guest'), await cluster.store('a').status());
     const message = expect.stringMatching(/cannot copy shard 1 to this process: .*EISDIR/);
     await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
-    for (const draft of drafts) rmSync(draft, { recursive: true, force: true });
+    unblock();
     expect(await guest.save(path)).toMatchObject({ keys: KEYS.length });
+  });
+
+  it('rejects a save if the leader cannot take a snapshot of a shard that the process lacks', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2, durable: true });
+    await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
+    const path = join(dir.path, 'all.rdb');
+    await fill(guest);
+    await borrowAndDrop(guest);
+    blockDrafts(cluster.dir('a'), await cluster.store('a').status());
+    const message = expect.stringMatching(/cannot copy shard 1 .*the leader cannot take a snapshot.* of a,/);
+    await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
   });
 
   it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {

@@ -1,8 +1,16 @@
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Store } from 'holdfast';
 import { describe, expect, it, vi } from 'vitest';
-import { heldShards, openGuest, openSpread, startSpare, tagOf } from '../support/spread.js';
+import {
+  blockDrafts,
+  borrowAndDrop,
+  heldShards,
+  openGuest,
+  openSpread,
+  startSpare,
+  tagOf,
+} from '../support/spread.js';
 
 const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
 const LONG = { timeout: 30_000, interval: 50 };
@@ -92,6 +100,36 @@ describe('moves', { timeout: 120_000 }, () => {
     }
     await check();
     await vi.waitFor(async () => expect(await copiesOf(guest)).toEqual(before), LONG);
+  });
+
+  it('names why a move is stuck, and does not open its source without data before the move has ended', async () => {
+    await using cluster = await openSpread({
+      names: ['a', 'b', 'c'],
+      shards: 2,
+      durable: true,
+      timeoutMs: 100_000,
+      openTimeoutMs: 100_000,
+      closeTimeoutMs: 100,
+      on: { unsafeClose: () => {} },
+    });
+    const [a, d] = [cluster.store('a'), await startSpare(cluster, 'd')];
+    await borrowAndDrop(d);
+    const before = await a.status();
+    const unblocks = ['a', 'b', 'c'].map((name) => blockDrafts(cluster.dir(name), before));
+    const replacing = a.members.replace('c', 'd');
+    replacing.catch(() => {});
+    const stuck = { from: 'c', to: 'd', failure: expect.stringContaining('cannot take a snapshot') };
+    await vi.waitFor(async () => expect((await a.status()).moves).toMatchObject([stuck]), LONG);
+
+    // A deployment would stop `a` or `b` as soon as `c` is open, and the shard would then have one voter of three.
+    await cluster.stop('c');
+    rmSync(cluster.dir('c'), { recursive: true });
+    const waiting = ({ reason }: { reason: string }) => {
+      if (reason.startsWith('shard 1 lacks the previous copy')) for (const unblock of unblocks) unblock();
+    };
+    await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });
+    expect((await copiesOf(await cluster.leader(1)))[1]).toBe('abd');
+    await replacing;
   });
 
   it('hands the last copy of a shard to another member when its process closes', async () => {

@@ -1,7 +1,11 @@
 /** Clusters with spread data for tests: their peers in this process. */
 
-import { type OpenOptions, open, type Store } from 'holdfast';
+import { mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { type OpenOptions, open, type Store, type StoreStatus } from 'holdfast';
+import { expect, vi } from 'vitest';
 import { shardOfSlot } from '../../src/engine/router.js';
+import { SnapshotFiles } from '../../src/log/snapshot-files.js';
 import { native } from '../../src/native/addon.js';
 import { type ClusterOptions, freeAddress, TestCluster } from './cluster.js';
 
@@ -35,4 +39,34 @@ export function tagOf(shard: number, shards = 4): string {
 /** Returns the numbers of the shards that a store holds. */
 export async function heldShards(store: Store): Promise<number[]> {
   return (await store.status()).shards.filter(({ isHeld }) => isHeld).map(({ shard }) => shard);
+}
+
+/** Lets a guest with a directory borrow shard 1 and drop it again. It then needs a snapshot to get that shard. */
+export async function borrowAndDrop(guest: Store): Promise<void> {
+  await guest.digest();
+  const snapshots = async () => (await guest.status()).shards[1]?.snapshots;
+  const patiently = { timeout: 30_000, interval: 50 };
+  await vi.waitFor(
+    async () => expect(await snapshots()).toMatchObject({ count: 1, runningMs: -1 }),
+    patiently,
+  );
+}
+
+/**
+ * Creates directories with the names of the next drafts of shard 1 in `dir`, so that its snapshots fail, also after some
+ * elections. Returns a function that removes them.
+ */
+export function blockDrafts(dir: string, { shards }: StoreStatus): () => void {
+  const { term = 0, applied = 0 } = shards[1] ?? {};
+  const marks = [0, 1, 2, 3].flatMap((elections) =>
+    Array.from({ length: 25 }, (_, later) => ({ term: term + elections, index: applied + later })),
+  );
+  const files = SnapshotFiles.open(join(dir, 'shard-1'));
+  const drafts = marks.flatMap((mark) =>
+    Array.from({ length: 12 }, (_, n) => `${files.path(mark)}.${n + 1}.tmp`),
+  );
+  for (const draft of drafts) mkdirSync(draft);
+  return () => {
+    for (const draft of drafts) rmSync(draft, { recursive: true, force: true });
+  };
 }

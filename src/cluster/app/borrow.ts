@@ -13,22 +13,26 @@ const ASK_EVERY_MS = 50;
 
 /**
  * Returns a function that rejects when too many transfers of a shard have failed since now. The leader repeats them without
- * an end, for example while the disk of this process is full. All later backups would wait for this one.
+ * an end, for example while the disk of this process or its own is full. All later backups would wait for this one.
  */
-async function attemptLimit(peer: Pick<Peer, 'status'>, shard: ShardId): Promise<() => Promise<void>> {
+async function attemptLimit(
+  peer: Pick<Peer, 'status' | 'nameOf'>,
+  shard: ShardId,
+): Promise<() => Promise<void>> {
   const attempts = async () => (await peer.status())[shard]?.attempts ?? { count: 0, refusal: undefined };
   const before = await attempts();
   return async () => {
     const { count, refusal = 'the leader has ended the transfer' } = await attempts();
     if (count - before.count <= TRANSFERS_PER_MOVE_MAX) return;
-    const advice = 'Check the free space and memory of this machine, or use a process that holds the shard';
+    const leader = peer.nameOf((await peer.status())[shard]?.leader ?? 0) ?? 'the leader';
+    const advice = `Check the free space and memory of this machine and of ${leader}, or use a process that holds the shard`;
     throw new HoldfastError('IO', `cannot copy shard ${shard} to this process: ${refusal}. ${advice}`);
   };
 }
 
 /** Returns the part of a cluster for spread data. */
 export function spreadOf(
-  peer: Pick<Peer, 'borrow' | 'client' | 'status' | 'stalenessOf'>,
+  peer: Pick<Peer, 'borrow' | 'client' | 'nameOf' | 'status' | 'stalenessOf'>,
   copies: number,
 ): Spread {
   return {

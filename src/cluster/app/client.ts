@@ -396,7 +396,8 @@ function tooLarge(bytes: number): HoldfastError {
 }
 
 function replyGone(): HoldfastError {
-  const text = 'the request took effect, but its reply was lost with the connection to the leader';
+  const text =
+    'the request took effect, but its reply was lost with the connection to the leader, or among too many long replies';
   return new HoldfastError('TIMEOUT', text, { mayTakeEffect: true });
 }
 

@@ -46,7 +46,8 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
     // The list of the members is updated a moment after the commit. The application may read it right after
     // `open()`, and must find its own vote there.
     const isListed = deps.peers().some(({ id, hasVote }) => hasVote && id === shards[0]?.id);
-    if (standings.size === 1 && (standings.has('spare') || (standings.has('voter') && isListed))) return;
+    const isVoter = standings.has('voter') && isListed && !shards.some(({ awaitsMove }) => awaitsMove);
+    if (standings.size === 1 && (standings.has('spare') || isVoter)) return;
     await pause(deps);
   }
 }

@@ -10,6 +10,8 @@ export interface AwaitedShard {
   readonly hasLeader: boolean;
   /** Whether the process has caught up, and waits only for its vote. */
   readonly hasData: boolean;
+  /** Whether the process needs no copy, and waits until the shard has moved away from its previous process. */
+  readonly awaitsMove?: boolean | undefined;
   /** The names of its members. */
   readonly copies: readonly string[];
 }
@@ -79,6 +81,12 @@ function diagnose(opening: Opening): [reason: string, step: string] {
   if (leaderless.length > 0) return diagnoseShards(leaderless, peers);
   const copied = awaited.filter((one) => !one.hasData).map(({ shard }) => `shard ${shard}`);
   if (copied.length > 0) return [`this peer still copies ${copied.join(', ')}`, step];
+  const moving = awaited.find(({ awaitsMove }) => awaitsMove);
+  if (moving !== undefined)
+    return [
+      `shard ${moving.shard} lacks the previous copy of this peer, until it has moved to another member`,
+      step,
+    ];
   return [
     hasData ? 'this peer has the data, but its vote is not committed yet' : 'this peer still copies the data',
     step,
@@ -90,7 +98,10 @@ function diagnoseShards(
   shards: readonly AwaitedShard[],
   peers: readonly PeerInfo[],
 ): [reason: string, step: string] {
-  const states = shards.map(({ shard, copies }) => `shard ${shard} has no leader among ${copies.join(', ')}`);
+  // The members of a shard are unknown until this process has caught up with shard 0.
+  const states = shards.map(
+    ({ shard, copies }) => `shard ${shard} has no leader among ${copies.join(', ') || 'its members'}`,
+  );
   const missing = missingMembers(peers).filter(({ name }) =>
     shards.some(({ copies }) => copies.includes(name)),
   );

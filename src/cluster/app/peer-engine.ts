@@ -199,9 +199,10 @@ export class PeerEngine implements Engine, Cluster {
   async #noteAwaited(): Promise<void> {
     const shards = await this.#peer.status().catch(() => []);
     this.#awaited = shards
-      .filter(({ standing, ready }) => standing === 'joining' || !ready)
-      .map(({ shard, leader, ready, copies = [] }) => ({
+      .filter(({ standing, ready, awaitsMove }) => standing === 'joining' || !ready || awaitsMove)
+      .map(({ shard, leader, ready, copies = [], awaitsMove }) => ({
         shard,
+        awaitsMove,
         hasLeader: leader !== 0,
         hasData: ready,
         copies,

@@ -68,9 +68,15 @@ export class SnapshotReceiver {
     return this.#incoming !== undefined;
   }
 
-  /** The number of snapshots that this peer has begun to receive, and why it has ended the last failed transfer. */
+  /** The number of snapshots that this peer has begun to receive or was refused, and why the last failed attempt has ended. */
   get attempts(): TransferAttempts {
     return { count: this.#offers, refusal: this.#refusal };
+  }
+
+  /** The leader cannot offer the snapshot that this peer needs. That counts as a failed attempt. */
+  onRefusal(reason: string): void {
+    this.#offers++;
+    this.#refusal = reason;
   }
 
   /** Ends a stale transfer, and sends the replies that have waited for their connection. */

@@ -11,15 +11,17 @@ import {
   decodeSnapshotAck,
   decodeSnapshotChunk,
   decodeSnapshotOffer,
+  encodeSnapshotAck,
   encodeSnapshotChunk,
   encodeSnapshotOffer,
+  type SnapshotAck,
 } from '../../net/codec/snapshot-codec.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 import { isCurrent } from '../followers.js';
 import type { Copying, TransferAttempts } from '../protocol.js';
 import { ApplyPause } from './apply-pause.js';
 import { ACK_TIMEOUT_MS, OutgoingTransfer } from './outgoing-transfer.js';
-import { describeApplied, type SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
 import { SnapshotReceiver } from './snapshot-receiver.js';
 import { openFileSource, type SnapshotSource } from './snapshot-source.js';
 import { SnapshotStatistics } from './snapshot-statistics.js';
@@ -33,6 +35,8 @@ const LIMIT_EVERY_MS = 100;
 const FULL_WAIT_MS = 5;
 /** How often an empty chunk is sent while the next one is not ready. Far below {@link ACK_TIMEOUT_MS}. */
 const KEEP_ALIVE_MS = 5_000;
+/** The number with which a leader refuses a snapshot that it has not offered. Transfers count from 1. */
+const NO_TRANSFER = 0;
 
 /** The snapshots of one shard. */
 export class Snapshots {
@@ -47,6 +51,8 @@ export class Snapshots {
    */
   readonly #sent = new Map<MemberId, LogIndex>();
   #retryAtMs = 0;
+  /** Why the last snapshot has failed. */
+  #failure = '';
   /** Whether the log and the files still have the data that {@link drop} has freed. */
   #isDropUnsaved = false;
   #limitedAtMs = 0;
@@ -54,6 +60,8 @@ export class Snapshots {
   #logBytesMax: number;
   /** Followers that need another snapshot while a transfer to them is in progress. */
   readonly #requestedAgain = new Set<MemberId>();
+  /** With spread data: why the last transfer to a follower has failed, while that follower still needs a snapshot. */
+  readonly #refusals = new Map<MemberId, string>();
   #transfers = 0;
   /** The snapshot that is being taken. The work of {@link runAlone} has no path. */
   #taking: Promise<string | undefined> | undefined;
@@ -89,6 +97,7 @@ export class Snapshots {
       this.#limitedAtMs = now;
       this.#forgetGuests();
       this.#forgetReplicas();
+      this.#forgetRefusals();
       host.limitWrites(this.#sent, this.#deps.logBytesMax);
     }
     if (this.#taking !== undefined || this.#receiver.isReceiving || now < this.#retryAtMs) return;
@@ -129,6 +138,13 @@ export class Snapshots {
     for (const id of this.#sent.keys())
       if (transport.isReplica(id) && !this.#outgoing.has(id) && isCurrent(host.raft, id))
         this.#sent.delete(id);
+  }
+
+  #forgetRefusals(): void {
+    for (const id of this.#refusals.keys()) {
+      const follower = this.#deps.host.raft.followers().find((one) => one.id === id);
+      if (follower === undefined || follower.state === 'replicate') this.#refusals.delete(id);
+    }
   }
 
   /** A process that no longer follows must not slow down the writes by its old position when it asks again. */
@@ -180,7 +196,8 @@ export class Snapshots {
     if (this.#closed) return;
     // A snapshot has just failed, probably on a full disk. Followers must not trigger another attempt before
     // the pause ends.
-    if (this.#deps.clock.now() < this.#retryAtMs) {
+    if (this.#deps.clock.now() < this.#retryAtMs && !isEnding(this.#deps)) {
+      this.#refuse(to);
       this.#guard(() => this.#failed(to));
       return;
     }
@@ -204,12 +221,27 @@ export class Snapshots {
     );
   }
 
+  /** H1: a follower that has borrowed the shard receives no offer, and would otherwise wait for one without an end. */
+  #refuse(to: MemberId): void {
+    const { shard, host, transport } = this.#deps;
+    if (!host.raft.holding.isSpread) return;
+    const reason = `the leader cannot take a snapshot (${this.#failure})`;
+    this.#refusals.set(to, reason);
+    const refusal = { transfer: NO_TRANSFER, offset: 0, creditBytes: 0, state: 'refused', reason } as const;
+    transport.snapshot(to, encodeSnapshotAck(shard, refusal));
+  }
+
   /** Returns the progress of the transfer to a follower, or undefined if there is none. */
   progressOf(to: MemberId): Omit<Copying, 'id'> | undefined {
     const outgoing = this.#outgoing.get(to);
     if (outgoing === undefined) return undefined;
     const { transfer, sentBytes, totalBytes } = outgoing;
     return { transfer, sentBytes, totalBytes };
+  }
+
+  /** See {@link Copying.failure}. */
+  failureOf(to: MemberId): string | undefined {
+    return this.#refusals.get(to);
   }
 
   /** See {@link SnapshotReceiver.attempts}. */
@@ -220,9 +252,19 @@ export class Snapshots {
   /** Handles a frame of a transfer. */
   frame(from: MemberId, kind: FrameKind, body: Buffer): void {
     if (this.#closed) return;
-    if (kind === FrameKind.snapshotAck) this.#outgoing.get(from)?.onAck(decodeSnapshotAck(body));
+    if (kind === FrameKind.snapshotAck) this.#onAck(from, decodeSnapshotAck(body));
     else if (kind === FrameKind.snapshotOffer) this.#receiver.onOffer(from, decodeSnapshotOffer(body));
     else if (kind === FrameKind.snapshotChunk) this.#receiver.onChunk(from, decodeSnapshotChunk(body));
+  }
+
+  #onAck(from: MemberId, ack: SnapshotAck): void {
+    const outgoing = this.#outgoing.get(from);
+    // Only the first refusal has the reason. The later ones reply to chunks that were already under way.
+    const isFirst = outgoing?.transfer === ack.transfer && !outgoing.hasEnded;
+    if (ack.state === 'refused' && isFirst && this.#deps.host.raft.holding.isSpread)
+      this.#refusals.set(from, ack.reason);
+    if (ack.transfer === NO_TRANSFER) this.#receiver.onRefusal(ack.reason);
+    else outgoing?.onAck(ack);
   }
 
   /** The connections to a peer are closed, so its transfers end. */
@@ -390,6 +432,7 @@ export class Snapshots {
       if (code === 'FAULTED') this.#deps.fault({ code, message });
       else {
         this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
+        this.#failure = messageOf(error);
         this.#deps.failed({ code: 'IO', message: `${message}; the next try is in ${RETRY_MS / 1000} s` });
       }
     });

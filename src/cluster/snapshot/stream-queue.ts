@@ -2,7 +2,7 @@ import type { LogIndex, MemberId, Milliseconds } from '../../raft/types.js';
 import { ApplyPause } from './apply-pause.js';
 import type { OutgoingTransfer } from './outgoing-transfer.js';
 import { PATIENCE_MS, POLL_MS, SharedStream } from './shared-stream.js';
-import { describeApplied, type SnapshotsDeps } from './snapshot-deps.js';
+import { describeApplied, isEnding, type SnapshotsDeps } from './snapshot-deps.js';
 import type { SnapshotSource } from './snapshot-source.js';
 import type { SnapshotStatistics } from './snapshot-statistics.js';
 
@@ -55,7 +55,7 @@ export class StreamQueue {
    * or if the follower has to back off.
    */
   async open(transfer: OutgoingTransfer, indexMin: LogIndex): Promise<SnapshotSource | undefined> {
-    if (this.#retryAtMs.has(transfer.to)) return undefined;
+    if (this.#retryAtMs.has(transfer.to) && !isEnding(this.#deps)) return undefined;
     const { clock, store, machine, guard } = this.#deps;
     const beganAtMs = clock.now();
     let pause: ApplyPause | undefined;

@@ -9,6 +9,7 @@ import {
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
+import type { ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from './placement-table.js';
 
 /** What the leader of a shard knows about the processes. */
@@ -88,4 +89,28 @@ export function awaitsVoter(
   return membersOfRow(decided, shard).some(
     ({ id }) => id !== 0 && isRunning(id) && !votersOf(committed).includes(id),
   );
+}
+
+/**
+ * C13: whether a shard that moves away from a member still counts the vote of its previous process, which has lost its data.
+ * The new process `self` does not take that vote, because it is not in the row. So the shard has a copy less until the move
+ * ends, and would lose its majority if a deployment stopped the next member. A move without a running target cannot end.
+ *
+ * @param report - The newest one of the shard's leader. Undefined if the first one has not arrived yet.
+ */
+export function countsPredecessor(
+  decided: Configuration,
+  shard: ShardId,
+  self: Pick<Member, 'id' | 'name'>,
+  report: Pick<ShardReport, 'copies' | 'voters' | 'copying'> | undefined,
+  isRunning: (id: MemberId) => boolean,
+): boolean {
+  // A replacement raises the revision, so the founders need not wait for the first reports.
+  if (revisionOf(decided) === 0 || !votersOf(decided).includes(self.id)) return false;
+  if (rowOf(decided, shard).includes(self.name)) return false;
+  if (report === undefined) return true;
+  const isListed = report.copies?.includes(self.name) === true && !report.voters.includes(self.id);
+  // A process that has just started may not be connected to the target yet, although the leader is.
+  const takesPart = ({ id }: Member) => isRunning(id) || report.copying?.some((one) => one.id === id);
+  return isListed && membersOfRow(decided, shard).every(takesPart);
 }

@@ -28,6 +28,7 @@ import type { LeaderReports } from './leader-reports.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { membersOfRow, rowOf } from './placement-table.js';
+import { countsPredecessor } from './row-members.js';
 import type { SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
@@ -260,6 +261,14 @@ export class SpreadShard implements ShardListener {
       ready: isLacked || this.#isReadyReported,
       hasMajority: !this.#isIsolated,
     };
+  }
+
+  /** See {@link HostStatus.awaitsMove}. A shard without a leader cannot move, so waiting for it is useless. */
+  get awaitsMove(): boolean {
+    const { shard, self, settings, network, reports } = this.#deps;
+    if (shard === 0 || network.members === undefined || reports.isSilent(shard)) return false;
+    const process = { id: self, name: settings.self.name };
+    return countsPredecessor(network.members, shard, process, reports.get(shard), (id) => network.isUp(id));
   }
 
   /** Returns the names of the connected voters. Ids decide, because an empty process can have the name of a voter. */

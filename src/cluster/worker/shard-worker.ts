@@ -269,7 +269,12 @@ export class ShardWorker {
         synced,
         isCompacting,
         snapshots: statistics?.counts,
-        ...(spread && { ...spread.status(), logEnd: logEndOf(host), attempts }),
+        ...(spread && {
+          ...spread.status(),
+          awaitsMove: spread.awaitsMove,
+          logEnd: logEndOf(host),
+          attempts,
+        }),
         ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
         ...(moves && {
           moves: moves
@@ -285,7 +290,9 @@ export class ShardWorker {
     const { commit } = raft.status();
     return raft.followers().flatMap(({ id, votes, match }) => {
       if (votes || this.#network.connected.get(id)?.role === 'replica') return [];
-      return { id, ...(this.#snapshotsOf(shard)?.progressOf(id) ?? { lag: Math.max(0, commit - match) }) };
+      const snapshots = this.#snapshotsOf(shard);
+      const progress = snapshots?.progressOf(id) ?? { lag: Math.max(0, commit - match) };
+      return { id, ...progress, failure: snapshots?.failureOf(id) };
     });
   }
 
