@@ -90,14 +90,18 @@ function shardsTable({ shards }: ClusterPicture): string {
   return tableOf(rows, { head: ['shard', 'leader', 'term', 'peer', 'role', 'commit', 'applied', 'lag'] });
 }
 
-function spreadLines({ copies, moves, warnings }: NonNullable<ClusterPicture['spread']>): string[] {
+function spreadLines(
+  { copies, moves, warnings }: NonNullable<ClusterPicture['spread']>,
+  { shards }: ClusterPicture,
+): string[] {
+  const isUnknown = moves.length === 0 && shards[0]?.leader === undefined;
   const rows = moves.map((move) => {
     const state = move.isRunning ? ['running', progressText(move) ?? []].flat().join(': ') : 'planned';
     return [move.shard, move.from ?? '', move.to ?? '', state];
   });
   return [
     ...(moves.length === 0 ? [] : [tableOf(rows, { head: ['shard', 'from', 'to', 'move'] })]),
-    `copies of each shard: ${copies}; moves left: ${moves.length}`,
+    `copies of each shard: ${copies}; moves left: ${isUnknown ? 'unknown while shard 0 has no leader' : moves.length}`,
     ...warnings.map(({ title, detail }) => printable(`warning: ${title}. ${detail}`)),
   ];
 }
@@ -107,7 +111,7 @@ function render(picture: ClusterPicture): string {
   return [
     peersTable(picture),
     shardsTable(picture),
-    ...(spread === undefined ? [] : spreadLines(spread)),
+    ...(spread === undefined ? [] : spreadLines(spread, picture)),
     ...(version === undefined ? [] : [versionLine(version)]),
   ].join('\n');
 }

@@ -126,8 +126,10 @@ export interface HostStatus extends RaftStatus {
   readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
-  /** With spread data, in shard 0: the moves that run or are planned. */
+  /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */
   readonly moves?: readonly MoveStatus[];
+  /** With spread data, in shard 0, until this process has caught up: the newest placement table in its log. */
+  readonly storedTable?: { readonly revision: number; readonly rows: readonly (readonly string[])[] };
   /** With spread data, in shard 0: the option `copies`. */
   readonly copiesWanted?: number | undefined;
   /** With spread data, on the leader: the followers without a vote, which may receive one. */

@@ -41,14 +41,17 @@ type Finding = Pick<PlacementWarning, 'kind' | 'detail'> & { readonly has: strin
 
 function ofCopies(
   { leader, copies = [], running = [] }: PlacedShard,
-  wanted: number,
+  { copies: wanted, members }: SpreadView,
   isUp: (name: string) => boolean,
 ): Finding[] {
-  const down = copies.filter((name) => !isUp(name));
+  // If no peer knows the members of the shard, any member can be one of them.
+  const candidates = copies.length === 0 ? members.map(({ name }) => name) : copies;
+  const down = candidates.filter((name) => !isUp(name));
   if (leader === undefined) {
     const step = down.length === 0 ? 'Check their connections' : `Start ${down.join(', ')}`;
-    const detail = `Calls that need these keys fail until a majority of these members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`;
-    return [{ kind: 'unavailable', has: `no leader among ${copies.join(', ')}`, detail }];
+    const detail = `Calls that need these keys fail until a majority of their members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`;
+    const has = copies.length === 0 ? 'no leader' : `no leader among ${copies.join(', ')}`;
+    return [{ kind: 'unavailable', has, detail }];
   }
   if (running.length >= wanted) return [];
   const lacking = copies.filter((name) => !running.includes(name)).join(', ');
@@ -81,10 +84,7 @@ export function placementWarnings(
   for (const shard of shards) {
     // During a move, the old and the new member both vote for a moment, and they are often in the same zone.
     const isMoving = spread.moves.some((move) => move.shard === shard.shard && move.isRunning);
-    for (const finding of [
-      ...ofCopies(shard, spread.copies, isUp),
-      ...(isMoving ? [] : ofZones(shard, spread)),
-    ]) {
+    for (const finding of [...ofCopies(shard, spread, isUp), ...(isMoving ? [] : ofZones(shard, spread))]) {
       const group = groups.get(finding.has) ?? { ...finding, shards: [] };
       groups.set(finding.has, group);
       group.shards.push(shard.shard);

@@ -35,6 +35,8 @@ export interface PeerStatus {
   version?: VersionStatus | undefined;
   /** Missing without spread data. */
   spread?: SpreadView | undefined;
+  /** With spread data, until the peer has caught up in shard 0: the newest placement table in its log. */
+  storedTable?: { readonly revision: number; readonly rows: readonly (readonly string[])[] } | undefined;
 }
 
 /** The result of a request to a peer. */
@@ -118,6 +120,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
     version: parseVersion(list(value, 'shards')[0]),
     spread: parseSpread(list(value, 'shards')[0], list(value, 'peers')),
+    storedTable: parseTable(list(value, 'shards')[0]),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
       role: value.isWitness === true ? 'witness' : text(shard, 'role'),
@@ -194,6 +197,12 @@ function parseSpread({ copiesWanted, moves }: Json = {}, peers: readonly Json[])
   };
 }
 
+function parseTable({ storedTable }: Json = {}): PeerStatus['storedTable'] {
+  if (!isObject(storedTable) || !Array.isArray(storedTable.rows)) return undefined;
+  const rows = storedTable.rows.map((row) => (Array.isArray(row) ? row.map(String) : []));
+  return { revision: Number(storedTable.revision), rows };
+}
+
 function parseVersion({ shard, role, version }: Json = {}): VersionStatus | undefined {
   if (shard !== 0 || role !== 'leader' || !isObject(version)) return undefined;
   const { current, available, blockedBy, rollbackUntilMs } = version;
@@ -208,12 +217,13 @@ function parseVersion({ shard, role, version }: Json = {}): VersionStatus | unde
 
 /** Combines the replies. If they differ, the highest term counts. */
 export function pictureOf(answers: readonly Answer[]): ClusterPicture {
-  const shards = shardsOf(answers);
   const statuses = answers.flatMap(({ status }) => status ?? []);
+  const shards = withStoredRows(shardsOf(answers), statuses);
   const ofLeader = statuses.filter(({ name }) => name === shards[0]?.leader);
   const version = ofLeader.find((status) => status.version)?.version;
   const picture = { shards, peers: peersOf(answers), version };
-  const spread = [...ofLeader, ...statuses].find((status) => status.spread)?.spread;
+  const caughtUp = statuses.filter(({ storedTable }) => storedTable === undefined);
+  const spread = [...ofLeader, ...caughtUp, ...statuses].find((status) => status.spread)?.spread;
   if (spread === undefined) return picture;
   // A member that this command cannot reach may still serve the others.
   const isUp = (name: string) =>
@@ -225,6 +235,24 @@ export function pictureOf(answers: readonly Answer[]): ClusterPicture {
     return { ...one, running: one.copies?.filter(known.length === 0 ? isUp : isConnected) };
   });
   return { ...picture, spread: { ...spread, warnings: placementWarnings(spread, placed, isUp) } };
+}
+
+/**
+ * After a restart of a minority, no peer knows the committed table. A peer then reports no members for a shard that it lacks,
+ * or those from the time when it held the shard. So the newest stored table names the members of the shards without a leader.
+ */
+function withStoredRows(
+  shards: ClusterPicture['shards'],
+  statuses: readonly PeerStatus[],
+): ClusterPicture['shards'] {
+  const tables = statuses.flatMap(({ storedTable }) => storedTable ?? []);
+  const [newest] = tables.sort((one, other) => other.revision - one.revision);
+  if (newest === undefined || tables.length < statuses.length) return shards;
+  return shards.map((one) => {
+    const copies = newest.rows[one.shard];
+    if (one.shard === 0 || one.leader !== undefined || copies === undefined) return one;
+    return { ...one, copies, replicas: one.replicas.filter(({ peer }) => copies.includes(peer)) };
+  });
 }
 
 function shardsOf(answers: readonly Answer[]): ClusterPicture['shards'] {

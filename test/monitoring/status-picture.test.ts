@@ -115,6 +115,33 @@ describe('picture of spread data', () => {
   });
 });
 
+describe('picture of spread data without a leader', () => {
+  const members = [...'abcd'].map((name) => ({ name, zone: undefined, isLeaving: false }));
+  const answer = (name: string, copies: string[] | undefined, storedTable?: PeerStatus['storedTable']) => {
+    const shown = status(name, { shard: 1, leader: undefined, isHeld: false, copies });
+    return { address: name, status: { ...shown, spread: { copies: 2, members, moves: [] }, storedTable } };
+  };
+  const old = { revision: 3, rows: [[], ['a', 'b']] };
+
+  it('takes the members of a shard from the newest stored table', () => {
+    const newer = { revision: 8, rows: [[], ['c', 'd']] };
+    const picture = pictureOf([answer('a', ['a', 'b'], old), answer('b', [], newer)]);
+    expect(picture.shards).toMatchObject([{ copies: ['c', 'd'], replicas: [] }]);
+    expect(picture.spread?.warnings).toMatchObject([{ title: 'shard 1 has no leader among c, d' }]);
+  });
+
+  it('prefers a peer that has caught up', () => {
+    const picture = pictureOf([answer('a', undefined, old), answer('b', ['c', 'd'])]);
+    expect(picture.shards).toMatchObject([{ copies: ['c', 'd'] }]);
+  });
+
+  it('names all stopped members if those of the shard are unknown', () => {
+    expect(pictureOf([answer('a', undefined)]).spread?.warnings).toMatchObject([
+      { title: 'shard 1 has no leader', detail: expect.stringContaining('Start b, c, d.') },
+    ]);
+  });
+});
+
 describe('the status of a peer', () => {
   const sent = {
     name: 'a',

@@ -125,3 +125,28 @@ it('ends a waiting addition when a removal cancels it, also after a restart of i
   expect((await addition.ended).stderr).toContain('the request to add d was cancelled by another change');
   expect(await hasMember()).toBe(false);
 });
+
+it('shows the newest table and no past move after the restart of a minority', LONG, async () => {
+  await using cluster = await openSpread({
+    names: ['a', 'b', 'c'],
+    copies: 1,
+    durable: true,
+    timeoutMs: 60_000,
+  });
+  await cluster.store('a').members.remove('c');
+  const rows = (await copiesOf(cluster.store('a'))).slice(1);
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+  const ending = new AbortController();
+  const opening = cluster.start('a', { signal: ending.signal, openTimeoutMs: LONG.timeout }).catch(() => {});
+  const pictureOfA = async () =>
+    JSON.parse((await run(['status', '--json', '--peer', cluster.address('a')])).stdout || '{}');
+  try {
+    await eventually(pictureOfA).toMatchObject({
+      shards: [{ shard: 0 }, ...rows.map((copies) => ({ copies }))],
+      spread: { moves: [] },
+    });
+  } finally {
+    ending.abort();
+    await opening;
+  }
+});

@@ -36,7 +36,7 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
 function withoutInternals(status: HostStatus) {
   const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
     status;
-  const { moves, copiesWanted, copying, awaitsVoter, logEnd, ...ofShard } = fields;
+  const { moves, storedTable, copiesWanted, copying, awaitsVoter, logEnd, ...ofShard } = fields;
   return ofShard;
 }
 

@@ -9,7 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
-import { type Configuration, copiesOf, electorateOf } from '../../raft/configuration.js';
+import { type Configuration, copiesOf, electorateOf, revisionOf } from '../../raft/configuration.js';
 import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
@@ -33,6 +33,7 @@ import type { ShardHost } from '../shard/shard-host.js';
 import { Snapshots } from '../snapshot/snapshots.js';
 import { LeaderReports } from '../spread/leader-reports.js';
 import { MoveEvents } from '../spread/move-events.js';
+import type { Moves } from '../spread/moves.js';
 import { logEndOf } from '../spread/survivor-shard.js';
 import type { Network } from '../transport.js';
 import { Alarm } from './alarm.js';
@@ -271,14 +272,25 @@ export class ShardWorker {
         snapshots: statistics?.counts,
         ...(spread && { ...spread.status(), logEnd: logEndOf(host), attempts }),
         ...(spread && host.leads && { copying: this.#copyingOf(status.shard, host) }),
-        ...(moves && {
-          moves: moves
-            .status(host.raft.configurationAt(status.commit))
-            .filter((move) => !this.#moveEvents.isRestart(move)),
-          copiesWanted: this.#setup.settings.copies,
-        }),
+        ...(moves && { ...this.#placementOf(host, moves), copiesWanted: this.#setup.settings.copies }),
       };
     });
+  }
+
+  /**
+   * After a restart, the commit index of shard 0 is that of its snapshot until a leader announces a newer one. The table at this
+   * index can be of any age, and its differences from the present voters would look like moves.
+   */
+  #placementOf({ raft, ready }: ShardHost, moves: Moves): Pick<HostStatus, 'moves' | 'storedTable'> {
+    if (ready) {
+      const all = moves.status(raft.configurationAt(raft.status().commit));
+      return { moves: all.filter((move) => !this.#moveEvents.isRestart(move)) };
+    }
+    const { configuration } = raft.members;
+    return {
+      moves: [],
+      storedTable: { revision: revisionOf(configuration), rows: configuration.placement ?? [] },
+    };
   }
 
   #copyingOf(shard: ShardId, { raft }: ShardHost): Copying[] {
