@@ -104,6 +104,11 @@ export interface StoreEvents {
     },
   ];
   /**
+   * With `copies`: the cluster has fewer members than `copies`, so each shard has fewer copies and tolerates fewer failures.
+   * `members`: the names of those that are not being removed. Emitted at the start, and when their number changes.
+   */
+  tooFewMembers: [{ readonly members: readonly string[]; readonly copies: number; readonly message: string }];
+  /**
    * `open()` still waits. `missing`: the members that are not connected. `reason`: what it waits for, and what to do.
    * Emitted every 5 s until the store is open.
    */
@@ -203,6 +208,7 @@ export const EVENTS = [
   'quorum',
   'shardQuorum',
   'move',
+  'tooFewMembers',
   'waiting',
   'voters',
   'unsafeClose',

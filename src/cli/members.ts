@@ -1,8 +1,9 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
-import type { PeerInfo } from '../cluster/protocol.js';
+import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
 import { type RecoveredShard, type RecoverOptions, recoverOn, untilDone } from '../engine/members.js';
+import { tooFewMembersText } from '../engine/moves.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
@@ -176,8 +177,17 @@ async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: Me
   await untilDone(request, ask, timeoutMs).finally(() => listening?.stop());
 }
 
-async function peersOf(client: AnyPeer): Promise<readonly PeerInfo[]> {
-  return ((await client.status()) as { peers: readonly PeerInfo[] }).peers;
+/** The parts of the status of a peer that this command uses. */
+interface PeerReply {
+  readonly peers: readonly PeerInfo[];
+  readonly shards: readonly HostStatus[];
+}
+
+function printMembers({ peers, shards }: PeerReply): void {
+  printLine(membersTable(peers));
+  const staying = peers.filter(({ isMember, isLeaving }) => isMember && !isLeaving);
+  const tooFew = tooFewMembersText(staying.length, shards[0]?.copiesWanted ?? 0);
+  if (tooFew !== undefined) warn(`warning: ${tooFew}`);
 }
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
@@ -193,11 +203,11 @@ export async function membersCommand(
   const client = new AnyPeer(options, await readCredentials(options));
   try {
     // This request is not repeated, so a wrong address fails at once.
-    const before = await peersOf(client);
-    if (request?.action === 'remove') warnUnlessMember(before, request.name);
+    const before = (await client.status()) as PeerReply;
+    if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
     if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
-    printLine(membersTable(request === undefined ? before : await peersOf(client)));
+    printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
     return 0;
   } finally {
     await client.close();

@@ -220,6 +220,7 @@ export type HostEvent =
   /** With spread data: whether another process reaches more members than this one. */
   | { readonly event: 'cutOff'; readonly isCutOff: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
+  | ({ readonly event: 'tooFewMembers' } & StoreEvents['tooFewMembers'][0])
   | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }

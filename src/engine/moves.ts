@@ -37,6 +37,13 @@ export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' 
   return [`shard ${shard}`, ...ends].join(' ');
 }
 
+/** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
+export function tooFewMembersText(members: number, copies: number): string | undefined {
+  if (members >= copies) return undefined;
+  const [has, lacks] = [members === 1 ? '1 member' : `${members} members`, copies - members];
+  return `The cluster has only ${has} for ${copies} copies of each shard, so it tolerates fewer failures. Add ${lacks} more`;
+}
+
 /** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
 export function progressText({ sentBytes, totalBytes, lag }: MoveProgress): string | undefined {
   if (sentBytes === undefined) return lag ? `${lag} log entries to copy` : undefined;

@@ -62,5 +62,5 @@ function levelOf({ event, detail }: EventMessage): keyof Logger {
   if (event === 'unsafeClose' || (event === 'voters' && detail.voters.length < detail.members.length))
     return 'warn';
   if (event === 'failover' || event === 'waiting' || (event === 'peer' && !detail.up)) return 'warn';
-  return 'code' in detail || event === 'slowEntry' ? 'warn' : 'info';
+  return 'code' in detail || event === 'slowEntry' || event === 'tooFewMembers' ? 'warn' : 'info';
 }

@@ -2,6 +2,7 @@
 
 import { RECOVER_A_SHARD } from '../cluster/app/open-reason.js';
 import type { MoveStatus } from '../engine/cluster-status.js';
+import { tooFewMembersText } from '../engine/moves.js';
 import { majority } from '../raft/quorum.js';
 
 /** What a peer knows about spread data, apart from the state of each shard. */
@@ -59,7 +60,8 @@ function ofCopies(
   if (down.length > 0) step = `Start or replace ${down.join(', ')}`;
   else if (lacking !== '') step = `Wait until the data is copied to ${lacking} again`;
   const missing = lacking === '' ? '' : `, without ${lacking}`;
-  const detail = `Fewer failures are tolerated, so postpone deployments. ${step}.`;
+  const tooFew = lacking === '' ? tooFewMembersText(members.length, wanted) : undefined;
+  const detail = `${tooFew ?? `Fewer failures are tolerated, so postpone deployments. ${step}`}.`;
   return [{ kind: 'copies', has: `${running.length} of ${wanted} copies${missing}`, detail }];
 }
 

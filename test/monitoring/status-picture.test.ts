@@ -109,6 +109,12 @@ describe('picture of spread data', () => {
     ]);
   });
 
+  it('warns about fewer members than copies', () => {
+    expect(pictureWith(['abcde'], { copies: 7 }).spread?.warnings).toMatchObject([
+      { title: 'shard 1 has 5 of 7 copies', detail: expect.stringMatching(/only 5 members.*Add 2 more/) },
+    ]);
+  });
+
   it('warns about a zone without which a shard has no majority', () => {
     expect(titles(['abc', 'ace'], { zones: 'xxyyz' })).toEqual(['shard 1 has 2 of 3 copies in zone x']);
     expect(titles(['abcde'], { zones: 'xxyyz', copies: 5 })).toEqual([]);

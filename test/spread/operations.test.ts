@@ -150,3 +150,22 @@ it('shows the newest table and no past move after the restart of a minority', LO
     await opening;
   }
 });
+
+it('logs a warning at the start and after a removal if the members are fewer than copies', LONG, async () => {
+  const warnings: Record<string, unknown>[] = [];
+  const logger = { info() {}, error() {}, warn: (fields: Record<string, unknown>) => warnings.push(fields) };
+  await using cluster = await openSpread({ names: ['a', 'b'], shards: 2, logger, timeoutMs: 60_000 });
+  const seen = () => warnings.filter(({ store, event }) => store === 'a' && event === 'tooFewMembers');
+  await eventually(seen).toMatchObject([{ members: ['a', 'b'], copies: 3 }]);
+  const removal = await run([
+    'members',
+    'remove',
+    'b',
+    '--peer',
+    cluster.address('a'),
+    '--timeout-ms',
+    '60000',
+  ]);
+  expect(removal.stderr).toContain('only 1 member for 3 copies');
+  await eventually(seen).toMatchObject([{ members: ['a', 'b'] }, { members: ['a'] }]);
+});

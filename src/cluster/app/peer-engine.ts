@@ -392,6 +392,9 @@ export class PeerEngine implements Engine, Cluster {
       case 'voters':
         this.#deliver('voters', withoutTag(event));
         break;
+      case 'tooFewMembers':
+        this.#deliver('tooFewMembers', withoutTag(event));
+        break;
       case 'move':
         this.#deliver('move', withoutTag(event));
         break;

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parentPort, workerData } from 'node:worker_threads';
 import { digestOf } from '../../digest.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
+import { tooFewMembersText } from '../../engine/moves.js';
 import type { RespPort, StoreEvents } from '../../events.js';
 import { type FoundingLimits, type FoundingRecord, Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
@@ -63,6 +64,8 @@ const readers = new Map(setup.shards.map(({ shard }) => [shard, new Callers(shar
 let identity: Identity | undefined;
 /** The names of the committed voters and members, as the application knows them. */
 let reportedVoters: StoreEvents['voters'][0] | undefined;
+/** The number of members that are not being removed, in the last committed configuration. */
+let stayingCount: number | undefined;
 const thread = setup.sockets === undefined ? withRelay() : withSockets(setup.sockets);
 port.on('message', (message: ToWorker) => receive(message, toApplication));
 setup.respPort?.on('message', (message: ToWorker) => receive(message, toRespWorker));
@@ -260,6 +263,18 @@ function storeConfiguration(configuration: Configuration): void {
   reportedVoters = { voters, members };
   if (!isDeepStrictEqual(before, reportedVoters))
     post({ type: 'event', event: { event: 'voters', voters, members } });
+  warnOfFewMembers(configuration);
+}
+
+function warnOfFewMembers({ members: all, copies }: Configuration): void {
+  const members = all.filter(({ isLeaving }) => !isLeaving).map(({ name }) => name);
+  const isNews = members.length !== stayingCount;
+  stayingCount = members.length;
+  // A store without peers uses `copies` only to apply the rules of production in a test.
+  if (!isNews || copies === undefined || settings.self.address === '') return;
+  const message = tooFewMembersText(members.length, copies);
+  if (message !== undefined)
+    post({ type: 'event', event: { event: 'tooFewMembers', members, copies, message } });
 }
 
 /** A process is connected, or no longer. */

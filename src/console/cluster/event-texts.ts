@@ -23,6 +23,7 @@ const TEXTS: { readonly [E in keyof StoreEvents]: (detail: StoreEvents[E][0]) =>
       : `Shard ${shard} has a majority again`,
   move: (move) =>
     `The move of ${moveText(move)} ${move.state === 'cancelled' ? 'is' : 'has'} ${move.state}, with ${move.left} more to follow`,
+  tooFewMembers: ({ message }) => message,
   waiting: ({ reason }) => `open() waits: ${reason}`,
   voters: ({ voters, members }) => `${voters.length} of ${members.length} members vote: ${voters.join(', ')}`,
   unsafeClose: ({ message }) => message,
