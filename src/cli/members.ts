@@ -2,13 +2,19 @@
 
 import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
-import { type RecoveredShard, type RecoverOptions, recoverOn, untilDone } from '../engine/members.js';
+import {
+  type RecoveredShard,
+  type RecoverOptions,
+  recordedText,
+  recoverOn,
+  untilDone,
+} from '../engine/members.js';
 import { tooFewMembersText } from '../engine/moves.js';
 import { codeOf, messageOf } from '../kinds.js';
 import { connectClient, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
-import { type EndSignal, Interrupted, onInterrupt } from './interrupt.js';
+import { Interrupted, onInterrupt } from './interrupt.js';
 import { printLine, warn } from './output.js';
 import { printable } from './printable.js';
 import { tableOf } from './table.js';
@@ -18,6 +24,8 @@ export interface MembersOptions extends CredentialFlags {
   peer: string[];
   timeoutMs: number;
 }
+
+type Waiting = Extract<MemberReply, { done: false }>;
 
 /** How long the survivor may take to lead all shards. `--timeout-ms` of `recover` only limits connections. */
 const RECOVER_MS = 60_000;
@@ -150,31 +158,51 @@ function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: M
   return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
 }
 
-/** The change is in the log when its moves begin. A user that presses Ctrl-C then may believe that this cancels it. */
-function leaveMoves(signal: EndSignal): never {
-  warn('the moves continue without this command; `holdfast status` shows their progress');
-  process.exit(new Interrupted(signal).exitCode);
+/** Returns what the user must know after Ctrl-C, which cancels nothing. `last` is the last reply that has shown the change. */
+function interruptionText(request: MemberRequest, last: Waiting | undefined): string {
+  const recorded = last && recordedText(request);
+  if (recorded === undefined)
+    return 'interrupted. The change may be recorded already; `holdfast members list` shows that';
+  return last?.moves?.left === undefined
+    ? `interrupted. ${recorded}`
+    : `the moves continue without this command; \`holdfast status\` shows their progress. ${recorded}`;
 }
 
-/** Makes a change of the members, and prints the progress if it moves shards. */
-async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: MembersOptions): Promise<void> {
+/** Returns a function that prints why a change waits, when that is news. */
+function reasonPrinter(): (reply: Waiting) => void {
   let shown:
     | { readonly left: number | undefined; readonly reason: string; readonly atMs: number }
     | undefined;
-  let listening: { stop(): void } | undefined;
+  let previous: string | undefined;
+  return ({ reason, moves }) => {
+    // Each change passes through steps that last for one reply. They are no reason to wait.
+    const lasts = moves !== undefined || reason === previous;
+    previous = reason;
+    if (!lasts || reason === shown?.reason) return;
+    const now = { left: moves?.left, reason, atMs: performance.now() };
+    const isSameMove = shown !== undefined && moves !== undefined && now.left === shown.left;
+    if (isSameMove && now.atMs - (shown?.atMs ?? 0) < PROGRESS_EVERY_MS) return;
+    shown = now;
+    warn(moves === undefined ? `waiting: ${reason}` : reason);
+  };
+}
+
+/** Makes a change of the members, and prints what it waits for. */
+async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: MembersOptions): Promise<void> {
+  const print = reasonPrinter();
+  let begun: Waiting | undefined;
+  const listening = onInterrupt((signal) => {
+    if (request.action !== 'stop') warn(interruptionText(request, begun));
+    process.exit(new Interrupted(signal).exitCode);
+  });
   const ask = async (members: MemberRequest): Promise<MemberReply> => {
     const reply = await client.ask(members);
-    if (reply.done || reply.moves === undefined) return reply;
-    if (reply.moves.left !== undefined) listening ??= onInterrupt(leaveMoves);
-    const now = { left: reply.moves.left, reason: reply.reason, atMs: performance.now() };
-    const isDue = now.reason !== shown?.reason && now.atMs - (shown?.atMs ?? 0) >= PROGRESS_EVERY_MS;
-    if (isDue || now.left !== shown?.left) {
-      shown = now;
-      warn(now.reason);
-    }
+    if (reply.done) return reply;
+    if (reply.hasBegun) begun = reply;
+    print(reply);
     return reply;
   };
-  await untilDone(request, ask, timeoutMs).finally(() => listening?.stop());
+  await untilDone(request, ask, timeoutMs).finally(() => listening.stop());
 }
 
 /** The parts of the status of a peer that this command uses. */

@@ -39,14 +39,29 @@ export async function untilDone(
         timer.refresh();
       }
       if (!isExpired) continue;
+      const recorded = hasBegun ? recordedText(request) : undefined;
+      const failure = recorded === undefined ? failureText(request) : 'the change is not complete';
       const text = hasMoves
         ? `the moves of shards have not advanced for ${timeoutMs} ms: ${reply.reason}. They continue when the cause is corrected`
-        : `${failureText(request)} after ${timeoutMs} ms: ${reply.reason}`;
-      throw new HoldfastError('TIMEOUT', text);
+        : `${failure} after ${timeoutMs} ms: ${reply.reason}`;
+      throw new HoldfastError('TIMEOUT', recorded === undefined ? text : `${text}. ${recorded}`);
     }
   } finally {
     clearTimeout(timer);
   }
+}
+
+/**
+ * Returns what remains of a change that is in the log when its caller stops waiting, and how to undo it. After an error or
+ * Ctrl-C, a user would otherwise believe that nothing has happened.
+ */
+export function recordedText(request: MemberRequest): string | undefined {
+  if (request.action === 'add' || request.action === 'promote')
+    return `The change is recorded, so ${request.name} stays a member. To undo it, remove ${request.name}`;
+  if (request.action === 'remove')
+    return `The removal is recorded, and continues. To undo it, add ${request.name} again`;
+  if (request.action !== 'replace') return undefined;
+  return `The change is recorded, and continues. To undo it, add ${request.name} again, and remove ${request.by}`;
 }
 
 function failureText(request: MemberRequest): string {
@@ -157,6 +172,7 @@ export class Members {
   /**
    * Adds a member. The process with this name gets the vote when it has copied the data. It can be started
    * before or after this call. `address`: where the others reach it, if it is not connected yet.
+   * If the call rejects with `TIMEOUT` because the process does not run, the name stays a member until you {@link remove} it.
    *
    * @example
    * await store.members.add('d', '10.0.0.4:7600');

@@ -29,6 +29,8 @@ export interface PeerStatus {
   peers: { name: string; address: string }[];
   /** All processes that it knows, and whether it is connected to them. */
   links?: readonly { name: string; address: string; up: boolean }[];
+  /** The members that have no address, because they were added without one and have never connected. */
+  unstarted?: readonly string[] | undefined;
   /** The cluster version of the last entry that it has applied in shard 0. */
   appliedVersion?: number | undefined;
   /** Only from the leader of shard 0, which decides about it. */
@@ -120,6 +122,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     address: peers.find(({ id }) => id === list(value, 'shards')[0]?.id)?.address,
     version: parseVersion(list(value, 'shards')[0]),
     spread: parseSpread(list(value, 'shards')[0], list(value, 'peers')),
+    unstarted: unstartedOf(list(value, 'peers')),
     storedTable: parseTable(list(value, 'shards')[0]),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
@@ -168,6 +171,13 @@ function membersOf(
       zone: textOrNone(zone),
       isLeaving: isLeaving === true,
     }));
+}
+
+function unstartedOf(peers: readonly Json[]): string[] | undefined {
+  const found = peers.filter(
+    ({ isMember, address, up }) => isMember === true && address === '' && up !== true,
+  );
+  return found.length === 0 ? undefined : found.map(({ name }) => String(name));
 }
 
 function parseHolding({
@@ -283,10 +293,18 @@ function peersOf(answers: readonly Answer[]): ClusterPicture['peers'] {
   const named = new Map(
     answers.flatMap(({ status }) => status?.peers ?? []).map((peer) => [peer.address, peer.name]),
   );
-  return answers.map(({ address, status, failure }) => ({
+  const asked = answers.map(({ address, status, failure }) => ({
     name: status?.name ?? named.get(address),
     address,
     up: status !== undefined,
     reason: failure?.message,
   }));
+  const unstarted = [...new Set(answers.flatMap(({ status }) => status?.unstarted ?? []))];
+  const reason = 'it was added as a member, but has never joined. Start it, or remove it';
+  return [
+    ...asked,
+    ...unstarted
+      .filter((name) => asked.every((peer) => peer.name !== name))
+      .map((name) => ({ name, address: '', up: false, reason })),
+  ];
 }

@@ -5,7 +5,7 @@ import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterPicture } from '../../src/monitoring/status-picture.js';
 import { freeAddress, freePeers } from '../support/cluster.js';
-import { printed, type Running, run, start } from './run-cli.js';
+import { printed, type Running, run, start, startInTest } from './run-cli.js';
 
 const WITHIN_MS = 60_000;
 const SECRET = 'correct horse battery staple';
@@ -74,6 +74,19 @@ describe('serve and status', () => {
     const peer = ['--peer', addresses[0] ?? '', '--secret-file', secretFile];
     const removal = await run(['members', 'remove', 'd', ...peer]);
     expect(removal).toMatchObject({ exitCode: 0, stderr: 'holdfast: d is not a member\n' });
+  });
+
+  it('show an added member that does not run, and how to undo that', { timeout: WITHIN_MS }, async () => {
+    const peer = ['--peer', addresses[0] ?? '', '--secret-file', secretFile];
+    const addition = startInTest(['members', 'add', 'typo', ...peer]);
+    await expect.poll(addition.stderr, { timeout: WITHIN_MS }).toContain('waiting: typo is not connected');
+    addition.child.kill('SIGINT');
+    expect(await addition.ended).toMatchObject({
+      exitCode: 130,
+      stderr: expect.stringContaining('typo stays a member. To undo it, remove typo'),
+    });
+    expect((await status()).stdout).toMatch(/│ typo .* never joined. Start it, or remove it/);
+    expect(await run(['members', 'remove', 'typo', ...peer])).toMatchObject({ exitCode: 0 });
   });
 
   it('refuse a client with another secret', { timeout: WITHIN_MS }, async () => {

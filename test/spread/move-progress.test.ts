@@ -171,3 +171,11 @@ describe('the reports of a leader', () => {
     expect(seen).toEqual(['bc finished']);
   });
 });
+
+it.each([
+  [true, /^the change is not complete after 1 ms: d is away\. .* d stays a member\. To undo it, remove d$/],
+  [false, /^d is not changed after 1 ms: d is away$/],
+])('the timeout of an addition reports whether it is recorded: %s', async (hasBegun, message) => {
+  const ask = async () => ({ done: false, reason: 'd is away', hasBegun }) as const;
+  await expect(untilDone({ action: 'add', name: 'd' }, ask, 1)).rejects.toThrow(message);
+});
