@@ -220,7 +220,11 @@ function printMembers({ peers, shards }: PeerReply): void {
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
 function warnUnlessMember(peers: readonly PeerInfo[], name: string): void {
-  if (!peers.some((peer) => peer.isMember && peer.name === name)) warn(`${name} is not a member`);
+  const names = peers.filter(({ isMember }) => isMember).map((member) => member.name);
+  if (names.includes(name)) return;
+  warn(
+    `no member is named ${name}, so nothing is removed. The members are ${names.join(', ')}; do not stop any of them`,
+  );
 }
 
 /** Makes a change, or lists the members without one. Resolves to the exit code. */

@@ -103,7 +103,7 @@ type MemberAction =
   | { readonly action: 'add'; readonly name: string; readonly address?: string | undefined }
   /** Like `add`, but changes nothing until the process is connected and has the data. */
   | { readonly action: 'promote'; readonly name: string }
-  /** Removes a member. If its process runs, it continues as a replica. */
+  /** Removes a member. If its process runs, it continues as a spare. */
   | { readonly action: 'remove'; readonly name: string }
   /** Passes the vote of a member to the replica with another name, in a single step. */
   | { readonly action: 'replace'; readonly name: string; readonly by: string }

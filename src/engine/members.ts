@@ -193,13 +193,24 @@ export class Members {
   }
 
   /**
-   * Removes a member. If its process runs, it continues as a replica. Rejects with `ERR` for the last member.
+   * Removes a member. If its process runs, it continues as a spare. Rejects with `ERR` for the last member.
+   *
+   * Resolves to whether this process knew a member with this name before the call. `false` means a wrong name, or that an earlier
+   * call has removed the member. That is no error, because the call must be repeatable after a `TIMEOUT`.
    *
    * @example
-   * await store.members.remove('d');
+   * if (!(await store.members.remove('d'))) console.warn('no member is named d');
    */
-  remove(name: string): Promise<void> {
-    return this.#change({ action: 'remove', name });
+  remove(name: string): Promise<boolean> {
+    text(name, 'name');
+    return this.#remove(name);
+  }
+
+  async #remove(name: string): Promise<boolean> {
+    // A store without a status cannot change members either, and that error names the better reason.
+    const peers = await this.#list().catch(() => []);
+    await this.#change({ action: 'remove', name });
+    return peers.some((peer) => peer.isMember && peer.name === name);
   }
 
   /**

@@ -73,7 +73,8 @@ describe('serve and status', () => {
   it('warn when a removed name is not a member', { timeout: WITHIN_MS }, async () => {
     const peer = ['--peer', addresses[0] ?? '', '--secret-file', secretFile];
     const removal = await run(['members', 'remove', 'd', ...peer]);
-    expect(removal).toMatchObject({ exitCode: 0, stderr: 'holdfast: d is not a member\n' });
+    expect(removal.exitCode).toBe(0);
+    expect(removal.stderr).toContain('no member is named d, so nothing is removed. The members are a, b, c');
   });
 
   it('show an added member that does not run, and how to undo that', { timeout: WITHIN_MS }, async () => {

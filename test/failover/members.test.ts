@@ -133,7 +133,8 @@ describe('store.members', () => {
     await expect(a.members.promote('e')).rejects.toThrow('e is not connected');
     expect(() => a.members.add('')).toThrow(TypeError);
     expect(() => a.members.add('e', 'no port')).toThrow(TypeError);
-    await a.members.remove('d');
+    expect(await a.members.remove('d')).toBe(true);
+    expect(await a.members.remove('d')).toBe(false);
     expect(await namesOf(a)).toEqual(['a', 'b', 'c']);
   });
 });
