@@ -11,7 +11,7 @@ import {
 } from '../engine/members.js';
 import { tooFewMembersText } from '../engine/moves.js';
 import { codeOf, messageOf } from '../kinds.js';
-import { connectClient, type StatusClient } from '../net/status-client.js';
+import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { Interrupted, onInterrupt } from './interrupt.js';
@@ -42,7 +42,7 @@ async function connectAny(
   const errors: unknown[] = [];
   for (const address of peer) {
     try {
-      return await connectClient(address, credentials, timeoutMs);
+      return await connectTyped(address, credentials, timeoutMs);
     } catch (error) {
       errors.push(error);
     }
@@ -86,14 +86,15 @@ class AnyPeer {
 }
 
 function roleOf(
-  { name, isMember, hasVote, isWitness, isLeaving }: PeerInfo,
+  { name, isMember, hasVote, isWitness, isLeaving, isReplica }: PeerInfo,
   peers: readonly PeerInfo[],
 ): string {
   const kind = isWitness ? 'witness' : 'member';
   if (isLeaving) return `leaving ${kind}`;
   if (hasVote) return kind;
   if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return `next ${kind}`;
-  return isMember || isWitness ? `${kind} without a vote` : 'replica';
+  if (isMember || isWitness) return `${kind} without a vote`;
+  return isReplica ? 'replica' : 'spare';
 }
 
 function membersTable(peers: readonly PeerInfo[]): string {
@@ -218,6 +219,11 @@ function printMembers({ peers, shards }: PeerReply): void {
   if (tooFew !== undefined) warn(`warning: ${tooFew}`);
 }
 
+function explainSpares(peers: readonly PeerInfo[]): void {
+  for (const { name } of peers.filter((peer) => roleOf(peer, peers) === 'spare'))
+    warn(`${name} runs, but is not a member. \`holdfast members add ${name}\` makes it one`);
+}
+
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
 function warnUnlessMember(peers: readonly PeerInfo[], name: string): void {
   const names = peers.filter(({ isMember }) => isMember).map((member) => member.name);
@@ -240,6 +246,7 @@ export async function membersCommand(
     if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
     printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
+    if (request === undefined) explainSpares(before.peers);
     return 0;
   } finally {
     await client.close();

@@ -142,7 +142,9 @@ function members(finish: Finish): Command {
         wholeNumber(1, TIMEOUT_MS_MAX),
         60_000,
       );
-  sub('list', 'list the members and the connected replicas').action((options) => run(undefined, options));
+  sub('list', 'list the members and the connected spares and replicas').action((options) =>
+    run(undefined, options),
+  );
   sub('add <name>', 'add a member; its process can start before or after')
     .argument('[address]', 'host:port at which the other peers reach the new member', address)
     .action((name, address, options) => run({ action: 'add', name, address }, options));

@@ -4,7 +4,7 @@ import { untilDone } from '../engine/members.js';
 import { progressText } from '../engine/moves.js';
 import { HoldfastError } from '../errors.js';
 import { type Answer, type ClusterPicture, parseAnswer, pictureOf } from '../monitoring/status-picture.js';
-import { connectClient } from '../net/status-client.js';
+import { connectClient, connectTyped } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
 import { printLine } from './output.js';
@@ -22,9 +22,14 @@ export interface StatusOptions extends CredentialFlags {
   watch?: number;
 }
 
-async function ask(address: string, credentials: PeerCredentials, timeoutMs: number): Promise<Answer> {
+async function ask(
+  address: string,
+  credentials: PeerCredentials,
+  timeoutMs: number,
+  connect = connectTyped,
+): Promise<Answer> {
   try {
-    const client = await connectClient(address, credentials, timeoutMs);
+    const client = await connect(address, credentials, timeoutMs);
     try {
       return { address, status: parseAnswer(address, await client.status()) };
     } finally {
@@ -54,7 +59,7 @@ async function askAll(
   const others = new Set(named.map(({ address }) => address).filter((address) => !asked.has(address)));
   return [
     ...answers,
-    ...(await Promise.all([...others].map((address) => ask(address, credentials, timeoutMs)))),
+    ...(await Promise.all([...others].map((address) => ask(address, credentials, timeoutMs, connectClient)))),
   ];
 }
 
@@ -97,12 +102,24 @@ function spreadLines(
   const isUnknown = moves.length === 0 && shards[0]?.leader === undefined;
   const rows = moves.map((move) => {
     const state = move.isRunning ? ['running', progressText(move) ?? []].flat().join(': ') : 'planned';
-    return [move.shard, move.from ?? '', move.to ?? '', state];
+    return [move.shard, move.from ?? '', move.to ?? '(drops its copy)', state];
   });
   return [
     ...(moves.length === 0 ? [] : [tableOf(rows, { head: ['shard', 'from', 'to', 'move'] })]),
     `copies of each shard: ${copies}; moves left: ${isUnknown ? 'unknown while shard 0 has no leader' : moves.length}`,
     ...warnings.map(({ title, detail }) => printable(`warning: ${title}. ${detail}`)),
+  ];
+}
+
+/** The warnings about copies rely on the connections between the peers, so they do not cover a peer that only this command misses. */
+function silentLines({ peers }: ClusterPicture): string[] {
+  const names = peers.filter(({ up, isConnected }) => !up && isConnected).map(({ name }) => name);
+  if (names.length === 0) return [];
+  const step = 'Check their load and the network from here, or raise --timeout-ms';
+  return [
+    printable(
+      `warning: no reply from ${names.join(', ')}, although other peers are connected to them. ${step}.`,
+    ),
   ];
 }
 
@@ -112,6 +129,7 @@ function render(picture: ClusterPicture): string {
     peersTable(picture),
     shardsTable(picture),
     ...(spread === undefined ? [] : spreadLines(spread, picture)),
+    ...silentLines(picture),
     ...(version === undefined ? [] : [versionLine(version)]),
   ].join('\n');
 }
@@ -123,7 +141,7 @@ async function mayStop(
 ): Promise<MemberReply> {
   const [address = ''] = peer;
   try {
-    const client = await connectClient(address, credentials, timeoutMs);
+    const client = await connectTyped(address, credentials, timeoutMs);
     try {
       const { name } = parseAnswer(address, await client.status());
       return (await client.status({ members: { action: 'stop', name } })) as MemberReply;

@@ -190,6 +190,8 @@ export interface PeerInfo {
   readonly hasVote: boolean;
   /** Set for a running process that belongs to no cluster yet, and so has no data. */
   readonly isEmpty?: true;
+  /** Set for a running process with `role: 'replica'`. Unlike a spare, it cannot become a member. */
+  readonly isReplica?: true;
   readonly isWitness?: true;
   readonly zone?: string;
   readonly isLeaving?: true;

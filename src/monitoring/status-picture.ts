@@ -62,7 +62,14 @@ export interface ClusterPicture {
      */
     replicas: { peer: string; role: string; commit: number; applied: number; lag: number }[];
   }[];
-  peers: { name: string | undefined; address: string; up: boolean; reason: string | undefined }[];
+  /** `up`: whether the peer has replied. `isConnected`: whether a peer that has replied is connected to it. */
+  peers: {
+    name: string | undefined;
+    address: string;
+    up: boolean;
+    isConnected: boolean;
+    reason: string | undefined;
+  }[];
   version: VersionStatus | undefined;
   /** Missing without spread data. */
   spread?: SpreadView & { warnings: PlacementWarning[] };
@@ -293,10 +300,12 @@ function peersOf(answers: readonly Answer[]): ClusterPicture['peers'] {
   const named = new Map(
     answers.flatMap(({ status }) => status?.peers ?? []).map((peer) => [peer.address, peer.name]),
   );
+  const links = answers.flatMap(({ status }) => status?.links ?? []);
   const asked = answers.map(({ address, status, failure }) => ({
     name: status?.name ?? named.get(address),
     address,
     up: status !== undefined,
+    isConnected: links.some((link) => link.address === address && link.up),
     reason: failure?.message,
   }));
   const unstarted = [...new Set(answers.flatMap(({ status }) => status?.unstarted ?? []))];
@@ -305,6 +314,6 @@ function peersOf(answers: readonly Answer[]): ClusterPicture['peers'] {
     ...asked,
     ...unstarted
       .filter((name) => asked.every((peer) => peer.name !== name))
-      .map((name) => ({ name, address: '', up: false, reason })),
+      .map((name) => ({ name, address: '', up: false, isConnected: false, reason })),
   ];
 }

@@ -28,11 +28,30 @@ export interface StatusClient {
  * @throws TypeError if `address` is invalid. Rejects with `IO` if the peer is unreachable, and with `FOREIGN`
  * if the secrets differ.
  */
-export async function connectClient(
+export function connectClient(
   address: string,
-  { secret, tls }: PeerCredentials = {},
+  credentials: PeerCredentials = {},
   timeoutMs: number = limits.linkHandshakeMs,
   signal?: AbortSignal,
+): Promise<StatusClient> {
+  return connect(address, credentials, timeoutMs, signal, (error) => error);
+}
+
+/** Like {@link connectClient}, for an address that a user has typed. It can be a port of another protocol, so errors ask about that. */
+export function connectTyped(
+  address: string,
+  credentials: PeerCredentials,
+  timeoutMs: number,
+): Promise<StatusClient> {
+  return connect(address, credentials, timeoutMs, undefined, withPortHint);
+}
+
+async function connect(
+  address: string,
+  { secret, tls }: PeerCredentials,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+  explain: typeof withPortHint,
 ): Promise<StatusClient> {
   const { host, port } = parseAddress(address);
   const label = formatAddress({ host, port });
@@ -47,7 +66,7 @@ export async function connectClient(
       leaveMs: limits.linkCloseMs,
       accept: () => undefined,
       onReady: (connection, _role, peer) => resolve(new Client(connection, peer, label, timeoutMs)),
-      onFailed: (error, claimed) => reject(withPortHint(error, claimed)),
+      onFailed: (error, claimed) => reject(explain(error, claimed)),
     });
   });
 }

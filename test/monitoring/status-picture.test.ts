@@ -34,6 +34,21 @@ describe('picture of the cluster', () => {
     ]);
   });
 
+  it('distinguishes a stopped peer from one that only the command does not reach', () => {
+    const links = peers.map((peer) => ({ ...peer, up: peer.name !== 'c' }));
+    const failure = new HoldfastError('TIMEOUT', 'no status');
+    const picture = pictureOf(
+      peers.map(({ name, address }) =>
+        name === 'a' ? { address, status: { ...status(name, {}), links } } : { address, failure },
+      ),
+    );
+    expect(picture.peers).toMatchObject([
+      { up: true },
+      { up: false, isConnected: true },
+      { up: false, isConnected: false },
+    ]);
+  });
+
   it('believes the newest term', () => {
     const answers = (terms: [number, string | undefined][]) =>
       terms.map(([term, leader], n) => ({

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';
-import { heldShards, openSpread, tagOf } from '../support/spread.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 180_000 };
 const metricsOf = async (store: Store) => formatPrometheus(await store.metrics());
@@ -168,4 +168,11 @@ it('logs a warning at the start and after a removal if the members are fewer tha
   ]);
   expect(removal.stderr).toContain('only 1 member for 3 copies');
   await eventually(seen).toMatchObject([{ members: ['a', 'b'] }, { members: ['a'] }]);
+
+  await using _ = await openGuest(cluster, { name: 'reader' });
+  const list = () => run(['members', 'list', '--peer', cluster.address('a')]);
+  await eventually(list).toMatchObject({
+    stdout: expect.stringMatching(/^(?=.*│ b [^\n]* spare )(?=.*│ reader [^\n]* replica )/s),
+    stderr: expect.stringContaining('`holdfast members add b`'),
+  });
 });

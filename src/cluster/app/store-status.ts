@@ -41,7 +41,7 @@ function withoutInternals(status: HostStatus) {
 }
 
 /** Returns the public fields of a process. */
-export function peerStatusOf({ id: _, isEmpty: __, ...peer }: PeerInfo): PeerStatus {
+export function peerStatusOf({ id: _, isEmpty: __, isReplica: ___, ...peer }: PeerInfo): PeerStatus {
   return peer;
 }
 

@@ -11,7 +11,7 @@ import type { MemberId } from '../../raft/types.js';
 import type { PeerInfo } from '../protocol.js';
 
 /** A running process, and whether it belongs to no cluster yet. */
-export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty'>;
+export type KnownProcess = Member & Pick<PeerInfo, 'isEmpty' | 'isReplica'>;
 
 /** The sources of the members, from the options to the log. */
 export class KnownMembers {

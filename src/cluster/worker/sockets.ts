@@ -98,6 +98,7 @@ export class Sockets implements Network {
   #reportedState: string | undefined;
   /** Missing without a directory. */
   readonly #fsync: FsyncMode | undefined;
+  readonly #isReplica: boolean;
   #placementTimer: NodeJS.Timeout | undefined;
   #foundingTimer: NodeJS.Timeout | undefined;
 
@@ -109,6 +110,7 @@ export class Sockets implements Network {
   ) {
     this.#self = memberOf(self, setup.settings.role);
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
+    this.#isReplica = setup.settings.role === 'replica';
     this.#membership = membership;
     this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
@@ -225,12 +227,19 @@ export class Sockets implements Network {
 
   /** Returns the members and the other running processes. */
   #infos(): PeerInfo[] {
-    const marked = (process: Member, clusterId: string | undefined) =>
-      clusterId === zeroId ? { ...process, isEmpty: true as const } : process;
-    const others = [...this.connected.values()].map((peer) => {
-      return marked(memberOf(peer, peer.role), this.#membership.helloOf(peer.id)?.clusterId);
+    const marked = (process: Member, isReplica: boolean, clusterId: string | undefined) => ({
+      ...process,
+      ...(clusterId === zeroId && { isEmpty: true as const }),
+      ...(isReplica && { isReplica }),
     });
-    const processes = [marked(this.#self, this.#membership.clusterId), ...others];
+    const others = [...this.connected.values()].map((peer) => {
+      return marked(
+        memberOf(peer, peer.role),
+        peer.role === 'replica',
+        this.#membership.helloOf(peer.id)?.clusterId,
+      );
+    });
+    const processes = [marked(this.#self, this.#isReplica, this.#membership.clusterId), ...others];
     const errorOf = (name: string) => this.#link?.statistics().get(name)?.lastError;
     return this.#respPorts.addTo(this.known.describe(processes, errorOf));
   }
