@@ -37,6 +37,13 @@ export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' 
   return [`shard ${shard}`, ...ends].join(' ');
 }
 
+/** Returns what a running move does, such as `moving shard 3 from a to d`. */
+export function activityText(move: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
+  return move.to === undefined
+    ? `${move.from} drops its copy of shard ${move.shard}`
+    : `moving ${moveText(move)}`;
+}
+
 /** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
 export function tooFewMembersText(members: number, copies: number): string | undefined {
   if (members >= copies) return undefined;

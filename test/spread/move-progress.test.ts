@@ -6,7 +6,7 @@ import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { untilDone } from '../../src/engine/members.js';
-import { MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
+import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 
 function advances(...states: PendingMoves[]): boolean[] {
@@ -178,4 +178,9 @@ it.each([
 ])('the timeout of an addition reports whether it is recorded: %s', async (hasBegun, message) => {
   const ask = async () => ({ done: false, reason: 'd is away', hasBegun }) as const;
   await expect(untilDone({ action: 'add', name: 'd' }, ask, 1)).rejects.toThrow(message);
+});
+
+it('a move without a target is described as the drop of a copy', () => {
+  expect(activityText({ shard: 3, from: 'f' })).toBe('f drops its copy of shard 3');
+  expect(activityText({ shard: 3, from: 'f', to: 'a' })).toBe('moving shard 3 from f to a');
 });

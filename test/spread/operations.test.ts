@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
+import { reasonOfWaiting } from '../../src/cluster/app/open-reason.js';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';
@@ -175,4 +176,21 @@ it('logs a warning at the start and after a removal if the members are fewer tha
     stdout: expect.stringMatching(/^(?=.*│ b [^\n]* spare )(?=.*│ reader [^\n]* replica )/s),
     stderr: expect.stringContaining('`holdfast members add b`'),
   });
+});
+
+it('asks for only the missing part of a majority, and for no recovery from a member that lacks shards', () => {
+  const peers = [...'abcdef'].map((name, at) => {
+    return { name, address: name, id: at + 1, isMember: true, hasVote: true, up: at === 0, error: undefined };
+  });
+  const state = {
+    hasLeaders: false,
+    hasData: false,
+    hasDirectory: true,
+    refusal: undefined,
+    lost: undefined,
+  };
+  const reasonWith = (copies?: number) => reasonOfWaiting({ name: 'a', id: 1, peers, copies, ...state });
+  expect(reasonWith(3)).toMatch(/Start at least 3 of b, c, d, e, f .* restore a backup/);
+  expect(reasonWith(3)).not.toContain('holdfast recover');
+  expect(reasonWith()).toContain('`holdfast recover` on the directory');
 });

@@ -23,8 +23,10 @@ export function loggerOf(log: Log): Logger {
   const at =
     (level: keyof Logger) =>
     ({ store: _, event, ...fields }: Fields): void => {
-      // A missing value, such as the leader, is a fact that the line has to show.
-      const shown = Object.entries(fields).map(([name, value]) => [name, value ?? null]);
+      // A missing value, such as the leader, is a fact that the line has to show. But a move
+      // that only adds or drops a copy has one end, and `from=none` would read like the name of a member.
+      const absent = event === 'move' ? undefined : null;
+      const shown = Object.entries(fields).map(([name, value]) => [name, value ?? absent]);
       log(String(event), Object.fromEntries(shown), level);
     };
   return { info: at('info'), warn: at('warn'), error: at('error') };

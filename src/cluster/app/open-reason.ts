@@ -27,6 +27,8 @@ export interface Opening {
   readonly hasData: boolean;
   /** With spread data: the shards for which it waits. */
   readonly awaited?: readonly AwaitedShard[];
+  /** The option `copies`. */
+  readonly copies?: number | undefined;
   readonly hasDirectory: boolean;
   /** The last refusal of a connection, in either direction. */
   readonly refusal: { readonly name: string | undefined; readonly message: string } | undefined;
@@ -128,7 +130,7 @@ function diagnoseFounding({ peers, lost }: Opening): [reason: string, step: stri
 
 /** A cluster exists, and too few of its voters are connected. */
 function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reason: string, step: string] {
-  const { peers, hasDirectory } = opening;
+  const { peers, hasDirectory, copies = Number.POSITIVE_INFINITY } = opening;
   const needed = majority(voters.length);
   const absent = voters.filter(({ up }) => !up);
   const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
@@ -139,14 +141,21 @@ function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reaso
   const command = isRunning
     ? `\`holdfast recover --peer ${survivor.address}\``
     : '`holdfast recover` on the directory';
-  const recover = `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
+  // With more members than copies, a survivor usually lacks shards, and `holdfast recover` refuses it.
+  const lacksShards = peers.filter(({ isMember }) => isMember).length > copies;
+  const recover = lacksShards
+    ? `restore a backup, unless one member holds all shards: ${GUIDE}`
+    : `continue with the data of ${survivor?.name ?? 'a survivor'}: run ${command}, ${GUIDE}`;
   if (voters.length - restarted.length < needed) {
     const reason = `the majority of the cluster is lost, because ${namesOf(restarted)} started again without the previous data`;
     return [reason, hasDirectory ? `bring back the previous directories, or ${recover}` : recover];
   }
   const reason = `the cluster needs ${needed} of its ${voters.length} voters, and ${voters.length - absent.length} can be reached`;
-  const missing = namesOf(absent.filter((voter) => !restarted.includes(voter)));
-  return [reason, `start ${missing} with the previous data. If that is lost, ${recover}`];
+  const stopped = absent.filter((voter) => !restarted.includes(voter));
+  const lacking = needed - (voters.length - absent.length);
+  const missing = `${lacking < stopped.length ? `at least ${lacking} of ` : ''}${namesOf(stopped)}`;
+  const ofShards = lacksShards ? ' Each shard also needs a majority of its own members.' : '';
+  return [reason, `start ${missing} with the previous data.${ofShards} If the data is lost, ${recover}`];
 }
 
 function stateOf(member: PeerInfo, { name: own, id: ownId, peers, refusal }: Opening): string {

@@ -330,6 +330,7 @@ export class PeerEngine implements Engine, Cluster {
       hasLeaders: this.hasQuorum,
       hasData: this.#peer.isReady,
       awaited: this.#awaited,
+      copies: this.#options.copies,
       hasDirectory: this.dir !== undefined,
       refusal: this.#refusal,
       lost: this.#attempt.lost,

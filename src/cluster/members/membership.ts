@@ -20,6 +20,8 @@ import type { MemberId } from '../../raft/types.js';
 import { leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
 import { memberOf, twoWitnesses, witnessConflict } from './witness-members.js';
 
+const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
+
 /** Dependencies of a {@link Membership}. */
 export interface MembershipDeps {
   readonly self: LinkPeer;
@@ -142,9 +144,10 @@ export class Membership {
   checkPeer(hello: Hello): Refusal | undefined {
     const { shards, copies, limits, peersDigest } = this.#deps;
     if (this.#isForeign(hello)) return this.#meetRival(hello);
-    if (hello.shards !== shards) return foreign(hello, `has ${hello.shards} shards, not ${shards}`);
+    if (hello.shards !== shards)
+      return foreign(hello, `has shards: ${hello.shards}, not ${shards}. ${SAME_OPTION}`);
     if (hello.copies !== copies)
-      return foreign(hello, `has ${copiesText(hello.copies)}, not ${copiesText(copies)}`);
+      return foreign(hello, `has ${copiesText(hello.copies)}, not ${copiesText(copies)}. ${SAME_OPTION}`);
     const differing = differingLimit(hello.limits, limits);
     if (differing !== undefined) {
       const { name, left, right } = differing;

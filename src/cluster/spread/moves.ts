@@ -4,7 +4,7 @@
  */
 import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { MemberReply } from '../../engine/member-requests.js';
-import { type MoveProgress, moveText, progressText } from '../../engine/moves.js';
+import { activityText, type MoveProgress, moveText, progressText } from '../../engine/moves.js';
 import type { ShardId } from '../../engine/router.js';
 import { type Configuration, isNew, type Member, type PlacementTable } from '../../raft/configuration.js';
 import type { MemberId } from '../../raft/types.js';
@@ -152,7 +152,7 @@ export class Moves {
     if (refill !== undefined && !(move?.isRunning && obstacle === undefined))
       return replyOf(`${refill.to} copies shard ${refill.shard} again after its restart`, refill);
     if (move === undefined) return undefined;
-    if (obstacle === undefined) return replyOf(`moving ${moveText(move)}`, move);
+    if (obstacle === undefined) return replyOf(activityText(move), move);
     return { done: false, reason: `cannot move ${moveText(move)}: ${obstacle}`, moves: { left } };
   }
 
