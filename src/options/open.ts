@@ -296,7 +296,9 @@ function checkCopies({ copies, shards, role, clock }: Values, isClustered: boole
       `copies cannot be combined with role: 'witness': ${reason}. Run it as a member instead`,
     );
   }
-  if (isClustered && shards === 1)
+  // A store without peers refuses this too, so that a test does not pass with options that fail in production. Only a test
+  // clock is exempt, because it cannot be combined with shards.
+  if (shards === 1 && (isClustered || clock === undefined))
     throw new TypeError(
       'copies needs several shards, such as shards: 16, because every peer holds the first shard',
     );

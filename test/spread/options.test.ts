@@ -13,6 +13,7 @@ test.each<[OpenOptions, string]>([
     "copies cannot be combined with role: 'witness'",
   ],
   [{ name: 'a', peers, copies: 2 }, 'copies needs several shards'],
+  [{ copies: 3 }, 'copies needs several shards'],
   [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],
   [{ shards: 4 }, 'shards need peers or dir'],
   [{ copies: 0 }, 'copies must be'],
@@ -42,7 +43,7 @@ test('without copies, hold and zone have no effect', async () => {
 const SPREAD = { copies: 3, hold: ['{config}', '{flags}'] };
 
 describe.each<[string, () => Promise<Store>]>([
-  ['a store in memory', () => open(SPREAD)],
+  ['a store with a test clock', () => open({ ...SPREAD, clock: new TestClock() })],
   ['a store with shards but without peers', () => open({ ...SPREAD, shards: 2 })],
   ['the client of testRedis', async () => (await testRedis(SPREAD)).client],
 ])('store.local of %s', (_, openStore) => {
@@ -85,7 +86,7 @@ describe.each<[string, () => Promise<Store>]>([
 });
 
 test('each native function for reads refuses a key outside of hold', async () => {
-  await using store = await open(SPREAD);
+  await using store = await open({ ...SPREAD, clock: new TestClock() });
   const { HANDLE } = await import('../../dist/commands/api/fast-path.js');
   const handle = (store.local as never)[HANDLE] as Record<string, (...args: unknown[]) => unknown>;
   for (const name of Object.keys(NO_READS)) {
