@@ -266,7 +266,7 @@ function withStoredRows(
   const [newest] = tables.sort((one, other) => other.revision - one.revision);
   if (newest === undefined || tables.length < statuses.length) return shards;
   return shards.map((one) => {
-    const copies = newest.rows[one.shard];
+    const copies = newest.rows[one.shard]?.toSorted();
     if (one.shard === 0 || one.leader !== undefined || copies === undefined) return one;
     return { ...one, copies, replicas: one.replicas.filter(({ peer }) => copies.includes(peer)) };
   });
