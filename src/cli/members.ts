@@ -1,13 +1,20 @@
 /** `holdfast members`: lists and changes the members of a running cluster. */
 
-import type { PeerInfo } from '../cluster/protocol.js';
+import type { HostStatus, PeerInfo } from '../cluster/protocol.js';
 import type { MemberReply, MemberRequest } from '../engine/member-requests.js';
-import { type RecoveredShard, type RecoverOptions, recoverOn, untilDone } from '../engine/members.js';
+import {
+  type RecoveredShard,
+  type RecoverOptions,
+  recordedText,
+  recoverOn,
+  untilDone,
+} from '../engine/members.js';
+import { tooFewMembersText } from '../engine/moves.js';
 import { codeOf, messageOf } from '../kinds.js';
-import { connectClient, type StatusClient } from '../net/status-client.js';
+import { connectTyped, type StatusClient } from '../net/status-client.js';
 import type { PeerCredentials } from '../net/tls.js';
 import { type CredentialFlags, readCredentials } from './credentials.js';
-import { type EndSignal, Interrupted, onInterrupt } from './interrupt.js';
+import { Interrupted, onInterrupt } from './interrupt.js';
 import { printLine, warn } from './output.js';
 import { printable } from './printable.js';
 import { tableOf } from './table.js';
@@ -17,6 +24,8 @@ export interface MembersOptions extends CredentialFlags {
   peer: string[];
   timeoutMs: number;
 }
+
+type Waiting = Extract<MemberReply, { done: false }>;
 
 /** How long the survivor may take to lead all shards. `--timeout-ms` of `recover` only limits connections. */
 const RECOVER_MS = 60_000;
@@ -33,7 +42,7 @@ async function connectAny(
   const errors: unknown[] = [];
   for (const address of peer) {
     try {
-      return await connectClient(address, credentials, timeoutMs);
+      return await connectTyped(address, credentials, timeoutMs);
     } catch (error) {
       errors.push(error);
     }
@@ -77,14 +86,15 @@ class AnyPeer {
 }
 
 function roleOf(
-  { name, isMember, hasVote, isWitness, isLeaving }: PeerInfo,
+  { name, isMember, hasVote, isWitness, isLeaving, isReplica }: PeerInfo,
   peers: readonly PeerInfo[],
 ): string {
   const kind = isWitness ? 'witness' : 'member';
   if (isLeaving) return `leaving ${kind}`;
   if (hasVote) return kind;
   if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return `next ${kind}`;
-  return isMember || isWitness ? `${kind} without a vote` : 'replica';
+  if (isMember || isWitness) return `${kind} without a vote`;
+  return isReplica ? 'replica' : 'spare';
 }
 
 function membersTable(peers: readonly PeerInfo[]): string {
@@ -149,40 +159,78 @@ function complete(client: StatusClient, request: MemberRequest, { timeoutMs }: M
   return untilDone(request, (members) => client.status({ members }) as Promise<MemberReply>, timeoutMs);
 }
 
-/** The change is in the log when its moves begin. A user that presses Ctrl-C then may believe that this cancels it. */
-function leaveMoves(signal: EndSignal): never {
-  warn('the moves continue without this command; `holdfast status` shows their progress');
-  process.exit(new Interrupted(signal).exitCode);
+/** Returns what the user must know after Ctrl-C, which cancels nothing. `last` is the last reply that has shown the change. */
+function interruptionText(request: MemberRequest, last: Waiting | undefined): string {
+  const recorded = last && recordedText(request);
+  if (recorded === undefined)
+    return 'interrupted. The change may be recorded already; `holdfast members list` shows that';
+  return last?.moves?.left === undefined
+    ? `interrupted. ${recorded}`
+    : `the moves continue without this command; \`holdfast status\` shows their progress. ${recorded}`;
 }
 
-/** Makes a change of the members, and prints the progress if it moves shards. */
-async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: MembersOptions): Promise<void> {
+/** Returns a function that prints why a change waits, when that is news. */
+function reasonPrinter(): (reply: Waiting) => void {
   let shown:
     | { readonly left: number | undefined; readonly reason: string; readonly atMs: number }
     | undefined;
-  let listening: { stop(): void } | undefined;
-  const ask = async (members: MemberRequest): Promise<MemberReply> => {
-    const reply = await client.ask(members);
-    if (reply.done || reply.moves === undefined) return reply;
-    if (reply.moves.left !== undefined) listening ??= onInterrupt(leaveMoves);
-    const now = { left: reply.moves.left, reason: reply.reason, atMs: performance.now() };
-    const isDue = now.reason !== shown?.reason && now.atMs - (shown?.atMs ?? 0) >= PROGRESS_EVERY_MS;
-    if (isDue || now.left !== shown?.left) {
-      shown = now;
-      warn(now.reason);
-    }
-    return reply;
+  let previous: string | undefined;
+  return ({ reason, moves }) => {
+    // Each change passes through steps that last for one reply. They are no reason to wait.
+    const lasts = moves !== undefined || reason === previous;
+    previous = reason;
+    if (!lasts || reason === shown?.reason) return;
+    const now = { left: moves?.left, reason, atMs: performance.now() };
+    const isSameMove = shown !== undefined && moves !== undefined && now.left === shown.left;
+    if (isSameMove && now.atMs - (shown?.atMs ?? 0) < PROGRESS_EVERY_MS) return;
+    shown = now;
+    warn(moves === undefined ? `waiting: ${reason}` : reason);
   };
-  await untilDone(request, ask, timeoutMs).finally(() => listening?.stop());
 }
 
-async function peersOf(client: AnyPeer): Promise<readonly PeerInfo[]> {
-  return ((await client.status()) as { peers: readonly PeerInfo[] }).peers;
+/** Makes a change of the members, and prints what it waits for. */
+async function change(client: AnyPeer, request: MemberRequest, { timeoutMs }: MembersOptions): Promise<void> {
+  const print = reasonPrinter();
+  let begun: Waiting | undefined;
+  const listening = onInterrupt((signal) => {
+    if (request.action !== 'stop') warn(interruptionText(request, begun));
+    process.exit(new Interrupted(signal).exitCode);
+  });
+  const ask = async (members: MemberRequest): Promise<MemberReply> => {
+    const reply = await client.ask(members);
+    if (reply.done) return reply;
+    if (reply.hasBegun) begun = reply;
+    print(reply);
+    return reply;
+  };
+  await untilDone(request, ask, timeoutMs).finally(() => listening.stop());
+}
+
+/** The parts of the status of a peer that this command uses. */
+interface PeerReply {
+  readonly peers: readonly PeerInfo[];
+  readonly shards: readonly HostStatus[];
+}
+
+function printMembers({ peers, shards }: PeerReply): void {
+  printLine(membersTable(peers));
+  const staying = peers.filter(({ isMember, isLeaving }) => isMember && !isLeaving);
+  const tooFew = tooFewMembersText(staying.length, shards[0]?.copiesWanted ?? 0);
+  if (tooFew !== undefined) warn(`warning: ${tooFew}`);
+}
+
+function explainSpares(peers: readonly PeerInfo[]): void {
+  for (const { name } of peers.filter((peer) => roleOf(peer, peers) === 'spare'))
+    warn(`${name} runs, but is not a member. \`holdfast members add ${name}\` makes it one`);
 }
 
 /** A removal can be repeated, so it also succeeds with a mistyped name. */
 function warnUnlessMember(peers: readonly PeerInfo[], name: string): void {
-  if (!peers.some((peer) => peer.isMember && peer.name === name)) warn(`${name} is not a member`);
+  const names = peers.filter(({ isMember }) => isMember).map((member) => member.name);
+  if (names.includes(name)) return;
+  warn(
+    `no member is named ${name}, so nothing is removed. The members are ${names.join(', ')}; do not stop any of them`,
+  );
 }
 
 /** Makes a change, or lists the members without one. Resolves to the exit code. */
@@ -193,11 +241,12 @@ export async function membersCommand(
   const client = new AnyPeer(options, await readCredentials(options));
   try {
     // This request is not repeated, so a wrong address fails at once.
-    const before = await peersOf(client);
-    if (request?.action === 'remove') warnUnlessMember(before, request.name);
+    const before = (await client.status()) as PeerReply;
+    if (request?.action === 'remove') warnUnlessMember(before.peers, request.name);
     if (request !== undefined) await change(client, request, options);
     if (request?.action === 'stop') return 0;
-    printLine(membersTable(request === undefined ? before : await peersOf(client)));
+    printMembers(request === undefined ? before : ((await client.status()) as PeerReply));
+    if (request === undefined) explainSpares(before.peers);
     return 0;
   } finally {
     await client.close();

@@ -128,8 +128,10 @@ export interface HostStatus extends RaftStatus {
   readonly awaitsVoter?: boolean;
   /** With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. */
   readonly awaitsMove?: boolean;
-  /** With spread data, in shard 0: the moves that run or are planned. */
+  /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */
   readonly moves?: readonly MoveStatus[];
+  /** With spread data, in shard 0, until this process has caught up: the newest placement table in its log. */
+  readonly storedTable?: { readonly revision: number; readonly rows: readonly (readonly string[])[] };
   /** With spread data, in shard 0: the option `copies`. */
   readonly copiesWanted?: number | undefined;
   /** With spread data, on the leader: the followers without a vote, which may receive one. */
@@ -190,6 +192,8 @@ export interface PeerInfo {
   readonly hasVote: boolean;
   /** Set for a running process that belongs to no cluster yet, and so has no data. */
   readonly isEmpty?: true;
+  /** Set for a running process with `role: 'replica'`. Unlike a spare, it cannot become a member. */
+  readonly isReplica?: true;
   readonly isWitness?: true;
   readonly zone?: string;
   readonly isLeaving?: true;
@@ -220,6 +224,7 @@ export type HostEvent =
   /** With spread data: whether another process reaches more members than this one. */
   | { readonly event: 'cutOff'; readonly isCutOff: boolean }
   | { readonly event: 'voters'; readonly voters: readonly string[]; readonly members: readonly string[] }
+  | ({ readonly event: 'tooFewMembers' } & StoreEvents['tooFewMembers'][0])
   | ({ readonly event: 'move' } & StoreEvents['move'][0])
   | ({ readonly event: 'disk' } & DiskNotice)
   | { readonly event: 'slowEntry'; readonly shard: ShardId; readonly index: number }

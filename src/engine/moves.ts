@@ -39,6 +39,20 @@ export function moveText({ shard, from, to }: Pick<MoveStatus, 'shard' | 'from' 
   return [`shard ${shard}`, ...ends].join(' ');
 }
 
+/** Returns what a running move does, such as `moving shard 3 from a to d`. */
+export function activityText(move: Pick<MoveStatus, 'shard' | 'from' | 'to'>): string {
+  return move.to === undefined
+    ? `${move.from} drops its copy of shard ${move.shard}`
+    : `moving ${moveText(move)}`;
+}
+
+/** Returns the warning for a cluster in which `members` members stay, or `undefined` if they are enough for `copies`. */
+export function tooFewMembersText(members: number, copies: number): string | undefined {
+  if (members >= copies) return undefined;
+  const [has, lacks] = [members === 1 ? '1 member' : `${members} members`, copies - members];
+  return `The cluster has only ${has} for ${copies} copies of each shard, so it tolerates fewer failures. Add ${lacks} more`;
+}
+
 /** Returns a text such as `120 of about 480 MB sent`, or `undefined` if nothing is known. */
 export function progressText(progress: MoveProgress): string | undefined {
   const failure = progress.failure && `the last transfer has failed: ${progress.failure}`;

@@ -2,6 +2,7 @@
 
 import { RECOVER_A_SHARD } from '../cluster/app/open-reason.js';
 import type { MoveStatus } from '../engine/cluster-status.js';
+import { tooFewMembersText } from '../engine/moves.js';
 import { majority } from '../raft/quorum.js';
 
 /** What a peer knows about spread data, apart from the state of each shard. */
@@ -41,14 +42,17 @@ type Finding = Pick<PlacementWarning, 'kind' | 'detail'> & { readonly has: strin
 
 function ofCopies(
   { leader, copies = [], running = [] }: PlacedShard,
-  wanted: number,
+  { copies: wanted, members }: SpreadView,
   isUp: (name: string) => boolean,
 ): Finding[] {
-  const down = copies.filter((name) => !isUp(name));
+  // If no peer knows the members of the shard, any member can be one of them.
+  const candidates = copies.length === 0 ? members.map(({ name }) => name) : copies;
+  const down = candidates.filter((name) => !isUp(name));
   if (leader === undefined) {
     const step = down.length === 0 ? 'Check their connections' : `Start ${down.join(', ')}`;
-    const detail = `Calls that need these keys fail until a majority of these members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`;
-    return [{ kind: 'unavailable', has: `no leader among ${copies.join(', ')}`, detail }];
+    const detail = `Calls that need these keys fail until a majority of their members is connected. ${step}. If their data is lost, ${RECOVER_A_SHARD}.`;
+    const has = copies.length === 0 ? 'no leader' : `no leader among ${copies.join(', ')}`;
+    return [{ kind: 'unavailable', has, detail }];
   }
   if (running.length >= wanted) return [];
   const lacking = copies.filter((name) => !running.includes(name)).join(', ');
@@ -56,7 +60,8 @@ function ofCopies(
   if (down.length > 0) step = `Start or replace ${down.join(', ')}`;
   else if (lacking !== '') step = `Wait until the data is copied to ${lacking} again`;
   const missing = lacking === '' ? '' : `, without ${lacking}`;
-  const detail = `Fewer failures are tolerated, so postpone deployments. ${step}.`;
+  const tooFew = lacking === '' ? tooFewMembersText(members.length, wanted) : undefined;
+  const detail = `${tooFew ?? `Fewer failures are tolerated, so postpone deployments. ${step}`}.`;
   return [{ kind: 'copies', has: `${running.length} of ${wanted} copies${missing}`, detail }];
 }
 
@@ -81,10 +86,7 @@ export function placementWarnings(
   for (const shard of shards) {
     // During a move, the old and the new member both vote for a moment, and they are often in the same zone.
     const isMoving = spread.moves.some((move) => move.shard === shard.shard && move.isRunning);
-    for (const finding of [
-      ...ofCopies(shard, spread.copies, isUp),
-      ...(isMoving ? [] : ofZones(shard, spread)),
-    ]) {
+    for (const finding of [...ofCopies(shard, spread, isUp), ...(isMoving ? [] : ofZones(shard, spread))]) {
       const group = groups.get(finding.has) ?? { ...finding, shards: [] };
       groups.set(finding.has, group);
       group.shards.push(shard.shard);

@@ -34,6 +34,21 @@ describe('picture of the cluster', () => {
     ]);
   });
 
+  it('distinguishes a stopped peer from one that only the command does not reach', () => {
+    const links = peers.map((peer) => ({ ...peer, up: peer.name !== 'c' }));
+    const failure = new HoldfastError('TIMEOUT', 'no status');
+    const picture = pictureOf(
+      peers.map(({ name, address }) =>
+        name === 'a' ? { address, status: { ...status(name, {}), links } } : { address, failure },
+      ),
+    );
+    expect(picture.peers).toMatchObject([
+      { up: true },
+      { up: false, isConnected: true },
+      { up: false, isConnected: false },
+    ]);
+  });
+
   it('believes the newest term', () => {
     const answers = (terms: [number, string | undefined][]) =>
       terms.map(([term, leader], n) => ({
@@ -109,9 +124,42 @@ describe('picture of spread data', () => {
     ]);
   });
 
+  it('warns about fewer members than copies', () => {
+    expect(pictureWith(['abcde'], { copies: 7 }).spread?.warnings).toMatchObject([
+      { title: 'shard 1 has 5 of 7 copies', detail: expect.stringMatching(/only 5 members.*Add 2 more/) },
+    ]);
+  });
+
   it('warns about a zone without which a shard has no majority', () => {
     expect(titles(['abc', 'ace'], { zones: 'xxyyz' })).toEqual(['shard 1 has 2 of 3 copies in zone x']);
     expect(titles(['abcde'], { zones: 'xxyyz', copies: 5 })).toEqual([]);
+  });
+});
+
+describe('picture of spread data without a leader', () => {
+  const members = [...'abcd'].map((name) => ({ name, zone: undefined, isLeaving: false }));
+  const answer = (name: string, copies: string[] | undefined, storedTable?: PeerStatus['storedTable']) => {
+    const shown = status(name, { shard: 1, leader: undefined, isHeld: false, copies });
+    return { address: name, status: { ...shown, spread: { copies: 2, members, moves: [] }, storedTable } };
+  };
+  const old = { revision: 3, rows: [[], ['a', 'b']] };
+
+  it('takes the members of a shard from the newest stored table', () => {
+    const newer = { revision: 8, rows: [[], ['c', 'd']] };
+    const picture = pictureOf([answer('a', ['a', 'b'], old), answer('b', [], newer)]);
+    expect(picture.shards).toMatchObject([{ copies: ['c', 'd'], replicas: [] }]);
+    expect(picture.spread?.warnings).toMatchObject([{ title: 'shard 1 has no leader among c, d' }]);
+  });
+
+  it('prefers a peer that has caught up', () => {
+    const picture = pictureOf([answer('a', undefined, old), answer('b', ['c', 'd'])]);
+    expect(picture.shards).toMatchObject([{ copies: ['c', 'd'] }]);
+  });
+
+  it('names all stopped members if those of the shard are unknown', () => {
+    expect(pictureOf([answer('a', undefined)]).spread?.warnings).toMatchObject([
+      { title: 'shard 1 has no leader', detail: expect.stringContaining('Start b, c, d.') },
+    ]);
   });
 });
 

@@ -2,10 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatPrometheus, Health, type Store, type StoreEvents } from 'holdfast';
 import { expect, it } from 'vitest';
+import { reasonOfWaiting } from '../../src/cluster/app/open-reason.js';
 import { run, startInTest } from '../cli/run-cli.js';
 import { consoleOf, eventually } from '../console/support.js';
 import { freeAddress } from '../support/cluster.js';
-import { heldShards, openSpread, tagOf } from '../support/spread.js';
+import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 180_000 };
 const metricsOf = async (store: Store) => formatPrometheus(await store.metrics());
@@ -124,4 +125,72 @@ it('ends a waiting addition when a removal cancels it, also after a restart of i
   }).not.toBeNull();
   expect((await addition.ended).stderr).toContain('the request to add d was cancelled by another change');
   expect(await hasMember()).toBe(false);
+});
+
+it('shows the newest table and no past move after the restart of a minority', LONG, async () => {
+  await using cluster = await openSpread({
+    names: ['a', 'b', 'c'],
+    copies: 1,
+    durable: true,
+    timeoutMs: 60_000,
+  });
+  await cluster.store('a').members.remove('c');
+  const rows = (await copiesOf(cluster.store('a'))).slice(1);
+  await Promise.all(cluster.names.map((name) => cluster.stop(name)));
+  const ending = new AbortController();
+  const opening = cluster.start('a', { signal: ending.signal, openTimeoutMs: LONG.timeout }).catch(() => {});
+  const pictureOfA = async () =>
+    JSON.parse((await run(['status', '--json', '--peer', cluster.address('a')])).stdout || '{}');
+  try {
+    await eventually(pictureOfA).toMatchObject({
+      shards: [{ shard: 0 }, ...rows.map((copies) => ({ copies }))],
+      spread: { moves: [] },
+    });
+  } finally {
+    ending.abort();
+    await opening;
+  }
+});
+
+it('logs a warning at the start and after a removal if the members are fewer than copies', LONG, async () => {
+  const warnings: Record<string, unknown>[] = [];
+  const logger = { info() {}, error() {}, warn: (fields: Record<string, unknown>) => warnings.push(fields) };
+  await using cluster = await openSpread({ names: ['a', 'b'], shards: 2, logger, timeoutMs: 60_000 });
+  const seen = () => warnings.filter(({ store, event }) => store === 'a' && event === 'tooFewMembers');
+  await eventually(seen).toMatchObject([{ members: ['a', 'b'], copies: 3 }]);
+  const removal = await run([
+    'members',
+    'remove',
+    'b',
+    '--peer',
+    cluster.address('a'),
+    '--timeout-ms',
+    '60000',
+  ]);
+  expect(removal.stderr).toContain('only 1 member for 3 copies');
+  await eventually(seen).toMatchObject([{ members: ['a', 'b'] }, { members: ['a'] }]);
+
+  await using _ = await openGuest(cluster, { name: 'reader' });
+  const list = () => run(['members', 'list', '--peer', cluster.address('a')]);
+  await eventually(list).toMatchObject({
+    stdout: expect.stringMatching(/^(?=.*│ b [^\n]* spare )(?=.*│ reader [^\n]* replica )/s),
+    stderr: expect.stringContaining('`holdfast members add b`'),
+  });
+});
+
+it('asks for only the missing part of a majority, and for no recovery from a member that lacks shards', () => {
+  const peers = [...'abcdef'].map((name, at) => {
+    return { name, address: name, id: at + 1, isMember: true, hasVote: true, up: at === 0, error: undefined };
+  });
+  const state = {
+    hasLeaders: false,
+    hasData: false,
+    hasDirectory: true,
+    refusal: undefined,
+    lost: undefined,
+  };
+  const reasonWith = (copies?: number) => reasonOfWaiting({ name: 'a', id: 1, peers, copies, ...state });
+  expect(reasonWith(3)).toMatch(/Start at least 3 of b, c, d, e, f .* restore a backup/);
+  expect(reasonWith(3)).not.toContain('holdfast recover');
+  expect(reasonWith()).toContain('`holdfast recover` on the directory');
 });

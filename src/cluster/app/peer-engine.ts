@@ -331,6 +331,7 @@ export class PeerEngine implements Engine, Cluster {
       hasLeaders: this.hasQuorum,
       hasData: this.#peer.isReady,
       awaited: this.#awaited,
+      copies: this.#options.copies,
       hasDirectory: this.dir !== undefined,
       refusal: this.#refusal,
       lost: this.#attempt.lost,
@@ -392,6 +393,9 @@ export class PeerEngine implements Engine, Cluster {
         break;
       case 'voters':
         this.#deliver('voters', withoutTag(event));
+        break;
+      case 'tooFewMembers':
+        this.#deliver('tooFewMembers', withoutTag(event));
         break;
       case 'move':
         this.#deliver('move', withoutTag(event));

@@ -36,12 +36,12 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
 function withoutInternals(status: HostStatus) {
   const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
     status;
-  const { moves, copiesWanted, copying, awaitsVoter, logEnd, ...ofShard } = fields;
+  const { moves, storedTable, copiesWanted, copying, awaitsVoter, awaitsMove, logEnd, ...ofShard } = fields;
   return ofShard;
 }
 
 /** Returns the public fields of a process. */
-export function peerStatusOf({ id: _, isEmpty: __, ...peer }: PeerInfo): PeerStatus {
+export function peerStatusOf({ id: _, isEmpty: __, isReplica: ___, ...peer }: PeerInfo): PeerStatus {
   return peer;
 }
 
