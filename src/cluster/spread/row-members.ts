@@ -106,8 +106,7 @@ export function countsPredecessor(
   isRunning: (id: MemberId) => boolean,
 ): boolean {
   // A replacement raises the revision, so the founders need not wait for the first reports.
-  if (revisionOf(decided) === 0 || !votersOf(decided).includes(self.id)) return false;
-  if (rowOf(decided, shard).includes(self.name)) return false;
+  if (revisionOf(decided) === 0 || rowOf(decided, shard).includes(self.name)) return false;
   if (report === undefined) return true;
   const isListed = report.copies?.includes(self.name) === true && !report.voters.includes(self.id);
   // A process that has just started may not be connected to the target yet, although the leader is.

@@ -264,10 +264,12 @@ export class SpreadShard implements ShardListener {
     };
   }
 
-  /** See {@link HostStatus.awaitsMove}. A shard without a leader cannot move, so waiting for it is useless. */
+  /** See {@link HostStatus.awaitsMove}. A shard that cannot elect a leader does not move, so waiting for it is useless. */
   get awaitsMove(): boolean {
     const { shard, self, settings, network, reports } = this.#deps;
-    if (shard === 0 || network.members === undefined || reports.isSilent(shard)) return false;
+    if (shard === 0 || network.members === undefined) return false;
+    const { voters = [] } = reports.get(shard) ?? {};
+    if (reports.isSilent(shard) && this.#connectedOf(voters).length < majority(voters.length)) return false;
     const process = { id: self, name: settings.self.name };
     return countsPredecessor(network.members, shard, process, reports.get(shard), (id) => network.isUp(id));
   }
