@@ -208,8 +208,9 @@ export class Members {
 
   async #remove(name: string): Promise<boolean> {
     // A store without a status cannot change members either, and that error names the better reason.
-    const peers = await this.#list().catch(() => []);
-    await this.#change({ action: 'remove', name });
+    const listing = this.#list().catch(() => []);
+    // Both start in this tick, so that changes stay in the order of their calls.
+    const [peers] = await Promise.all([listing, this.#change({ action: 'remove', name })]);
     return peers.some((peer) => peer.isMember && peer.name === name);
   }
 
