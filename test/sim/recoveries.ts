@@ -172,14 +172,15 @@ export class Recoveries {
 
   /** Abandons the keys of a shard only if all of its voters are lost. */
   #plan(decided: Configuration, surveys: readonly Survey[]): PlannedRecovery[] | undefined {
-    if (gapOf(decided, surveys) !== undefined || surveys.length < majority(decided.members.length))
-      return undefined;
+    const [asker] = surveys;
+    if (asker === undefined || surveys.length < majority(decided.members.length)) return undefined;
     const hasCopy = (shard: number) =>
       surveys.some(({ shards }) => shards.some((copy) => copy.shard === shard && copy.hasCopy));
     const emptyShards = this.#doomed.filter(
       (shard) => !hasCopy(shard) && this.#row(shard).every((peer) => this.wasLost(peer)),
     );
     try {
+      if (gapOf(decided, surveys, asker.name) !== undefined) return undefined;
       return planRecoveries(decided, surveys, emptyShards);
     } catch (error) {
       if (error instanceof HoldfastError) return undefined;
