@@ -107,6 +107,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
       (request) =>
         this.#unlessClosed(() => untilDone(request, (asked) => this.#parts.changeMembers(asked), timeoutMs)),
       name,
+      (member) => engine.cluster?.hasMember(member) === true,
     );
     this.upstream = new Upstream(name, engine.cluster?.dir, events, () => {
       this.#checkNotFaulted();

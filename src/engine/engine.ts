@@ -230,6 +230,8 @@ export interface Cluster {
   compactLogs(): void;
   /** Resolves to whether the transfer of the leadership has begun. See `Store.transfer`. */
   transfer(shard: number, to: string | undefined): Promise<boolean>;
+  /** Whether this process knows a member with this name. */
+  hasMember(name: string): boolean;
   /** Requests a change of the members. Returns whether it is complete. */
   changeMembers(request: MemberRequest): Promise<MemberReply>;
 }

@@ -139,6 +139,7 @@ export async function recoverOn(
  */
 export class Members {
   readonly #list: () => Promise<readonly PeerStatus[]>;
+  readonly #isMember: (name: string) => boolean;
   readonly #change: (request: MemberChange) => Promise<void>;
   readonly #recover: (options: RecoverOptions) => Promise<Recovery>;
 
@@ -147,7 +148,9 @@ export class Members {
     list: () => Promise<readonly PeerStatus[]>,
     change: (request: MemberRequest) => ReturnType<typeof untilDone>,
     self: string,
+    isMember: (name: string) => boolean,
   ) {
+    this.#isMember = isMember;
     this.#recover = (options) => recoverOn(self, change, options);
     this.#list = list;
     this.#change = (request) => {
@@ -202,16 +205,8 @@ export class Members {
    * if (!(await store.members.remove('d'))) console.warn('no member is named d');
    */
   remove(name: string): Promise<boolean> {
-    text(name, 'name');
-    return this.#remove(name);
-  }
-
-  async #remove(name: string): Promise<boolean> {
-    // A store without a status cannot change members either, and that error names the better reason.
-    const listing = this.#list().catch(() => []);
-    // Both start in this tick, so that changes stay in the order of their calls.
-    const [peers] = await Promise.all([listing, this.#change({ action: 'remove', name })]);
-    return peers.some((peer) => peer.isMember && peer.name === name);
+    const wasMember = this.#isMember(name);
+    return this.#change({ action: 'remove', name }).then(() => wasMember);
   }
 
   /**

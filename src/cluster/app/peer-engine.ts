@@ -265,6 +265,10 @@ export class PeerEngine implements Engine, Cluster {
     return this.#peer.transfer(shard, peer?.id);
   }
 
+  hasMember(name: string): boolean {
+    return this.#peer.peers.some((peer) => peer.isMember && peer.name === name);
+  }
+
   changeMembers(request: MemberRequest): Promise<MemberReply> {
     return this.#peer.changeMembers(request);
   }
