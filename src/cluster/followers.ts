@@ -40,14 +40,14 @@ export function withoutReplicas(
   };
 }
 
-/** Returns the voters, and those of them that are current. Without the leadership or during a change, none is. */
-export function votersStatus(raft: View): { voters: readonly MemberId[]; current: readonly MemberId[] } {
+/** Returns the voters, and those of them that are current or replay. Without the leadership or during a change, none is current. */
+export function votersStatus(raft: View): Record<'voters' | 'current' | 'replaying', readonly MemberId[]> {
   const { id, role } = raft.status();
   const { configuration, committed } = raft.members;
   const voters = electorateOf(configuration);
   const isSettled = role === 'leader' && committed && configuration.outgoing.length === 0;
   const current = isSettled ? voters.filter((voter) => voter === id || isCurrent(raft, voter)) : [];
-  return { voters, current };
+  return { voters, current, replaying: voters.filter((voter) => isReplaying(raft, voter)) };
 }
 
 /**
@@ -56,15 +56,23 @@ export function votersStatus(raft: View): { voters: readonly MemberId[]; current
  * A new member can receive a log of many megabytes much faster than it applies the entries. It then has the whole log, and
  * wins an election. But it serves nothing until it has applied the first entry of its own term.
  */
-export function isReplaying(raft: Pick<Raft, 'followers'>, id: MemberId): boolean {
+function isReplaying(raft: View, id: MemberId): boolean {
   return raft.followers().some((follower) => follower.id === id && follower.isReplaying);
 }
 
-/** Returns the copy with the longest log, which can take over the leadership. One that replays comes last (rule G9). */
-export function heirOf(raft: Pick<Raft, 'followers' | 'members'>): MemberId | undefined {
+/** Returns the first of `ids` that can lead at once. Without one, returns the first that is current (rule G9). */
+export function readiestOf(raft: View, ids: readonly MemberId[]): MemberId | undefined {
+  const current = ids.filter((id) => isCurrent(raft, id));
+  return current.find((id) => !isReplaying(raft, id)) ?? current[0];
+}
+
+/** Returns the copy that can take over the leadership soonest. Among equals, it is the one with the longest log. */
+export function heirOf(raft: View): MemberId | undefined {
   const copies = copiesOf(raft.members.configuration);
   const candidates = raft
     .followers()
-    .filter(({ id, state, lostState }) => state === 'replicate' && copies.includes(id) && !lostState);
-  return candidates.sort((a, b) => Number(a.isReplaying) - Number(b.isReplaying) || b.match - a.match)[0]?.id;
+    .filter(({ id, state, lostState }) => state === 'replicate' && copies.includes(id) && !lostState)
+    .sort((a, b) => b.match - a.match)
+    .map(({ id }) => id);
+  return readiestOf(raft, candidates) ?? candidates[0];
 }

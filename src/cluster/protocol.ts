@@ -108,6 +108,8 @@ export interface HostStatus extends RaftStatus {
   readonly voters: readonly MemberId[];
   /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
   readonly current: readonly MemberId[];
+  /** On the leader: the voters that still have to apply many entries (rule G9). */
+  readonly replaying?: readonly MemberId[];
   /** The last index that each follower has stored. Other peers than the leader know it from its reports. */
   readonly matches?: readonly (readonly [MemberId, number])[] | undefined;
   readonly isCompacting?: boolean;

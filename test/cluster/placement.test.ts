@@ -88,6 +88,17 @@ describe('placement', () => {
     expect(placement.moves(1, shardsOf(1, 1, 1), MINUTE + 5_000)).toEqual([{ shard: 2, to: 3 }]);
   });
 
+  it('balances around a peer that replays a shard (G9)', () => {
+    const replayed = (...numbers: number[]) =>
+      shardsOf(1, 1, 1).map((status) => ({
+        ...status,
+        replaying: numbers.includes(status.shard) ? [2] : [],
+      }));
+    expect(settled().moves(1, replayed(), MINUTE)).toEqual([{ shard: 2, to: 2 }]);
+    expect(settled().moves(1, replayed(2), MINUTE)).toEqual([{ shard: 1, to: 2 }]);
+    expect(settled().moves(1, replayed(1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
+  });
+
   it('hands all shards to a peer that reaches more members, when that lasts', () => {
     const placement = settled();
     placement.down(2);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { heirOf, isReplaying } from '../../src/cluster/followers.js';
+import { heirOf, votersStatus } from '../../src/cluster/followers.js';
 import { InvariantError } from '../../src/raft/invariant.js';
 import { REPLAY_BYTES_MAX, TIMERS } from '../../src/raft/limits.js';
 import type { Append, Entry, Message } from '../../src/raft/types.js';
@@ -369,12 +369,27 @@ it('a follower with the whole log is the last heir until it has applied the entr
     cluster.propose(1, 'x'.repeat(bytes));
     cluster.run(3 * TIMERS.heartbeatMs);
   };
+  const replaying = () => votersStatus(leader).replaying;
   cluster.member(2).autoApply = false;
   write(REPLAY_BYTES_MAX / 2);
-  expect([isReplaying(leader, 2), heirOf(leader)]).toEqual([false, 2]);
+  expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
   write(REPLAY_BYTES_MAX / 2);
-  expect([isReplaying(leader, 2), isReplaying(leader, 3), heirOf(leader)]).toEqual([true, false, 3]);
+  expect([replaying(), heirOf(leader)]).toEqual([[2], 3]);
   cluster.apply(2);
   cluster.run(2 * TIMERS.heartbeatMs);
-  expect([isReplaying(leader, 2), heirOf(leader)]).toEqual([false, 2]);
+  expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
+});
+
+it('a follower that replays is a better heir than one that lacks much of the log (G9)', () => {
+  const cluster = led();
+  cluster.member(2).autoApply = false;
+  cluster.member(3).autoSync = false;
+  cluster.propose(1, 'x'.repeat(2 * REPLAY_BYTES_MAX));
+  cluster.run(3 * TIMERS.heartbeatMs);
+  const leader = cluster.raft(1);
+  expect(leader.followers()).toMatchObject([
+    { isReplaying: true },
+    { state: 'replicate', isReplaying: false },
+  ]);
+  expect(heirOf(leader)).toBe(2);
 });

@@ -36,7 +36,17 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
 function withoutInternals(status: HostStatus) {
   const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
     status;
-  const { moves, storedTable, copiesWanted, copying, awaitsVoter, awaitsMove, logEnd, ...ofShard } = fields;
+  const {
+    moves,
+    storedTable,
+    copiesWanted,
+    copying,
+    awaitsVoter,
+    awaitsMove,
+    logEnd,
+    replaying,
+    ...ofShard
+  } = fields;
   return ofShard;
 }
 

@@ -30,7 +30,7 @@ import {
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
-import { isCurrent, isReplaying } from '../followers.js';
+import { isCurrent, readiestOf } from '../followers.js';
 import type { HostStatus, Standing } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
 import type { MemoryConflict } from '../spread/budgets.js';
@@ -471,8 +471,7 @@ export class MemberChanges {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);
     const heirs = copiesOf(current).filter((id) => staying.includes(id) && network.isUp(id));
-    const caughtUp = heirs.filter((id) => isCurrent(host.raft, id));
-    const heir = caughtUp.find((id) => !isReplaying(host.raft, id)) ?? caughtUp[0] ?? heirs[0];
+    const heir = readiestOf(host.raft, heirs) ?? heirs[0];
     if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
     else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);
   }

@@ -96,9 +96,12 @@ export class Placement {
       .sort((a, b) => leads(a) - leads(b));
     // The shard with the highest number moves. Shard 0 stays, because Sentinel clients reconnect when its
     // leader changes. With spread data, a target can take only the shards in which it votes.
+    // A shard that the target still replays would stop until that has ended (rule G9).
     const descending = led.filter(({ shard }) => shard > 0).sort((a, b) => b.shard - a.shard);
     for (const to of targets) {
-      const found = descending.find(({ voters }) => voters.includes(to));
+      const found = descending.find(
+        ({ voters, replaying }) => voters.includes(to) && !replaying?.includes(to),
+      );
       if (found === undefined) continue;
       this.#balancedAtMs = nowMs;
       return [{ shard: found.shard, to }];

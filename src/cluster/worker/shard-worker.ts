@@ -14,7 +14,7 @@ import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
 import { decodeProposal } from '../entry-payload.js';
-import { heirOf, isReplaying } from '../followers.js';
+import { heirOf } from '../followers.js';
 import { firstConfiguration } from '../members/founding.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
@@ -208,10 +208,9 @@ export class ShardWorker {
     });
   }
 
-  /** Transfers a shard if this peer still leads it. If `to` replays its log, the caller tries again later (rule G9). */
+  /** Transfers a shard if this peer still leads it. */
   transfer({ shard, to }: Move): void {
-    const host = this.host(shard);
-    if (host !== undefined && !isReplaying(host.raft, to)) this.#guard(() => host.transfer(to));
+    this.#guard(() => this.host(shard)?.transfer(to));
   }
 
   /** Changes the members, the cluster version or the leader, if this thread leads shard 0. */
