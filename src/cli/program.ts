@@ -151,7 +151,7 @@ function members(finish: Finish): Command {
   sub('promote <name>', 'turn a running process without a vote into a member').action((name, options) =>
     run({ action: 'promote', name }, options),
   );
-  sub('remove <name>', 'remove a member; its process continues as a replica').action((name, options) =>
+  sub('remove <name>', 'remove a member; its process continues as a spare').action((name, options) =>
     run({ action: 'remove', name }, options),
   );
   sub('replace <name> <by>', 'pass the vote of a member to another running process').action(

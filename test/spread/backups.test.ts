@@ -75,6 +75,19 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
     await expect(guest.save(path)).rejects.toMatchObject({ code: 'IO', message });
   });
 
+  it('completes a save after a single failed snapshot of the leader', async () => {
+    using dir = temporaryDirectory();
+    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2, durable: true });
+    await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
+    await fill(guest);
+    await borrowAndDrop(guest);
+    const leader = cluster.store('a');
+    const unblock = vi.fn(blockDrafts(cluster.dir('a'), await leader.status()));
+    leader.on('snapshotFailed', unblock);
+    expect(await guest.save(join(dir.path, 'all.rdb'))).toMatchObject({ keys: KEYS.length });
+    expect(unblock).toHaveBeenCalledOnce();
+  });
+
   it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread(SMALL);

@@ -4,6 +4,7 @@ import type { ShardReport } from '../../src/cluster/protocol.js';
 import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
+import { countsPredecessor } from '../../src/cluster/spread/row-members.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
 import { untilDone } from '../../src/engine/members.js';
 import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
@@ -183,4 +184,22 @@ it.each([
 it('a move without a target is described as the drop of a copy', () => {
   expect(activityText({ shard: 3, from: 'f' })).toBe('f drops its copy of shard 3');
   expect(activityText({ shard: 3, from: 'f', to: 'a' })).toBe('moving shard 3 from f to a');
+});
+
+describe('a process of c that has lost its data, while a shard moves from c to d', () => {
+  const members = [...'abcd'].map((name, at) => ({ id: at + 1, name, address: '' }));
+  const decided: Configuration = { members, outgoing: [], revision: 1, placement: [[], [...'abd']] };
+  const moving = { voters: [1, 2, 3], copies: [...'abc'] };
+  const waits = (report: Parameters<typeof countsPredecessor>[3], ...down: number[]) =>
+    countsPredecessor(decided, 1, { id: 5, name: 'c' }, report, (id) => !down.includes(id));
+
+  it('waits until a report shows the end of the move, also before it knows its own vote', () => {
+    const moved = { voters: [1, 2, 4], copies: [...'abd'] };
+    expect([waits(undefined), waits(moving), waits(moved)]).toEqual([true, true, false]);
+  });
+
+  it('waits only if the target takes part, whether or not the other voters run', () => {
+    expect([waits(moving, 2), waits(moving, 4)]).toEqual([true, false]);
+    expect(waits({ ...moving, copying: [{ id: 4 }] }, 4)).toBe(true);
+  });
 });

@@ -125,7 +125,8 @@ describe('moves', { timeout: 120_000 }, () => {
     await cluster.stop('c');
     rmSync(cluster.dir('c'), { recursive: true });
     const waiting = ({ reason }: { reason: string }) => {
-      if (reason.startsWith('shard 1 lacks the previous copy')) for (const unblock of unblocks) unblock();
+      if (/^shard 1 lacks the previous copy.* to d\. .*cannot take a snapshot/.test(reason))
+        for (const unblock of unblocks) unblock();
     };
     await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });
     expect((await copiesOf(await cluster.leader(1)))[1]).toBe('abd');

@@ -1,4 +1,5 @@
 /** Explains what `open()` waits for: the real reason first, then the state of each member, then the next step. */
+import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { HoldfastError } from '../../errors.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
@@ -12,6 +13,8 @@ export interface AwaitedShard {
   readonly hasData: boolean;
   /** Whether the process needs no copy, and waits until the shard has moved away from its previous process. */
   readonly awaitsMove?: boolean | undefined;
+  /** The pending move of the shard. */
+  readonly move?: MoveStatus | undefined;
   /** The names of its members. */
   readonly copies: readonly string[];
 }
@@ -84,15 +87,19 @@ function diagnose(opening: Opening): [reason: string, step: string] {
   const copied = awaited.filter((one) => !one.hasData).map(({ shard }) => `shard ${shard}`);
   if (copied.length > 0) return [`this peer still copies ${copied.join(', ')}`, step];
   const moving = awaited.find(({ awaitsMove }) => awaitsMove);
-  if (moving !== undefined)
-    return [
-      `shard ${moving.shard} lacks the previous copy of this peer, until it has moved to another member`,
-      step,
-    ];
+  if (moving !== undefined) return diagnoseMove(moving, step);
   return [
     hasData ? 'this peer has the data, but its vote is not committed yet' : 'this peer still copies the data',
     step,
   ];
+}
+
+/** A shard moves away from this member, and counts the vote of its previous process until then. */
+function diagnoseMove({ shard, move }: AwaitedShard, ifSlow: string): [reason: string, step: string] {
+  const target = move?.to ?? 'another member';
+  const reason = `shard ${shard} lacks the previous copy of this peer, until it has moved to ${target}`;
+  if (move?.failure === undefined) return [reason, ifSlow];
+  return [`${reason}. That move is stuck: ${move.failure}`, `repair that, or stop ${target}`];
 }
 
 /** The cluster has spread data and works, but shards that this process holds have no majority. */

@@ -203,6 +203,7 @@ export class PeerEngine implements Engine, Cluster {
       .map(({ shard, leader, ready, copies = [], awaitsMove }) => ({
         shard,
         awaitsMove,
+        move: shards[0]?.moves?.find((move) => move.shard === shard),
         hasLeader: leader !== 0,
         hasData: ready,
         copies,

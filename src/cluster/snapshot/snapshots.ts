@@ -53,6 +53,8 @@ export class Snapshots {
   #retryAtMs = 0;
   /** Why the last snapshot has failed. */
   #failure = '';
+  /** The followers that know of that failure. */
+  readonly #informed = new Set<MemberId>();
   /** Whether the log and the files still have the data that {@link drop} has freed. */
   #isDropUnsaved = false;
   #limitedAtMs = 0;
@@ -227,6 +229,9 @@ export class Snapshots {
     if (!host.raft.holding.isSpread) return;
     const reason = `the leader cannot take a snapshot (${this.#failure})`;
     this.#refusals.set(to, reason);
+    // Raft asks several times a second. The follower counts the refusals, and must outlast a single failure.
+    if (this.#informed.has(to)) return;
+    this.#informed.add(to);
     const refusal = { transfer: NO_TRANSFER, offset: 0, creditBytes: 0, state: 'refused', reason } as const;
     transport.snapshot(to, encodeSnapshotAck(shard, refusal));
   }
@@ -433,6 +438,7 @@ export class Snapshots {
       else {
         this.#retryAtMs = this.#deps.clock.now() + RETRY_MS;
         this.#failure = messageOf(error);
+        this.#informed.clear();
         this.#deps.failed({ code: 'IO', message: `${message}; the next try is in ${RETRY_MS / 1000} s` });
       }
     });

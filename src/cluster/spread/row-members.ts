@@ -111,5 +111,6 @@ export function countsPredecessor(
   const isListed = report.copies?.includes(self.name) === true && !report.voters.includes(self.id);
   // A process that has just started may not be connected to the target yet, although the leader is.
   const takesPart = ({ id }: Member) => isRunning(id) || report.copying?.some((one) => one.id === id);
-  return isListed && membersOfRow(decided, shard).every(takesPart);
+  const targets = membersOfRow(decided, shard).filter(({ id }) => !report.voters.includes(id));
+  return isListed && targets.every(takesPart);
 }
