@@ -92,9 +92,10 @@ export class Placement {
 
   /** Makes a change. If the call fails, for example because its process is killed, the next process repeats it. */
   async change({ method, names }: Change, patience: Patience): Promise<void> {
-    await persist('the change', patience, () =>
-      this.#cluster.peer(this.#nextName()).ask<undefined>('changeMembers', method, ...names),
-    );
+    await persist('the change', patience, async () => {
+      await this.#cluster.peer(this.#nextName()).ask('changeMembers', method, ...names);
+      return undefined;
+    });
     // `add` has only a name that joins, `remove` only one that leaves, and `replace` one of each.
     for (const name of names) if (!this.members.delete(name)) this.members.add(name);
   }
