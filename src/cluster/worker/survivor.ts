@@ -9,6 +9,7 @@ import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
+import type { MemberId } from '../../raft/types.js';
 import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
 import type { HostStatus, WorkerSetup } from '../protocol.js';
@@ -76,6 +77,17 @@ function surveyOf({ self, setup, membership, network }: Survivor): Survey {
 }
 
 /**
+ * Whether shard 0 and all others with known voters have a majority. The status of another thread can be older than the last
+ * connection, and even than the end of `open()`. So a shard that is not reported as ready also counts.
+ */
+function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
+  const known = shards.filter(({ ready, voters }) => ready || voters.length > 0);
+  const works = ({ ready, hasMajority, voters }: HostStatus) =>
+    (ready && hasMajority) || voters.filter(isUp).length >= majority(voters.length);
+  return known.some(({ shard }) => shard === 0) && known.every(works);
+}
+
+/**
  * Starts the recovery of the whole cluster. The shards then elect this process.
  *
  * @throws HoldfastError `ERR` if this process has no complete copy, or if the cluster still has a majority; `IO` if the
@@ -90,6 +102,10 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
       'ERR',
       `${self.name} is a ${setup.settings.role} and cannot lead. Recover a member instead`,
     );
+  if (hasMajorities(shards, (id) => id === self.id || network.isUp(id))) {
+    const text = `${self.name} is connected to a majority of the voters, so the cluster needs no recovery`;
+    throw new HoldfastError('ERR', `${text}. If a peer is missing, start it`);
+  }
   if (founding === undefined || previous === undefined || shards.some(({ ready }) => !ready)) {
     const step =
       identity === undefined
@@ -99,13 +115,6 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
   }
   if (shards.length < setup.settings.shards)
     throw new HoldfastError('ERR', `${self.name} is being recovered already`);
-  // The status of another thread can be older than the last connection.
-  const isConnected = ({ voters }: HostStatus) =>
-    voters.filter((id) => id === self.id || network.isUp(id)).length >= majority(voters.length);
-  if (shards.every((shard) => shard.hasMajority || isConnected(shard))) {
-    const text = `${self.name} is connected to a majority of the voters, so the cluster needs no recovery`;
-    throw new HoldfastError('ERR', `${text}. If a peer is missing, start it`);
-  }
   const missing = shards.filter(({ isHeld }) => isHeld === false).map(({ shard }) => shard);
   if (missing.length > 0)
     throw missingShardsError(
