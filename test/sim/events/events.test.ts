@@ -17,7 +17,9 @@ it.each(['events', 'borrowedEvents', 'unrulyEvents'] as const)(
 
 it('replays a schedule with events exactly', UNTIMED, async () => {
   const run = () => runSchedule(2, { flavour: 'events', swarm: { faultsMs: 1_000 } });
-  expect(await run()).toEqual(await run());
+  const first = await run();
+  expect(first.failure).toBeUndefined();
+  expect(await run()).toEqual(first);
 });
 
 /** Three processes without faults, after a second of messages. Two of them hold shard 1. */
