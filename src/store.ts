@@ -309,7 +309,7 @@ export class Store extends ServerCommands implements AsyncDisposable {
   }
 
   /**
-   * Transfers the leadership of a shard to another peer. Without `to`, the peer with the longest log becomes
+   * Transfers the leadership of a shard to another peer. Without `to`, the peer that can lead soonest becomes
    * the leader. Returns false if this peer does not lead the shard, or if no peer can take over.
    *
    * @throws RangeError for an unknown shard, TypeError for an unknown peer, both at once.

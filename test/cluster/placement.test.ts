@@ -99,6 +99,14 @@ describe('placement', () => {
     expect(settled().moves(1, replayed(1, 2), MINUTE)).toEqual([{ shard: 2, to: 3 }]);
   });
 
+  it('makes a detour also to a peer that replays (G9)', () => {
+    const placement = settled();
+    placement.down(2);
+    const shards = shardsOf(1).map((status) => ({ ...status, replaying: [3] }));
+    placement.moves(1, shards, MINUTE);
+    expect(placement.moves(1, shards, MINUTE + 1_500)).toEqual([{ shard: 0, to: 3 }]);
+  });
+
   it('hands all shards to a peer that reaches more members, when that lasts', () => {
     const placement = settled();
     placement.down(2);

@@ -247,7 +247,7 @@ export class ShardHost {
   }
 
   /**
-   * Transfers leadership to `to`, or to the follower with the longest log. Returns whether a transfer
+   * Transfers leadership to `to`, or to the follower that can lead soonest. Returns whether a transfer
    * started.
    */
   transfer(to: MemberId | undefined): boolean {
