@@ -1,7 +1,7 @@
 /** Peers in processes of their own, which a test can kill, stop and start again. */
 
 import { type ChildProcess, fork } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -91,15 +91,37 @@ export class PeerProcess {
     return this.#child.pid ?? Number.NaN;
   }
 
-  /** Sends a signal to the process. */
+  /** See {@link sendSignal}. */
   signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
+    sendSignal(this.#child, signal);
   }
 
   /** Kills the process and waits until it is gone and all of its records have arrived. */
   async kill(): Promise<void> {
     this.#child.kill('SIGKILL');
     await this.#closed;
+  }
+}
+
+/** Sends a signal to a process. After SIGSTOP, none of its threads runs any more. */
+export function sendSignal(child: ChildProcess, signal: NodeJS.Signals): void {
+  if (child.kill(signal) && signal === 'SIGSTOP' && child.pid !== undefined) waitUntilStopped(child.pid);
+}
+
+/**
+ * Blocks until all threads of a process have stopped. Linux passes SIGSTOP to one thread, which stops the others when it
+ * is next scheduled. On a busy machine, the workers of a peer thus still reply for some milliseconds.
+ */
+function waitUntilStopped(pid: number): void {
+  const runs = (thread: string) => /\) [RS] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8'));
+  for (;;) {
+    try {
+      if (!readdirSync(`/proc/${pid}/task`).some(runs)) return;
+    } catch {
+      // A thread can end between the two reads. Otherwise the process has ended, or the system has no `/proc`.
+      if (!existsSync(`/proc/${pid}/task`)) return;
+    }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
   }
 }
 

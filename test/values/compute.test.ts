@@ -1,10 +1,12 @@
 /** `getOrCompute` with callers in several stores that have the same data. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type OpenOptions, open, type Store } from 'holdfast';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { TestCluster } from '../support/cluster.js';
 import { ROOT } from '../support/markdown.js';
+import { sendSignal } from '../support/processes.js';
 import { redisVersion, startRedis } from '../support/redis.js';
 
 const PATIENT = { timeout: 20_000, interval: 5 };
@@ -238,7 +240,7 @@ test('callers take over from a killed and from a paused process, and the first r
     computingProcess(remote, 'paused'),
   ]);
   killed.kill('SIGKILL');
-  paused.kill('SIGSTOP');
+  sendSignal(paused, 'SIGSTOP');
   const [compute, second] = [vi.fn(() => 'taken over'), pending()];
   const calls = [a, b, a, b].map((store) => store.json().getOrCompute('killed', compute));
   const late = a.json().getOrCompute('paused', second.compute);

@@ -1,8 +1,10 @@
 /** Three processes of `holdfast serve`, each with a console. */
+
 import { join } from 'node:path';
 import { printed, type Running, start } from '../../cli/run-cli.js';
 import { freePeers, temporaryDirectory } from '../../support/cluster.js';
 import { freePort } from '../../support/ports.js';
+import { sendSignal } from '../../support/processes.js';
 
 export const NAMES = ['a', 'b', 'c'] as const;
 const TOKEN = 'the-token-of-the-first-start';
@@ -58,7 +60,8 @@ export class ServedPeers implements AsyncDisposable {
   }
 
   signal(name: string, signal: NodeJS.Signals): void {
-    this.#running.get(name)?.child.kill(signal);
+    const running = this.#running.get(name);
+    if (running !== undefined) sendSignal(running.child, signal);
   }
 
   async kill(name: string): Promise<void> {
