@@ -77,8 +77,8 @@ function surveyOf({ self, setup, membership, network }: Survivor): Survey {
 }
 
 /**
- * Whether shard 0 and all others with known voters have a majority. The status of another thread can be older than the last
- * connection, and even than the end of `open()`. So a shard that is not reported as ready also counts.
+ * Whether shard 0 and all others with known voters have a majority. The status of another thread can be 250 ms old, and
+ * thus from before `open()` resolved. So the present connections to the voters also count, even if the shard is not ready.
  */
 function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
   const known = shards.filter(({ ready, voters }) => ready || voters.length > 0);
