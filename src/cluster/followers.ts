@@ -1,5 +1,6 @@
 /** Questions that a leader asks about its followers. */
-import { copiesOf, electorateOf } from '../raft/configuration.js';
+import { copiesOf, electorateOf, votersOf } from '../raft/configuration.js';
+import type { Electorate } from '../raft/quorum.js';
 import type { Raft } from '../raft/raft.js';
 import type { MemberId } from '../raft/types.js';
 import type { ShardTransport } from './transport.js';
@@ -41,13 +42,17 @@ export function withoutReplicas(
 }
 
 /** Returns the voters, and those of them that are current or replay. Without the leadership or during a change, none is current. */
-export function votersStatus(raft: View): Record<'voters' | 'current' | 'replaying', readonly MemberId[]> {
+export function votersStatus(raft: View): Electorate & Record<'current' | 'replaying', readonly MemberId[]> {
   const { id, role } = raft.status();
   const { configuration, committed } = raft.members;
   const voters = electorateOf(configuration);
-  const isSettled = role === 'leader' && committed && configuration.outgoing.length === 0;
+  const joint =
+    configuration.outgoing.length > 0
+      ? ([votersOf(configuration), configuration.outgoing] as const)
+      : undefined;
+  const isSettled = role === 'leader' && committed && joint === undefined;
   const current = isSettled ? voters.filter((voter) => voter === id || isCurrent(raft, voter)) : [];
-  return { voters, current, replaying: voters.filter((voter) => isReplaying(raft, voter)) };
+  return { voters, joint, current, replaying: voters.filter((voter) => isReplaying(raft, voter)) };
 }
 
 /**

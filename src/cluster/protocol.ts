@@ -11,6 +11,7 @@ import type { FoundingRecord } from '../log/identity.js';
 import type { ShardMemory } from '../native/addon-spread.js';
 import type { TlsMaterial } from '../net/tls.js';
 import type { WorkerSettings } from '../options/open.js';
+import type { Electorate } from '../raft/quorum.js';
 import type { MemberId, RaftStatus } from '../raft/types.js';
 import type { RequestOutcome } from './entry-payload.js';
 import type { Abandoned } from './shard/session.js';
@@ -84,7 +85,7 @@ export interface Founded {
 export type Standing = 'voter' | 'spare' | 'joining' | 'guest';
 
 /** The state of one shard. */
-export interface HostStatus extends RaftStatus {
+export interface HostStatus extends RaftStatus, Electorate {
   readonly shard: ShardId;
   readonly leased: boolean;
   readonly hasReadLease: boolean;
@@ -104,8 +105,6 @@ export interface HostStatus extends RaftStatus {
   /** The last committed entry that each process with a directory is known to have synced, including this one. */
   readonly synced?: readonly (readonly [MemberId, number])[];
   readonly version: VersionStatus;
-  /** The voters, also those that leave during a change. */
-  readonly voters: readonly MemberId[];
   /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
   readonly current: readonly MemberId[];
   /** On the leader: the voters that still have to apply many entries (rule G9). */
@@ -128,7 +127,10 @@ export interface HostStatus extends RaftStatus {
   readonly connectedCopies?: readonly string[] | undefined;
   /** With spread data: whether a running process still copies the shard, to receive a vote. */
   readonly awaitsVoter?: boolean;
-  /** With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. */
+  /**
+   * With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. Also
+   * true during the last step of any change that replaces a lost vote.
+   */
   readonly awaitsMove?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */
   readonly moves?: readonly MoveStatus[];
@@ -162,6 +164,7 @@ export type ShardReport = Pick<
   | 'shard'
   | 'term'
   | 'voters'
+  | 'joint'
   | 'current'
   | 'matches'
   | 'revision'

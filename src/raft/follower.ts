@@ -1,6 +1,5 @@
 import type { Configuration } from './configuration.js';
 import type { Core } from './core.js';
-import { REPLAY_BYTES_MAX } from './limits.js';
 import { ReadLease } from './read-lease.js';
 import type {
   Append,
@@ -147,10 +146,10 @@ export class Follower {
     });
   }
 
-  /** G9: whether the committed entries that wait to be applied exceed {@link REPLAY_BYTES_MAX}. */
+  /** G9: whether the committed entries that wait to be applied exceed `replayBytesMax`. */
   get #isReplaying(): boolean {
-    const { log, applied, commit } = this.#core;
-    return applied < commit && log.lowestIndexWithin(commit, REPLAY_BYTES_MAX) > applied;
+    const { log, applied, commit, limits } = this.#core;
+    return applied < commit && log.lowestIndexWithin(commit, limits.replayBytesMax) > applied;
   }
 
   onLeaseGrant(message: LeaseGrant): void {

@@ -8,6 +8,7 @@ export const LIMITS: Limits = {
   inflightMessagesMax: 256,
   uncommittedBytesMax: 64 * 1024 * 1024,
   applyBytesMax: 8 * 1024 * 1024,
+  replayBytesMax: 1024 * 1024,
   readsMax: 65_536,
 };
 
@@ -52,9 +53,6 @@ export const COMMIT_DELAY_MS = 2;
  * `forgotten` after the pause. So a follower that stalls again and again delays writes for a small part of the time.
  */
 export const GRANT_PAUSE_MS = { first: 1_000, max: 32_000, forgotten: 5_000 } as const;
-
-/** G9: a follower *replays* while it has more than this size of committed entries to apply. */
-export const REPLAY_BYTES_MAX = 1024 * 1024;
 
 /** P2, P3: election timeouts without a leader after which a peer with an incomplete log votes, and campaigns. */
 export const RECOVERY_TIMEOUTS = { vote: 10, campaign: 20 } as const;

@@ -1,3 +1,23 @@
+import type { MemberId } from './types.js';
+
+/** The voters of a shard, as its status and the reports of its leader name them. */
+export interface Electorate {
+  /** The voters, also those that leave during a change. */
+  readonly voters: readonly MemberId[];
+  /** C1: only during a change, the voters after it and those before it. */
+  readonly joint?: readonly [after: readonly MemberId[], before: readonly MemberId[]] | undefined;
+}
+
+/**
+ * Whether the voters for which `counts` holds can elect a leader and commit.
+ *
+ * During a change, a majority of `voters` is the wrong measure (rule C1). While {a, b, c} becomes {a, b}, the pair a and c
+ * is a majority of all three, but nothing commits without b. While it becomes {a, b, d}, a and b suffice among four.
+ */
+export function hasQuorum({ voters, joint }: Electorate, counts: (id: MemberId) => boolean): boolean {
+  return (joint ?? [voters]).every((set) => set.filter(counts).length >= majority(set.length));
+}
+
 /** Returns the number of voters that form a majority. */
 export function majority(voters: number): number {
   return Math.floor(voters / 2) + 1;

@@ -259,6 +259,8 @@ export interface Limits {
   readonly uncommittedBytesMax: number;
   /** Bytes of committed entries that the host has received and not applied. */
   readonly applyBytesMax: number;
+  /** G9: bytes of committed entries that wait to be applied. Above this limit, a follower *replays*. */
+  readonly replayBytesMax: number;
   /** Read barriers that wait on one peer, for itself and for others. */
   readonly readsMax: number;
 }

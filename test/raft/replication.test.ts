@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { heirOf, votersStatus } from '../../src/cluster/followers.js';
 import { InvariantError } from '../../src/raft/invariant.js';
-import { REPLAY_BYTES_MAX, TIMERS } from '../../src/raft/limits.js';
+import { LIMITS, TIMERS } from '../../src/raft/limits.js';
 import type { Append, Entry, Message } from '../../src/raft/types.js';
 import { between, Cluster, from, ofType, to, without } from './cluster.js';
 
@@ -371,9 +371,9 @@ it('a follower with the whole log is the last heir until it has applied the entr
   };
   const replaying = () => votersStatus(leader).replaying;
   cluster.member(2).autoApply = false;
-  write(REPLAY_BYTES_MAX / 2);
+  write(LIMITS.replayBytesMax / 2);
   expect([replaying(), heirOf(leader)]).toEqual([[], 2]);
-  write(REPLAY_BYTES_MAX / 2);
+  write(LIMITS.replayBytesMax / 2);
   expect([replaying(), heirOf(leader)]).toEqual([[2], 3]);
   cluster.apply(2);
   cluster.run(2 * TIMERS.heartbeatMs);
@@ -384,7 +384,7 @@ it('a follower that replays is a better heir than one that lacks much of the log
   const cluster = led();
   cluster.member(2).autoApply = false;
   cluster.member(3).autoSync = false;
-  cluster.propose(1, 'x'.repeat(2 * REPLAY_BYTES_MAX));
+  cluster.propose(1, 'x'.repeat(2 * LIMITS.replayBytesMax));
   cluster.run(3 * TIMERS.heartbeatMs);
   const leader = cluster.raft(1);
   expect(leader.followers()).toMatchObject([

@@ -28,6 +28,7 @@ import type {
 import { type Defect, replace, replaceGetter, rules } from './defect.js';
 import { EVENT_DEFECTS } from './events/breaks.js';
 import { READ_LEASE_DEFECTS } from './read-lease-breaks.js';
+import { REPLAY_DEFECTS } from './replay-breaks.js';
 import { SPREAD_DEFECTS } from './spread-breaks.js';
 
 /** Changes what the Raft core asks of its host. */
@@ -439,6 +440,7 @@ const defects = {
       }),
   },
   ...READ_LEASE_DEFECTS,
+  ...REPLAY_DEFECTS,
   ...SPREAD_DEFECTS,
   ...EVENT_DEFECTS,
 } as const satisfies Readonly<Record<string, Defect>>;

@@ -13,7 +13,8 @@ export class Client {
   readonly #process: Process;
   readonly #name: string;
   #count = 0;
-  readonly #calls = new Set<string>();
+  /** The calls without an outcome, oldest first, and when each one began. */
+  readonly #calls = new Map<string, number>();
   finished = 0;
   /** The first error of a call. */
   failure: HoldfastError | undefined;
@@ -27,8 +28,18 @@ export class Client {
 
   /** A call that waits for its outcome, if any. A process that has ended takes its callers with it. */
   get waitsFor(): string | undefined {
-    const [first] = this.#process.hasEnded ? [] : this.#calls;
+    const [first] = this.#process.hasEnded ? [] : this.#calls.keys();
     return first;
+  }
+
+  /**
+   * For how long the call {@link waitsFor} has waited, or 0. It is also 0 while the process is held back, because its calls
+   * then wait for the process itself and not for a leader.
+   */
+  get waitedMs(): number {
+    if (this.#process.isHeldBack) return 0;
+    const { now } = this.#world.scheduler;
+    return now - (this.#calls.get(this.waitsFor ?? '') ?? now);
   }
 
   /** Calls again and again until all is calm. */
@@ -37,7 +48,7 @@ export class Client {
     scheduler.after(random.around(swarm.thinkMs), () => {
       if (this.#world.isCalm || this.#process.hasEnded || this.#process.isClosing) return;
       this.start();
-      if (this.#calls.size < swarm.pendingMax)
+      if (this.#calls.size < swarm.pendingMax && !this.#process.isHeldBack)
         this.#process.enter('io', () => void this.#call().catch((error) => this.#world.failed(error)));
     });
   }
@@ -63,7 +74,7 @@ export class Client {
   }
 
   async #waiting(call: string, outcome: Promise<void>): Promise<void> {
-    this.#calls.add(call);
+    this.#calls.set(call, this.#world.scheduler.now);
     await outcome;
     this.#calls.delete(call);
   }
@@ -116,8 +127,10 @@ export class Client {
     };
     const later = new Promise<void>((resolve) => this.#process.after(random.around(1), 'io', resolve));
     const [first, second] = await Promise.all([read(), later.then(read)]);
+    // H11: a recovery between the two reads can end the generation of the key, and lose its elements.
+    const mayShrink = Number.isFinite(this.#world.recoveries?.keptOf(`${shard}/${key}`));
     check(
-      second >= first,
+      second >= first || mayShrink,
       'order of reads',
       () => `${this.#name} reads ${first} and then ${second} in ${shard}/${key}`,
     );

@@ -60,13 +60,43 @@ export class LifeCycles {
     const { random, swarm } = this.#world;
     while ([...this.#states.values()].includes('opening')) await this.#sleep(1);
     while (!this.#world.isCalm) {
-      const old = random.pick([...this.#states.keys()]);
+      const old = (await this.#beginMoves()) ?? random.pick([...this.#states.keys()]);
       // Two directories of three are a majority. Of fewer, none may be discarded before its successor runs.
       const isNewFirst = Math.min(swarm.peers, swarm.spread?.copies ?? 3) < 3 || random.chance(0.5);
       if (isNewFirst) await this.#open(this.#world.add(old.name));
       await this.#close(old);
       if (!isNewFirst) await this.#open(this.#world.add(old.name));
+      this.#world.spread?.deployed(old);
     }
+  }
+
+  /**
+   * Adds or removes a member, if the schedule has moves and none is running. The platform does not wait for their end. Returns
+   * a process that is about to lose a shard, because its successor then receives no vote there (rule C13).
+   */
+  async #beginMoves(): Promise<Peer | undefined> {
+    const { spread, swarm, random } = this.#world;
+    if (spread === undefined || !swarm.spread?.membersMax || spread.unfinished !== undefined)
+      return undefined;
+    const names = spread.decided.members.map(({ name }) => name);
+    const request: MemberChange =
+      names.length < swarm.spread.membersMax
+        ? { action: 'add', name: await this.#spareBeside(names) }
+        : { action: 'remove', name: random.pick(names) };
+    const asker = random.pick([...this.#states.keys()]);
+    const before = spread.decided.placement;
+    // A change can end without a move, if the member needs no shard or has none.
+    while (spread.decided.placement === before && !(await this.#ask(asker, request)).done)
+      await this.#sleep(10);
+    return spread.sources.find((peer) => this.#states.has(peer));
+  }
+
+  /** Returns the name of an open process that is no member. Opens one if necessary. */
+  async #spareBeside(members: readonly string[]): Promise<string> {
+    const running = [...this.#states.keys()].find(({ name }) => !members.includes(name));
+    const spare = running ?? this.#world.add(`p${this.#world.peers.length + 1}`);
+    if (running === undefined) await this.#open(spare);
+    return spare.name;
   }
 
   async #actAtRandom(): Promise<void> {

@@ -52,6 +52,8 @@ export class Process {
   readonly events: ProcessEvents | undefined;
   readonly #disk: DiskThread;
   readonly #files: VirtualSnapshotFiles;
+  /** While the process is held back: continues each shard that has begun an entry. */
+  #heldBack: (() => void)[] | undefined;
   #hasBegun = false;
   #hasEnded = false;
   #waiting: Record<Phase, (() => void)[]> | undefined;
@@ -107,6 +109,11 @@ export class Process {
     return this.#hasEnded;
   }
 
+  /** Whether {@link holdBack} keeps the process from applying entries. Its clients then make no calls, because none could end. */
+  get isHeldBack(): boolean {
+    return this.#heldBack !== undefined;
+  }
+
   hasReadLease(shard: number): boolean {
     return this.now < (this.replicas[shard]?.readLeaseUntil ?? 0);
   }
@@ -157,6 +164,16 @@ export class Process {
     if (waiting === undefined) return;
     this.#waiting = undefined;
     for (const phase of PHASES) for (const work of waiting[phase]) this.after(0, phase, work);
+  }
+
+  /** Applies no further entry until the returned function is called. The process still stores entries and votes. */
+  holdBack(): () => void {
+    const held: (() => void)[] = [];
+    this.#heldBack = held;
+    return () => {
+      this.#heldBack = undefined;
+      for (const finished of held) this.after(0, 'io', finished);
+    };
   }
 
   end(): void {
@@ -211,6 +228,10 @@ export class Process {
 
   #execute(_entry: Entry, finished: () => void): boolean {
     const { random, swarm, isCalm } = this.#world;
+    if (this.#heldBack !== undefined) {
+      this.#heldBack.push(finished);
+      return true;
+    }
     if (isCalm || !random.chance(swarm.apply.slowChance)) return false;
     this.after(random.around(swarm.apply.slowMs), 'io', finished);
     return true;

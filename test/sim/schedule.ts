@@ -5,8 +5,12 @@ import { Faults } from './faults.js';
 import { LifeCycles, type Storage } from './life-cycles.js';
 import type { Peer } from './peer.js';
 import { TIMEOUT_MS } from './process.js';
+import { runReplay } from './replays.js';
 import { requireProgress } from './slow-network.js';
 import { World, type WorldOptions } from './world.js';
+
+/** In a settled cluster, a subscription reaches the leaders within this time. */
+const SUBSCRIBE_MS = 1_500;
 
 /** What one schedule did, and what it found. */
 export interface Report {
@@ -36,7 +40,9 @@ export function runSchedule(seed: number, options: WorldOptions = {}): Promise<R
   const world = new World(seed, options);
   if (world.swarm.roundTripMs !== undefined)
     return reportOf(seed, world, async () => checkLists(world, await requireProgress(world)));
-  const { storage } = world.swarm;
+  const { storage, replayDuring } = world.swarm;
+  if (replayDuring !== undefined)
+    return reportOf(seed, world, async () => checkFaultless(world, await runReplay(world, replayDuring)));
   if (storage !== undefined) return reportOf(seed, world, () => runLifeCycles(world, storage));
   const faults = new Faults(world);
   return reportOf(seed, world, async () => {
@@ -66,7 +72,13 @@ async function runLifeCycles(world: World, storage: Storage): Promise<void> {
     'liveness',
     () => `no end of: ${[...pending].map(({ what }) => what).join(', ')}`,
   );
-  const running = world.peers.filter(({ isAlive }) => isAlive);
+  await checkFaultless(
+    world,
+    world.peers.filter(({ isAlive }) => isAlive),
+  );
+}
+
+async function checkFaultless(world: World, running: readonly Peer[]): Promise<void> {
   await settle(world, running);
   await checkLists(world, running);
   checkNoFailure(world);
@@ -87,8 +99,23 @@ export async function finishMoves(world: World, healthy: readonly Peer[]): Promi
   check(mayMove || spread.moves === 0, 'no move after a restart', () => `${spread.moves} moves`);
 }
 
-/** Each subscriber receives the remaining messages (rule H9). */
+/**
+ * Each subscriber receives the remaining messages (rule H9). A subscription that was made without a leader may begin late,
+ * and so could pass without receiving anything. Therefore some last messages are published, which all must receive.
+ */
 export async function finishMessages(world: World, healthy: readonly Peer[]): Promise<void> {
+  if (world.messages === undefined) return;
+  await world.run(world.scheduler.now + SUBSCRIBE_MS);
+  for (const { process } of healthy) process?.events?.requireStarts();
+  let isPublished = false;
+  void healthy[0]?.process?.events?.publishEverywhere().then(
+    () => {
+      isPublished = true;
+    },
+    (error) => world.failed(error),
+  );
+  await runUntil(world, world.scheduler.now + 2 * TIMEOUT_MS, () => isPublished);
+  check(isPublished, 'liveness', () => 'the last messages are not published');
   const missing = () => healthy.map(({ process }) => process?.events?.missing).find(Boolean);
   await runUntil(world, world.scheduler.now + TIMEOUT_MS, () => missing() === undefined);
   check(missing() === undefined, 'no lost message', () => `${missing()}`);

@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { TIMERS } from '../../src/raft/limits.js';
 import { runHarmless } from './harmless.js';
+import { HAND_OVERS } from './replays.js';
 import { runSchedule } from './schedule.js';
 import { explain, search, UNTIMED } from './search.js';
 import { ROUND_TRIPS_MS } from './slow-network.js';
@@ -76,6 +77,7 @@ describe('simulated clusters', UNTIMED, () => {
     ['exiles', 8_000],
     ['guests', 4_000],
     ['spreadLifeCycles', 1_500],
+    ['deployedMoves', 1_500],
   ] as const)('lose nothing with spread data: %s', async (flavour, faultsMsMax) => {
     // A schedule can end without a move, for example if all of its requests are refused.
     let moves = 0;
@@ -86,6 +88,10 @@ describe('simulated clusters', UNTIMED, () => {
       if (moves > 0 || flavour === 'guests') break;
     }
     expect(moves > 0).toBe(flavour !== 'guests');
+  });
+
+  it.each(HAND_OVERS)('pass no shard to a follower that replays it: %s (G9)', async (replayDuring) => {
+    expect((await search(1, 2, { flavour: 'replays', swarm: { replayDuring } }))?.failure).toBeUndefined();
   });
 
   it('continue a shard that has lost its majority (H11)', async () => {

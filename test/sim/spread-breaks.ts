@@ -10,6 +10,7 @@ import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
 import { OwnReads } from '../../src/cluster/spread/own-reads.js';
 import { plannedMoves, withMove } from '../../src/cluster/spread/placement-table.js';
+import { SpreadShard } from '../../src/cluster/spread/spread-shard.js';
 import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
 import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
@@ -306,6 +307,31 @@ export const SPREAD_DEFECTS = {
       }),
     flavour: 'calmMoves',
     swarm: { ...small({ copies: 2, scripted: CHAIN }), peers: 4, shards: 4 },
+  },
+  'open-before-move': {
+    text: 'C13: open() resolves while a shard that moves away still counts the vote of the previous process',
+    install: () => replaceGetter(SpreadShard.prototype, 'awaitsMove', () => false),
+    flavour: 'deployedMoves',
+  },
+  'open-during-joint-step': {
+    text: 'C13: open() resolves while the joint step of such a move still needs the lost vote',
+    seed: 7,
+    install: () =>
+      replace(LeaderReports.prototype, 'get', (original) => {
+        return function (this: LeaderReports, shard) {
+          const report = original.call(this, shard);
+          return report && { ...report, joint: undefined };
+        };
+      }),
+    flavour: 'deployedMoves',
+    // On slow disks, the step lasts long enough for a report.
+    swarm: {
+      disk: { syncMs: 60, bytesPerMs: 100_000 },
+      spread: { copies: 3, zones: 0, membersMax: 5, stallMs: 2_000 },
+      peers: 5,
+      thinkMs: 2_000,
+      faultsMs: 8_000,
+    },
   },
   'no-fence': {
     text: 'H11: only the survivor ends the previous generation of a shard',

@@ -180,6 +180,15 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       shards: 3,
       faultsMs: 2_000,
     }),
+    /** A platform replaces one process after the other, each with an empty directory, while shards move (rule C13). */
+    deployedMoves: (random: Random): Partial<Swarm> => ({
+      ...lifeCycles(random),
+      spread: { copies: 3, zones: 0, membersMax: 5, stallMs: random.pick([0, 500, 1_500]) },
+      storage: 'newDirectories',
+      hasWitness: false,
+      peers: random.pick([4, 5]),
+      shards: random.pick([3, 4]),
+    }),
     /** Like `lifeCycles`, where a closing process can have the last copy of a shard. */
     spreadLifeCycles: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),

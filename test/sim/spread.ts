@@ -8,6 +8,7 @@ import type { MemberRequest } from '../../src/engine/member-requests.js';
 import {
   type Configuration,
   decodeConfiguration,
+  electorateOf,
   type PlacementTable,
   votersOf,
 } from '../../src/raft/configuration.js';
@@ -127,6 +128,33 @@ export class Spread {
     if (this.#swarm.losesMajority) return;
     this.#world.checked(() =>
       check(!peer.votes(shard), 'drop without a vote', () => `${peer.id} drops shard ${shard} as a voter`),
+    );
+  }
+
+  /** The processes that still vote in a shard, although its row no longer names them. */
+  get sources(): Peer[] {
+    const loses = (peer: Peer, shard: number) =>
+      this.holds(peer, shard) && !rowOf(this.decided, shard).includes(peer.name);
+    return this.#world.peers.filter((peer) => this.#shards.some((shard) => loses(peer, shard)));
+  }
+
+  /**
+   * C13: `old` has ended with its data, and its successor is open, so the platform stops the next process. A shard that
+   * still counted the vote of `old` would then lack two of its copies.
+   */
+  deployed(old: Peer): void {
+    // A configuration takes effect when the leader appends it (rule C1). Without a leader, the committed one applies.
+    const counts = (shard: number) => {
+      const { configuration } = this.#world.leader(shard)?.members(shard) ?? {};
+      return configuration === undefined
+        ? this.holds(old, shard)
+        : electorateOf(configuration).includes(old.id);
+    };
+    const shard = this.#shards.find(counts);
+    check(
+      shard === undefined,
+      'copies after open()',
+      () => `shard ${shard} counts the lost vote of ${old.id}`,
     );
   }
 

@@ -3,6 +3,7 @@ import type { Limits, Timers } from '../../src/raft/types.js';
 import type { Storage } from './life-cycles.js';
 import type { Random } from './random.js';
 import type { Readers } from './reader.js';
+import { type HandOver, replays } from './replays.js';
 import { slowNetwork } from './slow-network.js';
 import type { SpreadSwarm } from './spread.js';
 import { spreadFlavours } from './spread-swarm.js';
@@ -59,12 +60,14 @@ export interface Swarm {
   readonly rollbackWindowMs?: number;
   /** If it is set, the only trouble is that each round trip takes at least this time. See `slow-network.ts`. */
   readonly roundTripMs?: number;
+  /** If it is set, the only trouble is that one follower applies nothing during this event. See `replays.ts`. */
+  readonly replayDuring?: HandOver;
   /** Chance that a peer has no directory. Its process must not restart, so it can only be replaced. */
   readonly withoutDirectory?: number;
   /** If it is set, processes open and close instead of failing. See `life-cycles.ts`. */
   readonly storage?: Storage;
   /** If it is set, each shard is on only some members. See `spread.ts`. */
-  readonly spread?: SpreadSwarm;
+  readonly spread?: SpreadSwarm | undefined;
 }
 
 export const FAULTS = [
@@ -130,6 +133,8 @@ export function withReaders(swarm: Swarm, random: Random): Swarm {
   if (swarm.readers !== undefined || random.chance(swarm.spread === undefined ? 0.25 : 0.75)) return swarm;
   const weights = { ...swarm.weights };
   for (const kind of READER_FAULTS) weights[kind] = random.chance(0.5) ? random.between(0, 0.5) : 0;
+  // These two cut peers off, and the checks of a faultless schedule rely on working connections.
+  if (swarm.spread?.isFaultless) Object.assign(weights, { bypass: 0, transferPast: 0 });
   const readers = { thinkMs: random.pick([10, 30, 100]), writeShare: random.pick([0.05, 0.5]) };
   return { ...swarm, weights, readers };
 }
@@ -482,6 +487,7 @@ const ALL_FLAVOURS = {
   }),
   busyUsurpers,
   slowNetwork,
+  replays: (random: Random): Partial<Swarm> => ({ ...brisk(random), ...replays(random) }),
 };
 export type Flavour = keyof typeof ALL_FLAVOURS;
 

@@ -4,9 +4,9 @@ import type { ShardReport } from '../../src/cluster/protocol.js';
 import { LeaderReports } from '../../src/cluster/spread/leader-reports.js';
 import { MoveEvents } from '../../src/cluster/spread/move-events.js';
 import { Moves } from '../../src/cluster/spread/moves.js';
-import { countsPredecessor } from '../../src/cluster/spread/row-members.js';
+import { countsPredecessor, replacesLostVote } from '../../src/cluster/spread/row-members.js';
 import type { MemberReply } from '../../src/engine/member-requests.js';
-import { untilDone } from '../../src/engine/members.js';
+import { Members, untilDone } from '../../src/engine/members.js';
 import { activityText, MoveWatch, type PendingMoves } from '../../src/engine/moves.js';
 import type { Configuration } from '../../src/raft/configuration.js';
 
@@ -181,6 +181,21 @@ it.each([
   await expect(untilDone({ action: 'add', name: 'd' }, ask, 1)).rejects.toThrow(message);
 });
 
+it('remove() reports a member that is gone before its first reply', async () => {
+  const names = new Set(['d']);
+  const change = async () => {
+    names.delete('d');
+    return { done: true } as const;
+  };
+  const members = new Members(
+    async () => [],
+    change,
+    'a',
+    (name) => names.has(name),
+  );
+  expect([await members.remove('d'), await members.remove('d')]).toEqual([true, false]);
+});
+
 it('a move without a target is described as the drop of a copy', () => {
   expect(activityText({ shard: 3, from: 'f' })).toBe('f drops its copy of shard 3');
   expect(activityText({ shard: 3, from: 'f', to: 'a' })).toBe('moving shard 3 from f to a');
@@ -196,6 +211,14 @@ describe('a process of c that has lost its data, while a shard moves from c to d
   it('waits until a report shows the end of the move, also before it knows its own vote', () => {
     const moved = { voters: [1, 2, 4], copies: [...'abd'] };
     expect([waits(undefined), waits(moving), waits(moved)]).toEqual([true, true, false]);
+  });
+
+  it('waits during the last step of the move, in which the lost vote has no name', () => {
+    const replaced = { ...decided, members: members.map((one) => (one.id === 3 ? { ...one, id: 5 } : one)) };
+    const lastStep = { voters: [1, 2, 4, 3], joint: [[1, 2, 4], moving.voters] } as const;
+    expect(replacesLostVote(replaced, lastStep)).toBe(true);
+    // An ordinary move, in which process 3 is still the voter of c, delays no start.
+    expect(replacesLostVote(decided, lastStep)).toBe(false);
   });
 
   it('waits only if the target takes part, whether or not the other voters run', () => {

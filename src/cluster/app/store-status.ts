@@ -45,6 +45,7 @@ function withoutInternals(status: HostStatus) {
     awaitsMove,
     logEnd,
     replaying,
+    joint,
     ...ofShard
   } = fields;
   return ofShard;

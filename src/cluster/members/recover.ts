@@ -150,7 +150,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const witness = others.find((member) => member.isWitness && up.includes(member.name));
   const hint = witness
     ? `If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
-    : 'If the others have lost their data, stop them and repeat';
+    : 'If the others have lost their data or elect no leader, stop them and repeat';
   throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
 }
 

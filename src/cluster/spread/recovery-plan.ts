@@ -4,7 +4,7 @@ import type { ShardId } from '../../engine/router.js';
 import { HoldfastError } from '../../errors.js';
 import { type Configuration, revisionOf } from '../../raft/configuration.js';
 import { generationOf, type ShardRecovery, startOf } from '../../raft/generation.js';
-import { majority } from '../../raft/quorum.js';
+import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { rowOf } from './placement-table.js';
 
@@ -130,9 +130,7 @@ function canElect(best: Found, found: readonly Found[]): boolean {
     found.some(({ id, hasCopy, last }) => id === voter && !hasCopy && last.index > best.last.index);
   const counts = (voter: MemberId) =>
     voter === best.id || (best.connected.includes(voter) && !refuses(voter));
-  return [best.voters, best.outgoing].every(
-    (voters) => voters.length === 0 || voters.filter(counts).length >= majority(voters.length),
-  );
+  return [best.voters, best.outgoing].every((voters) => voters.length === 0 || hasQuorum({ voters }, counts));
 }
 
 /** Returns the process that starts a shard without keys. One from its row saves a move. */

@@ -7,7 +7,7 @@ import {
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
+import { type Electorate, majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from './placement-table.js';
@@ -113,4 +113,13 @@ export function countsPredecessor(
   const takesPart = ({ id }: Member) => isRunning(id) || report.copying?.some((one) => one.id === id);
   const targets = membersOfRow(decided, shard).filter(({ id }) => !report.voters.includes(id));
   return isListed && targets.every(takesPart);
+}
+
+/**
+ * C13: whether a shard is in the last step of a change, which replaces a process that is no longer a voter of shard 0. That can
+ * be the previous process of any member, because outgoing voters have no names. Its vote is needed until the step has ended, and
+ * returns if the change is aborted (rule C11).
+ */
+export function replacesLostVote(decided: Configuration, { voters, joint }: Electorate): boolean {
+  return joint !== undefined && voters.some((id) => !votersOf(decided).includes(id));
 }

@@ -2,8 +2,8 @@ import { type ShardId, shardOfSlot } from '../../engine/router.js';
 import { native } from '../../native/addon.js';
 import { FrameKind } from '../../net/codec/frame.js';
 import type { WorkerSettings } from '../../options/open.js';
-import { electorateOf, type PlacementTable } from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
+import { electorateOf, type PlacementTable, votersOf } from '../../raft/configuration.js';
+import { type Electorate, hasQuorum } from '../../raft/quorum.js';
 import type { LogIndex, MemberId, Milliseconds, ReadState } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
 import { decodeProposal, type SessionId, sessionOfRun, splitGuestOutcomes } from '../entry-payload.js';
@@ -28,7 +28,7 @@ import type { LeaderReports } from './leader-reports.js';
 import { Outbox } from './outbox.js';
 import { OwnReads } from './own-reads.js';
 import { membersOfRow, rowOf } from './placement-table.js';
-import { countsPredecessor } from './row-members.js';
+import { countsPredecessor, replacesLostVote } from './row-members.js';
 import type { SurvivorShard } from './survivor-shard.js';
 
 /** How soon outcomes are sent that wait for a connection. Free space in it causes no event. */
@@ -248,6 +248,7 @@ export class SpreadShard implements ShardListener {
     }
     const {
       voters = [],
+      joint,
       revision = 0,
       usedBytes,
       copies = network.members && rowOf(network.members, shard),
@@ -255,6 +256,7 @@ export class SpreadShard implements ShardListener {
     return {
       isHeld: false,
       voters,
+      joint,
       revision,
       copies,
       connectedCopies: voters.length === 0 ? undefined : this.#connectedOf(voters),
@@ -268,10 +270,19 @@ export class SpreadShard implements ShardListener {
   get awaitsMove(): boolean {
     const { shard, self, settings, network, reports } = this.#deps;
     if (shard === 0 || network.members === undefined) return false;
-    const { voters = [] } = reports.get(shard) ?? {};
-    if (reports.isSilent(shard) && this.#connectedOf(voters).length < majority(voters.length)) return false;
+    const report = reports.get(shard);
+    if (reports.isSilent(shard) && !this.#reaches(report ?? { voters: [] })) return false;
+    // This wait takes a round trip, and may concern another member. So an outdated report must not prolong it.
+    if (report !== undefined && !reports.isSilent(shard) && replacesLostVote(network.members, report))
+      return true;
     const process = { id: self, name: settings.self.name };
-    return countsPredecessor(network.members, shard, process, reports.get(shard), (id) => network.isUp(id));
+    return countsPredecessor(network.members, shard, process, report, (id) => network.isUp(id));
+  }
+
+  /** Whether this process and those to which it is connected are a quorum. */
+  #reaches(electorate: Electorate): boolean {
+    const { self, network } = this.#deps;
+    return hasQuorum(electorate, (id) => id === self || network.isUp(id));
   }
 
   /** Returns the names of the connected voters. Ids decide, because an empty process can have the name of a voter. */
@@ -313,11 +324,13 @@ export class SpreadShard implements ShardListener {
   }
 
   get #isIsolated(): boolean {
-    const { shard, self, host, network } = this.#deps;
+    const { shard, host, network, reports } = this.#deps;
     if (host.ready || host.raft.holding.mayVote || network.members === undefined) return host.raft.isolated;
     if (network.isUp(host.raft.status().leader)) return false;
-    const voters = membersOfRow(network.members, shard).filter(({ id }) => id !== 0);
-    return voters.filter(({ id }) => id === self || network.isUp(id)).length < majority(voters.length);
+    // During a move, the row names the target, while the source still votes and can elect the next leader. The last report
+    // names that source, but is outdated if the move has ended since. So a quorum by either of them counts.
+    const row = { voters: votersOf({ ...network.members, members: membersOfRow(network.members, shard) }) };
+    return !this.#reaches(row) && !this.#reaches(reports.get(shard) ?? row);
   }
 
   #failIfIsolated(): void {

@@ -11,7 +11,7 @@ import { FrameKind } from '../../net/codec/frame.js';
 import { decodeJson, encodeJson } from '../../net/codec/json-body.js';
 import { type Configuration, revisionOf, votersOf } from '../../raft/configuration.js';
 import { generationOf } from '../../raft/generation.js';
-import { majority } from '../../raft/quorum.js';
+import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
@@ -177,7 +177,7 @@ export class MemberService {
     if (typeof shards === 'string') return false;
     const up = this.#deps.peers().filter((peer) => peer.up);
     const isUp = (id: MemberId) => up.some((peer) => peer.id === id);
-    return shards.every(({ voters, current }) => current.filter(isUp).length >= majority(voters.length));
+    return shards.every((report) => hasQuorum(report, (id) => report.current.includes(id) && isUp(id)));
   }
 
   /** Whether this process and all shards have the members that the leader of shard 0 has committed, or newer ones. */
@@ -234,13 +234,14 @@ export class MemberService {
     // A process that has just started may know only the previous ids of the members. A voter with an unknown
     // id could be the very peer that is about to stop, so it does not count as another one.
     const isOther = (voter: MemberId) => peers.some((peer) => peer.id === voter && peer.name !== name);
-    for (const { shard, voters, ...report } of shards) {
-      const needed = majority(voters.length);
+    for (const report of shards) {
+      const { shard, voters } = report;
       const current = report.current.filter(isUp);
-      if (voters.every(isOther) || current.filter(isOther).length >= needed) continue;
+      if (voters.every(isOther) || hasQuorum(report, (id) => current.includes(id) && isOther(id))) continue;
       const absent = peers.filter((peer) => voters.includes(peer.id) && !current.includes(peer.id));
       const names = absent.map((peer) => peer.name).join(', ');
-      if (names === '') return waiting(`shard ${shard} needs ${needed} of its ${voters.length} members`);
+      if (names === '')
+        return waiting(`shard ${shard} needs ${majority(voters.length)} of its ${voters.length} members`);
       const steps = absent.every(({ up }) => up) ? 'catch up' : 'be connected and catch up';
       return waiting(`${names} must ${steps} with shard ${shard} first`);
     }
@@ -276,10 +277,23 @@ export interface Report {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, current, matches, revision, commit, copies, copying } = status;
+  const { shard, term, voters, joint, current, matches, revision, commit, copies, copying } = status;
   const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
   const version = { current: status.version.current };
-  return { shard, term, voters, current, matches, revision, commit, copies, ...memory, copying, version };
+  return {
+    shard,
+    term,
+    voters,
+    joint,
+    current,
+    matches,
+    revision,
+    commit,
+    copies,
+    ...memory,
+    copying,
+    version,
+  };
 }
 
 /** Decodes a report. Throws `PROTOCOL` if it is malformed. */

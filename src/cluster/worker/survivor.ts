@@ -8,7 +8,7 @@ import { HoldfastError } from '../../errors.js';
 import type { Identity } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Configuration, type Member, revisionOf } from '../../raft/configuration.js';
-import { majority } from '../../raft/quorum.js';
+import { hasQuorum } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { recoveredFounding, withOnlyVoter } from '../members/founding.js';
 import type { Membership } from '../members/membership.js';
@@ -82,9 +82,29 @@ function surveyOf({ self, setup, membership, network }: Survivor): Survey {
  */
 function hasMajorities(shards: readonly HostStatus[], isUp: (id: MemberId) => boolean): boolean {
   const known = shards.filter(({ ready, voters }) => ready || voters.length > 0);
-  const works = ({ ready, hasMajority, voters }: HostStatus) =>
-    (ready && hasMajority) || voters.filter(isUp).length >= majority(voters.length);
+  const works = (shard: HostStatus) => (shard.ready && shard.hasMajority) || hasQuorum(shard, isUp);
   return known.some(({ shard }) => shard === 0) && known.every(works);
+}
+
+/**
+ * Throws `ERR` if the process `name` reaches a quorum in all shards.
+ *
+ * Its log can be outdated. Suppose that the leader b of {a, b, c} begins to remove c, and is lost when only c has that entry.
+ * Then a still takes itself and c for a majority. But c votes for no shorter log, and needs b to win itself. Only c knows
+ * that, so the error points to the connected peers.
+ */
+export function refuseIfWorking(
+  name: string,
+  shards: readonly HostStatus[],
+  isUp: (id: MemberId) => boolean,
+): void {
+  if (!hasMajorities(shards, isUp)) return;
+  const text = `${name} is connected to a majority of the voters, so the cluster needs no recovery`;
+  const leaderless = shards.find(({ ready, leader, isHeld }) => ready && leader === 0 && isHeld !== false);
+  const hint =
+    leaderless &&
+    `. If shard ${leaderless.shard} stays without a leader, recover a peer that is connected to this one: it may have a newer log`;
+  throw new HoldfastError('ERR', `${text}. If a peer is missing, start it${hint ?? ''}`);
 }
 
 /**
@@ -102,10 +122,7 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
       'ERR',
       `${self.name} is a ${setup.settings.role} and cannot lead. Recover a member instead`,
     );
-  if (hasMajorities(shards, (id) => id === self.id || network.isUp(id))) {
-    const text = `${self.name} is connected to a majority of the voters, so the cluster needs no recovery`;
-    throw new HoldfastError('ERR', `${text}. If a peer is missing, start it`);
-  }
+  refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
   if (founding === undefined || previous === undefined || shards.some(({ ready }) => !ready)) {
     const step =
       identity === undefined

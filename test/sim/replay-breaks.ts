@@ -1,0 +1,61 @@
+/** Deliberate defects in rule G9, one for each place in which a leader chooses its successor. */
+import { MemberChanges } from '../../src/cluster/members/member-changes.js';
+import { ShardHost } from '../../src/cluster/shard/shard-host.js';
+import { Placement } from '../../src/cluster/worker/placement.js';
+import { Raft } from '../../src/raft/raft.js';
+import { type Defect, replace } from './defect.js';
+
+/** Runs `work` as if no follower had reported a backlog. */
+function withoutBacklogs<T>(work: () => T): T {
+  const restore = replace(Raft.prototype, 'followers', (original) => {
+    return function (this: Raft) {
+      return original.call(this).map((follower) => ({ ...follower, isReplaying: false }));
+    };
+  });
+  try {
+    return work();
+  } finally {
+    restore();
+  }
+}
+
+export const REPLAY_DEFECTS = {
+  'balance-ignores-replay': {
+    text: 'G9: the balance transfers a shard to a follower that replays it',
+    install: () =>
+      replace(Placement.prototype, 'moves', (original) => {
+        return function (this: Placement, self, shards, nowMs) {
+          return original.call(
+            this,
+            self,
+            shards.map((status) => ({ ...status, replaying: [] })),
+            nowMs,
+          );
+        };
+      }),
+    flavour: 'replays',
+    swarm: { replayDuring: 'balance' },
+  },
+  'close-ignores-replay': {
+    text: 'G9: a process that closes chooses its successor only by the length of the log',
+    install: () =>
+      replace(ShardHost.prototype, 'transfer', (original) => {
+        return function (this: ShardHost, to) {
+          return withoutBacklogs(() => original.call(this, to));
+        };
+      }),
+    flavour: 'replays',
+    swarm: { replayDuring: 'close' },
+  },
+  'removal-ignores-replay': {
+    text: 'G9: a leader that is removed passes its shard to a follower that replays it',
+    install: () =>
+      replace(MemberChanges.prototype, 'tick', (original) => {
+        return function (this: MemberChanges) {
+          withoutBacklogs(() => original.call(this));
+        };
+      }),
+    flavour: 'replays',
+    swarm: { replayDuring: 'removal' },
+  },
+} as const satisfies Readonly<Record<string, Defect>>;
