@@ -32,17 +32,36 @@ export class Deliveries {
   readonly #name: string;
   readonly #log: MessageLog;
   readonly #matches: (channel: string) => boolean;
+  /** An index that the process had applied when the subscription was made. */
+  readonly #startIndex: LogIndex;
   /** The position of the last received message. */
   #last = -1;
   /** The position from which no message may be missing. */
   #due: number;
 
   /** Without `hasStart`, the subscription may begin with any later message. */
-  constructor(name: string, log: MessageLog, matches: (channel: string) => boolean, hasStart: boolean) {
+  constructor(
+    name: string,
+    log: MessageLog,
+    matches: (channel: string) => boolean,
+    hasStart: boolean,
+    startIndex: LogIndex,
+  ) {
+    this.#startIndex = startIndex;
     this.#name = name;
     this.#log = log;
     this.#matches = matches;
     this.#due = hasStart ? log.messages.length : Number.POSITIVE_INFINITY;
+  }
+
+  /** The subscriber needs no entry up to this index: it has received a message of that entry, or has begun after it. */
+  get passedIndex(): LogIndex {
+    return Math.max(this.#log.messages[this.#last]?.index ?? 0, this.#startIndex);
+  }
+
+  /** The subscription must have begun by now, so all later messages are due. */
+  requireStart(): void {
+    this.#due = Math.min(this.#due, this.#log.messages.length);
   }
 
   /** Checks a received message. Those of the entries up to `skipped` may be missing before it. */

@@ -30,6 +30,8 @@ interface Subscription {
 interface Source extends ShardMessages {
   /** The messages up to this index may be missing, because a journal that has served this process began after it. */
   skipped: LogIndex;
+  /** Whether the process took the messages from its own journal after its last callback. */
+  isHolder: boolean;
   /** Whether `open()` no longer waits for the shard. */
   isOpen: boolean;
   /** Whether the process is sure to know an index. Before that, a subscription begins when it reaches a leader. */
@@ -62,7 +64,7 @@ export class ProcessEvents {
     this.#sources = messages.shards.map((known, shard) => {
       // A leader from before the start may be deposed without knowing it, and then reports an old index.
       const old = world.leader(shard) === undefined ? known.log.messages.length : 0;
-      return { ...known, old, skipped: 0, isOpen: false, hasNews: false };
+      return { ...known, old, skipped: 0, isHolder: false, isOpen: false, hasNews: false };
     });
   }
 
@@ -75,6 +77,19 @@ export class ProcessEvents {
       }
     }
     return undefined;
+  }
+
+  /** All shards have had a leader for a while, so each subscription has begun, even if `open()` had no news of a shard. */
+  requireStarts(): void {
+    for (const { deliveries } of this.#subscriptions)
+      for (const ofShard of deliveries) ofShard.requireStart();
+  }
+
+  /** Publishes a message on each channel of each shard, so that every subscriber is due one. Rejects if one fails. */
+  async publishEverywhere(): Promise<void> {
+    const ofShard = ({ channel }: Source, shard: number) =>
+      [...CHANNELS, channel].map((one) => this.#publish(shard, one));
+    await Promise.all(this.#sources.flatMap(ofShard));
   }
 
   /** Creates the native replica of the next shard. All of them share the subscribers, as in a real process. */
@@ -100,8 +115,10 @@ export class ProcessEvents {
 
   /** The process has loaded the snapshot at `index`. */
   restored(shard: number, index: LogIndex): void {
-    const { snapshots } = this.#sources[shard] as Source;
-    snapshots.set(this.#peer.id, Math.max(index, snapshots.get(this.#peer.id) ?? 0));
+    const source = this.#sources[shard] as Source;
+    source.snapshots.set(this.#peer.id, Math.max(index, source.snapshots.get(this.#peer.id) ?? 0));
+    // A holder skips the entries of its snapshot, even if it turns to the leader in the same callback.
+    if (source.isHolder) source.skipped = Math.max(source.skipped, index);
   }
 
   /** Called after each callback of the process. */
@@ -109,6 +126,7 @@ export class ProcessEvents {
     for (const [shard, source] of this.#sources.entries()) {
       const host = this.#peer.host(shard);
       if (host === undefined) continue;
+      source.isHolder = host.ready;
       const journal = host.ready ? this.#peer.id : host.raft.status().leader;
       source.skipped = Math.max(source.skipped, source.snapshots.get(journal) ?? 0);
     }
@@ -129,7 +147,10 @@ export class ProcessEvents {
     const matches = (other: string) => (topic === Topic.pattern ? CHANNELS : [channel]).includes(other);
     const subscription: Subscription = {
       name,
-      deliveries: this.#sources.map(({ log, hasNews }) => new Deliveries(name, log, matches, hasNews)),
+      deliveries: this.#sources.map(
+        ({ log, hasNews }, shard) =>
+          new Deliveries(name, log, matches, hasNews, this.#peer.host(shard)?.applied ?? 0),
+      ),
       subscriber: this.wakeUps.register((socket) => native.subscriberOpen(this.#replicas, socket), {
         ready: () => this.#read(subscription) || renew(),
         failed: () => {},
@@ -150,8 +171,11 @@ export class ProcessEvents {
   #read({ name, subscriber, deliveries }: Subscription): boolean {
     for (let taken = subscriber.take(false); taken?.length !== 0; taken = subscriber.take(false)) {
       if (taken === null) {
-        // The journals of a schedule stay far below their limit, so only a snapshot removes records.
-        const hasReason = this.#sources.some(({ skipped }, shard) => shard > 0 && skipped > 0);
+        // The journals of a schedule stay far below their limit, so only a snapshot removes records. It concerns this
+        // subscriber only if it covers entries that the subscriber has not passed.
+        const hasReason = this.#sources.some(
+          ({ skipped }, shard) => shard > 0 && skipped > (deliveries[shard]?.passedIndex ?? 0),
+        );
         check(hasReason, 'no needless overflow', () => `${name} is removed`);
         return false;
       }
@@ -174,14 +198,17 @@ export class ProcessEvents {
     this.#process.after(this.#world.random.around(PUBLISH_EVERY_MS), 'io', () => {
       if (this.#world.isCalm) return;
       this.#publishLater();
-      if (this.#pending < PENDING_MAX) void this.#publish().catch((error) => this.#world.failed(error));
+      if (this.#pending >= PENDING_MAX) return;
+      const { random } = this.#world;
+      const shard = random.int(0, this.#sources.length - 1);
+      const channel = random.pick([...CHANNELS, (this.#sources[shard] as Source).channel]);
+      this.#publish(shard, channel).catch(
+        (error) => error instanceof HoldfastError || this.#world.failed(error),
+      );
     });
   }
 
-  async #publish(): Promise<void> {
-    const { random } = this.#world;
-    const shard = random.int(0, this.#sources.length - 1);
-    const channel = random.pick([...CHANNELS, (this.#sources[shard] as Source).channel]);
+  async #publish(shard: number, channel: string): Promise<void> {
     const text = `${shard}/${this.#nextName()}`;
     const commands = [
       ['RPUSH', MESSAGES_KEY, `${channel} ${text}`],
@@ -190,10 +217,9 @@ export class ProcessEvents {
     this.#pending++;
     try {
       await this.#process.clients[shard]?.transaction(commands, decodeText);
-    } catch (error) {
-      if (!(error instanceof HoldfastError)) throw error;
+    } finally {
+      this.#pending--;
     }
-    this.#pending--;
   }
 
   #nextName(): string {
