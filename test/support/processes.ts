@@ -25,6 +25,8 @@ interface Answer {
   readonly error?: { readonly code: string; readonly message: string };
 }
 
+/** The wait for a stopped process blocks the thread, so the time limit of a test cannot end it. */
+const STOP_MS_MAX = 30_000;
 const ENDED = { code: 'EXIT', message: 'the process ended' };
 
 /** Returns whether a process with this id exists. */
@@ -114,7 +116,7 @@ export function sendSignal(child: ChildProcess, signal: NodeJS.Signals): void {
  */
 function waitUntilStopped(pid: number): void {
   const runs = (thread: string) => /\) [RS] /.test(readFileSync(`/proc/${pid}/task/${thread}/stat`, 'utf8'));
-  for (;;) {
+  for (const endMs = performance.now() + STOP_MS_MAX; performance.now() < endMs; ) {
     try {
       if (!readdirSync(`/proc/${pid}/task`).some(runs)) return;
     } catch {
@@ -123,6 +125,7 @@ function waitUntilStopped(pid: number): void {
     }
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
   }
+  throw new Error(`process ${pid} still runs ${STOP_MS_MAX} ms after SIGSTOP`);
 }
 
 /** Where the processes of a cluster run. Default: on this machine, and on its loopback. */
