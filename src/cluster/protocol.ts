@@ -115,6 +115,8 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
+  /** With spread data: whether this process has received entries or a snapshot, and has not dropped them. */
+  readonly hasLog?: boolean;
   /** With spread data: what this process could contribute to a recovery (rule H11). */
   readonly logEnd?: LogEnd;
   /** With spread data and a memory limit: the bytes that count towards it. */
@@ -129,7 +131,7 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly awaitsVoter?: boolean;
   /**
    * With spread data: whether the shard moves away from this member, and still counts the vote of its previous process. Also
-   * true during the last step of any change that replaces a lost vote.
+   * true on a new process during the last step of any change that replaces a lost vote.
    */
   readonly awaitsMove?: boolean;
   /** With spread data, in shard 0: the moves that run or are planned. Empty until this process has caught up. */

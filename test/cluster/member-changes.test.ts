@@ -107,6 +107,24 @@ describe('a departure (C12)', () => {
     expect(leave([1]).done).toBe(true);
   });
 
+  it.each([
+    [['p2'], false],
+    [['p2', 'p3'], false],
+    [['p1', 'p2', 'p3'], true],
+    [['p3'], true],
+  ])('with spread data needs no successor only if each row can spare it: %j', (row, isSpared) => {
+    const cluster = new Cluster();
+    const { changes, run } = lead(cluster, [2, 3]);
+    const { configuration } = cluster.raft(1).members;
+    cluster.do(1, (raft) => raft.change(cluster.now, { ...configuration, placement: [[], row] }));
+    const leave = () =>
+      changes.request({ action: 'leave', id: 2, runId: 'run', isDurable: true, connected: [1, 4] });
+    run();
+    leave();
+    run();
+    expect(leave().done).toBe(isSpared);
+  });
+
   it('is followed by a shard that the successor still copies, but an older decision is not', () => {
     const cluster = new Cluster({ peers: 2 });
     const { run, network } = lead(cluster, [2], [], 1);

@@ -127,10 +127,10 @@ export class Client {
     };
     const later = new Promise<void>((resolve) => this.#process.after(random.around(1), 'io', resolve));
     const [first, second] = await Promise.all([read(), later.then(read)]);
-    // H11: a recovery between the two reads can end the generation of the key, and lose its elements.
-    const mayShrink = Number.isFinite(this.#world.recoveries?.keptOf(`${shard}/${key}`));
+    // H11: a recovery between the two reads can end the generation of the key, and lose its newest elements.
+    const kept = this.#world.recoveries?.keptOf(`${shard}/${key}`) ?? first;
     check(
-      second >= first || mayShrink,
+      second >= Math.min(first, kept),
       'order of reads',
       () => `${this.#name} reads ${first} and then ${second} in ${shard}/${key}`,
     );

@@ -16,6 +16,8 @@ export interface Defect {
   readonly seed?: number;
   /** The kind of schedule that finds it most often. */
   readonly flavour?: Flavour;
+  /** With `seed`: whether all schedules have the flavour, as with `--flavour`. Otherwise a fifth are of any kind. */
+  readonly isUnmixed?: boolean;
   /** Narrows the flavour down to the schedules that find it soon. */
   readonly swarm?: Partial<Swarm>;
 }

@@ -66,7 +66,7 @@ export class LifeCycles {
       if (isNewFirst) await this.#open(this.#world.add(old.name));
       await this.#close(old);
       if (!isNewFirst) await this.#open(this.#world.add(old.name));
-      this.#world.spread?.deployed(old);
+      this.#world.spread?.deployed(old, isNewFirst);
     }
   }
 

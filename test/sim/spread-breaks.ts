@@ -1,5 +1,6 @@
 /** Deliberate defects in the rules for spread data. */
 import { MemberChanges } from '../../src/cluster/members/member-changes.js';
+import { Succession } from '../../src/cluster/members/succession.js';
 import { Barriers } from '../../src/cluster/shard/barriers.js';
 import { OwnRequests } from '../../src/cluster/shard/own-requests.js';
 import { Session } from '../../src/cluster/shard/session.js';
@@ -11,6 +12,7 @@ import { Moves } from '../../src/cluster/spread/moves.js';
 import { OwnReads } from '../../src/cluster/spread/own-reads.js';
 import { plannedMoves, withMove } from '../../src/cluster/spread/placement-table.js';
 import { SpreadShard } from '../../src/cluster/spread/spread-shard.js';
+import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
 import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
@@ -265,6 +267,27 @@ export const SPREAD_DEFECTS = {
       }),
     flavour: 'lastCopies',
   },
+  'close-during-hand-over': {
+    text: 'C12: the heir of a last copy ends when its row changes, and the leader ends before it aborts the change',
+    install: () =>
+      replace(ShardWorker.prototype, 'status', (original) => {
+        return function (this: ShardWorker) {
+          return original.call(this).map((status) => ({ ...status, hasLog: false, joint: undefined }));
+        };
+      }),
+    flavour: 'spreadLifeCycles',
+    // The row must change twice within a round trip, which happens in one of some hundred schedules.
+    seed: 1_525_222_380,
+    isUnmixed: true,
+  },
+  'close-asks-only-shard-0': {
+    text: 'C12: the only copy of a shard ends before the leader knows its successor, because shard 0 can spare it',
+    seed: 135,
+    isUnmixed: true,
+    install: () => replace(Succession.prototype, 'keepsMajorities', () => () => true),
+    flavour: 'deployedMoves',
+    swarm: { spread: { copies: 1, zones: 0, membersMax: 0 }, peers: 4, shards: 5, thinkMs: 1_000 },
+  },
   'removal-ignores-memory': {
     text: 'H10: a member is removed although a shard will not fit into the others',
     install: () =>
@@ -316,6 +339,7 @@ export const SPREAD_DEFECTS = {
   'open-during-joint-step': {
     text: 'C13: open() resolves while the joint step of such a move still needs the lost vote',
     seed: 7,
+    isUnmixed: true,
     install: () =>
       replace(LeaderReports.prototype, 'get', (original) => {
         return function (this: LeaderReports, shard) {

@@ -142,14 +142,10 @@ export class Spread {
    * C13: `old` has ended with its data, and its successor is open, so the platform stops the next process. A shard that
    * still counted the vote of `old` would then lack two of its copies.
    */
-  deployed(old: Peer): void {
-    // A configuration takes effect when the leader appends it (rule C1). Without a leader, the committed one applies.
-    const counts = (shard: number) => {
-      const { configuration } = this.#world.leader(shard)?.members(shard) ?? {};
-      return configuration === undefined
-        ? this.holds(old, shard)
-        : electorateOf(configuration).includes(old.id);
-    };
+  deployed(old: Peer, isNewFirst: boolean): void {
+    // A successor that has opened first has the shards of its rows already, and receives their votes a moment later (rule C4).
+    const isCopied = (shard: number) => isNewFirst && rowOf(this.decided, shard).includes(old.name);
+    const counts = (shard: number) => this.#newestVoters(shard).includes(old.id) && !isCopied(shard);
     const shard = this.#shards.find(counts);
     check(
       shard === undefined,
@@ -235,13 +231,23 @@ export class Spread {
    */
   #checkOneMove(next: Configuration): void {
     const { now } = this.#world.scheduler;
+    // A target has the data as soon as the leader appends its vote (rule H6).
+    const hasVote = (shard: number, id: MemberId) => this.#newestVoters(shard).includes(id);
     const lacksData = (shard: number, id: MemberId) =>
+      !hasVote(shard, id) &&
       !votersOf(this.#committed[shard] as Configuration).includes(id) &&
       now >= (this.#keptUntil.get(`${shard} ${id}`) ?? 0);
     const moving = this.#shards.filter((shard) =>
       membersOfRow(next, shard).some(({ id, isLeaving }) => !isLeaving && lacksData(shard, id)),
     );
     check(moving.length <= 1, 'one move at a time', () => `shards ${moving} move`);
+  }
+
+  /** Returns the voters of the configuration that the leader has appended last. Without a leader, the committed one applies. */
+  #newestVoters(shard: number): MemberId[] {
+    return electorateOf(
+      this.#world.leader(shard)?.members(shard)?.configuration ?? (this.#committed[shard] as Configuration),
+    );
   }
 
   get #shards(): number[] {

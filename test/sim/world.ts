@@ -108,7 +108,7 @@ export class World {
     const { broken, isIntact, flavour, trace, swarm, faultsMsMax = Number.POSITIVE_INFINITY } = options;
     this.random = new Random(seed);
     const defect = broken && BREAKS[broken];
-    const isMixed = flavour === undefined && defect?.seed !== undefined;
+    const isMixed = flavour === undefined && defect?.seed !== undefined && !defect.isUnmixed;
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, isMixed ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;

@@ -47,3 +47,27 @@ describe('the last copy of a shard', () => {
     expect(deps.clock.now()).toBeLessThan(2 * LIMITS.timeoutMs);
   });
 });
+
+describe('a process that closes during a hand-over', () => {
+  /** Returns when `leave` ends, if shard 1 has the status `before` for five steps and has recorded the departure afterwards. */
+  async function endMsWith(before: Partial<HostStatus>): Promise<number> {
+    const deps = closing(() => undefined);
+    const status = async () => {
+      const [shard] = (await deps.status()) as [HostStatus];
+      return [deps.clock.now() > 5 * STEP_MS ? shard : { ...shard, revision: 0, ...before }];
+    };
+    await leave({ ...deps, status }, SELF, LIMITS);
+    return deps.clock.now();
+  }
+
+  it('waits for a shard outside of its rows while it has the log', async () => {
+    expect(await endMsWith({ standing: 'guest', hasLog: true })).toBe(6 * STEP_MS);
+    expect(await endMsWith({ standing: 'guest', hasLog: false })).toBe(STEP_MS);
+  });
+
+  it('waits for the abort of its change if the new voter is lost', async () => {
+    const stuck = { voters: [2, 1], joint: [[2], [1]], hasMajority: false } as const;
+    expect(await endMsWith({ ...stuck, role: 'leader' })).toBe(6 * STEP_MS);
+    expect(await endMsWith({ ...stuck, role: 'follower' })).toBe(LIMITS.isolatedMs);
+  });
+});

@@ -125,7 +125,7 @@ describe('moves', { timeout: 120_000 }, () => {
     await cluster.stop('c');
     rmSync(cluster.dir('c'), { recursive: true });
     const waiting = ({ reason }: { reason: string }) => {
-      if (/^shard 1 lacks the previous copy.* to d\. .*cannot take a snapshot/.test(reason))
+      if (/^shard 1 lacks a lost copy.* to d\. .*cannot take a snapshot/.test(reason))
         for (const unblock of unblocks) unblock();
     };
     await cluster.start('c', { on: { waiting, unsafeClose: () => {} } });

@@ -81,7 +81,7 @@ export async function leave(
     // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
     // started has not heard a leader yet, and could receive a vote right then. So it stops only after
     // `isolatedMs`, or if no other process is connected.
-    if (late.hasMajority) reachedAtMs = clock.now();
+    if (late.hasMajority || mayAbort(late)) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
     // Unlike `some`, `filter` shows each shard to its watch, which compares it with the previous round.
@@ -95,6 +95,14 @@ export async function leave(
     }
     if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
   }
+}
+
+/**
+ * Whether the process leads a shard in the middle of a change. If the new voters are lost, it soon aborts the change and has its
+ * majority back (rule C11), or else resigns. It may have the only copy, so it must not end before that.
+ */
+function mayAbort({ role, joint }: HostStatus): boolean {
+  return role === 'leader' && joint !== undefined;
 }
 
 function isLastCopy({ voters, awaitsVoter }: HostStatus, self: Departure): boolean {
@@ -129,9 +137,12 @@ function reasonOf(status: HostStatus, self: Departure): string {
     : `shard ${status.shard} still changes its members`;
 }
 
-/** Whether the process has a vote in a shard, or can receive one. */
-function concerns({ standing, voters }: HostStatus, self: Departure): boolean {
-  return standing !== 'guest' || voters.includes(self.id);
+/**
+ * Whether the process has a vote in a shard, or can receive one. The row is no proof of the opposite: the leader of the shard
+ * may still follow an older table, and any process that has the log can receive a vote from it.
+ */
+function concerns({ standing, voters, hasLog }: HostStatus, self: Departure): boolean {
+  return standing !== 'guest' || hasLog === true || voters.includes(self.id);
 }
 
 function askUntil(

@@ -11,7 +11,7 @@ export interface AwaitedShard {
   readonly hasLeader: boolean;
   /** Whether the process has caught up, and waits only for its vote. */
   readonly hasData: boolean;
-  /** Whether the process needs no copy, and waits until the shard has moved away from its previous process. */
+  /** Whether the process needs no copy, and waits until the shard has moved away from a lost process. */
   readonly awaitsMove?: boolean | undefined;
   /** The pending move of the shard. */
   readonly move?: MoveStatus | undefined;
@@ -94,10 +94,10 @@ function diagnose(opening: Opening): [reason: string, step: string] {
   ];
 }
 
-/** A shard moves away from this member, and counts the vote of its previous process until then. */
+/** A shard moves, and counts the vote of a lost process until then. That is usually the previous process of this member. */
 function diagnoseMove({ shard, move }: AwaitedShard, ifSlow: string): [reason: string, step: string] {
   const target = move?.to ?? 'another member';
-  const reason = `shard ${shard} lacks the previous copy of this peer, until it has moved to ${target}`;
+  const reason = `shard ${shard} lacks a lost copy, until it has moved to ${target}`;
   if (move?.failure === undefined) return [reason, ifSlow];
   return [`${reason}. That move is stuck: ${move.failure}`, `repair that, or stop ${target}`];
 }

@@ -43,6 +43,7 @@ function withoutInternals(status: HostStatus) {
     copying,
     awaitsVoter,
     awaitsMove,
+    hasLog,
     logEnd,
     replaying,
     joint,

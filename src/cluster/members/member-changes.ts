@@ -246,9 +246,7 @@ export class MemberChanges {
     // No change is due, so the process keeps its vote: on its disk, or as the last copy. If the others have
     // no majority without it, no vote can be replaced after its end. So it waits for the new processes that
     // still copy the data.
-    const voters = votersOf(configuration);
-    const staying = members.filter((member) => !succession.isVacant(member));
-    if (isDurable && staying.length >= majority(voters.length)) return DONE;
+    if (isDurable && succession.keepsMajorities(id)) return DONE;
     // A new process is open as soon as the leader has given it the data. If that leader closes next, the following
     // one may not be connected to the new process yet. It would find no successor, and let the needed vote go.
     if (!connected.every((other) => succession.isRunning(other)))

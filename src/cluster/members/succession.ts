@@ -12,6 +12,7 @@ import {
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
+import { membersOfRow } from '../spread/placement-table.js';
 import type { ConnectedPeer } from '../transport.js';
 import { memberOf, witnessConflict } from './witness-members.js';
 
@@ -86,6 +87,19 @@ export class Succession {
   /** Whether the vote of a member waits for a successor, because its process is gone or closes. */
   isVacant({ id }: Member): boolean {
     return !this.isRunning(id) || this.departureOf(id) !== undefined;
+  }
+
+  /**
+   * Whether each shard in which the process `id` votes has a majority without the vacant members. With spread data, shard 0 is
+   * no measure for the others: it can spare one of five members, although that one has the only copy of another shard.
+   */
+  keepsMajorities(id: MemberId): boolean {
+    const { placement = [[]] } = this.#configuration;
+    return [...placement.keys()].every((shard) => {
+      const voters = membersOfRow(this.#configuration, shard).filter((member) => member.id !== 0);
+      const staying = voters.filter((member) => !this.isVacant(member));
+      return voters.every((member) => member.id !== id) || staying.length >= majority(voters.length);
+    });
   }
 
   /** Returns the processes that can take the vote of a member as soon as they have the data. */

@@ -39,6 +39,8 @@ const NO_TABLE: PlacementTable = [];
 export interface SpreadShardDeps {
   readonly shard: ShardId;
   readonly self: MemberId;
+  /** Whether the process has started with the directory of an earlier run, and so has kept its id. */
+  readonly restarted: boolean;
   readonly settings: Pick<WorkerSettings, 'self' | 'hold' | 'shards' | 'timeoutMs' | 'failFast'>;
   readonly host: ShardHost;
   readonly machine: Replica;
@@ -268,13 +270,14 @@ export class SpreadShard implements ShardListener {
 
   /** See {@link HostStatus.awaitsMove}. A shard that cannot elect a leader does not move, so waiting for it is useless. */
   get awaitsMove(): boolean {
-    const { shard, self, settings, network, reports } = this.#deps;
+    const { shard, self, restarted, settings, network, reports } = this.#deps;
     if (shard === 0 || network.members === undefined) return false;
     const report = reports.get(shard);
     if (reports.isSilent(shard) && !this.#reaches(report ?? { voters: [] })) return false;
-    // This wait takes a round trip, and may concern another member. So an outdated report must not prolong it.
-    if (report !== undefined && !reports.isSilent(shard) && replacesLostVote(network.members, report))
-      return true;
+    // Only a new process can be the successor of the lost vote. It may as well be that of another member, so an
+    // outdated report must not prolong this wait, which normally takes a round trip.
+    const mayBeSuccessor = !restarted && report !== undefined && !reports.isSilent(shard);
+    if (mayBeSuccessor && replacesLostVote(network.members, report)) return true;
     const process = { id: self, name: settings.self.name };
     return countsPredecessor(network.members, shard, process, report, (id) => network.isUp(id));
   }

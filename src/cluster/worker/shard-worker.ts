@@ -273,6 +273,7 @@ export class ShardWorker {
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
+          hasLog: status.lastIndex > 0 && !host.raft.holding.isDropped,
           logEnd: logEndOf(host),
           attempts,
         }),
