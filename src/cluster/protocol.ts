@@ -115,8 +115,8 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
-  /** With spread data: whether this process has received entries or a snapshot, and has not dropped them. */
-  readonly hasLog?: boolean;
+  /** With spread data: whether this process has the log, and is connected to a leader that could therefore make it a voter. */
+  readonly isEligible?: boolean;
   /** With spread data: what this process could contribute to a recovery (rule H11). */
   readonly logEnd?: LogEnd;
   /** With spread data and a memory limit: the bytes that count towards it. */

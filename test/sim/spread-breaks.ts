@@ -272,7 +272,7 @@ export const SPREAD_DEFECTS = {
     install: () =>
       replace(ShardWorker.prototype, 'status', (original) => {
         return function (this: ShardWorker) {
-          return original.call(this).map((status) => ({ ...status, hasLog: false, joint: undefined }));
+          return original.call(this).map((status) => ({ ...status, isEligible: false, joint: undefined }));
         };
       }),
     flavour: 'spreadLifeCycles',

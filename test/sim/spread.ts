@@ -144,7 +144,9 @@ export class Spread {
    */
   deployed(old: Peer, isNewFirst: boolean): void {
     // A successor that has opened first has the shards of its rows already, and receives their votes a moment later (rule C4).
-    const isCopied = (shard: number) => isNewFirst && rowOf(this.decided, shard).includes(old.name);
+    // That takes a majority of the other voters, so at least three.
+    const isCopied = (shard: number) =>
+      isNewFirst && rowOf(this.decided, shard).includes(old.name) && this.#newestVoters(shard).length >= 3;
     const counts = (shard: number) => this.#newestVoters(shard).includes(old.id) && !isCopied(shard);
     const shard = this.#shards.find(counts);
     check(

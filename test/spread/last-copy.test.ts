@@ -49,25 +49,35 @@ describe('the last copy of a shard', () => {
 });
 
 describe('a process that closes during a hand-over', () => {
-  /** Returns when `leave` ends, if shard 1 has the status `before` for five steps and has recorded the departure afterwards. */
-  async function endMsWith(before: Partial<HostStatus>): Promise<number> {
+  /** Returns when `leave` ends, if the shards are as in `before` for five steps and have recorded the departure afterwards. */
+  async function endMsWith(...before: Partial<HostStatus>[]): Promise<number> {
     const deps = closing(() => undefined);
     const status = async () => {
       const [shard] = (await deps.status()) as [HostStatus];
-      return [deps.clock.now() > 5 * STEP_MS ? shard : { ...shard, revision: 0, ...before }];
+      const changes = deps.clock.now() > 5 * STEP_MS ? [{}] : before.map((one) => ({ revision: 0, ...one }));
+      return changes.map((change) => ({ ...shard, ...change }));
     };
     await leave({ ...deps, status }, SELF, LIMITS);
     return deps.clock.now();
   }
 
   it('waits for a shard outside of its rows while it has the log', async () => {
-    expect(await endMsWith({ standing: 'guest', hasLog: true })).toBe(6 * STEP_MS);
-    expect(await endMsWith({ standing: 'guest', hasLog: false })).toBe(STEP_MS);
+    expect(await endMsWith({ standing: 'guest', isEligible: true })).toBe(6 * STEP_MS);
+    expect(await endMsWith({ standing: 'guest', isEligible: false })).toBe(STEP_MS);
+  });
+
+  it('keeps its vote on disk at once, even if a shard in which it does not vote lags', async () => {
+    const deps = closing(() => undefined);
+    const own = { shard: 0, revision: 2, standing: 'voter', voters: [1, 2], hasMajority: true };
+    const other = { ...own, shard: 1, revision: 1, standing: 'guest', voters: [2], isEligible: true };
+    const status = async () => [own, other] as unknown as HostStatus[];
+    const ask = () => Promise.reject(new Error('no leader is needed'));
+    expect(await leave({ ...deps, status, ask }, { ...SELF, isDurable: true }, LIMITS)).toBeUndefined();
   });
 
   it('waits for the abort of its change if the new voter is lost', async () => {
     const stuck = { voters: [2, 1], joint: [[2], [1]], hasMajority: false } as const;
-    expect(await endMsWith({ ...stuck, role: 'leader' })).toBe(6 * STEP_MS);
+    expect(await endMsWith({ hasMajority: false }, { ...stuck, role: 'leader' })).toBe(6 * STEP_MS);
     expect(await endMsWith({ ...stuck, role: 'follower' })).toBe(LIMITS.isolatedMs);
   });
 });

@@ -81,7 +81,7 @@ export async function leave(
     // Without a majority, no departure can be recorded, so waiting is useless. But a process that has just
     // started has not heard a leader yet, and could receive a vote right then. So it stops only after
     // `isolatedMs`, or if no other process is connected.
-    if (late.hasMajority || mayAbort(late)) reachedAtMs = clock.now();
+    if (late.hasMajority || waiting.some(mayAbort)) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
     // Unlike `some`, `filter` shows each shard to its watch, which compares it with the previous round.
@@ -141,8 +141,8 @@ function reasonOf(status: HostStatus, self: Departure): string {
  * Whether the process has a vote in a shard, or can receive one. The row is no proof of the opposite: the leader of the shard
  * may still follow an older table, and any process that has the log can receive a vote from it.
  */
-function concerns({ standing, voters, hasLog }: HostStatus, self: Departure): boolean {
-  return standing !== 'guest' || hasLog === true || voters.includes(self.id);
+function concerns({ standing, voters, isEligible }: HostStatus, self: Departure): boolean {
+  return standing !== 'guest' || isEligible === true || voters.includes(self.id);
 }
 
 function askUntil(
@@ -164,7 +164,8 @@ function askUntil(
  * need a leader to know this. So all peers with directories can stop at once, without waiting for elections.
  */
 function keepsVote(self: Departure, shards: readonly HostStatus[], peers: readonly PeerInfo[]): boolean {
-  const isSettled = shards.every(({ standing, revision }) => {
+  const isSettled = shards.every(({ standing, revision, voters }) => {
+    if (standing === 'guest' && !voters.includes(self.id)) return true;
     return (standing === 'voter' || standing === 'guest') && revision === shards[0]?.revision;
   });
   const names = peers.map(({ name }) => name);

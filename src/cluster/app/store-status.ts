@@ -43,7 +43,7 @@ function withoutInternals(status: HostStatus) {
     copying,
     awaitsVoter,
     awaitsMove,
-    hasLog,
+    isEligible,
     logEnd,
     replaying,
     joint,

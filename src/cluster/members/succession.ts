@@ -90,7 +90,7 @@ export class Succession {
   }
 
   /**
-   * Whether each shard in which the process `id` votes has a majority without the vacant members. With spread data, shard 0 is
+   * Whether each row with the process `id` has a majority without the vacant members. With spread data, shard 0 is
    * no measure for the others: it can spare one of five members, although that one has the only copy of another shard.
    */
   keepsMajorities(id: MemberId): boolean {

@@ -274,8 +274,8 @@ export class SpreadShard implements ShardListener {
     if (shard === 0 || network.members === undefined) return false;
     const report = reports.get(shard);
     if (reports.isSilent(shard) && !this.#reaches(report ?? { voters: [] })) return false;
-    // Only a new process can be the successor of the lost vote. It may as well be that of another member, so an
-    // outdated report must not prolong this wait, which normally takes a round trip.
+    // The lost vote can be that of any member, and its step normally takes a round trip. A step that hangs must not keep
+    // unrelated members from restarting. So only a new process waits, and only while the report is recent.
     const mayBeSuccessor = !restarted && report !== undefined && !reports.isSilent(shard);
     if (mayBeSuccessor && replacesLostVote(network.members, report)) return true;
     const process = { id: self, name: settings.self.name };

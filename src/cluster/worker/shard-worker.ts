@@ -273,7 +273,7 @@ export class ShardWorker {
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
-          hasLog: status.lastIndex > 0 && !host.raft.holding.isDropped,
+          isEligible: host.raft.holding.hasLog && this.#network.isUp(status.leader),
           logEnd: logEndOf(host),
           attempts,
         }),
