@@ -115,7 +115,10 @@ export interface HostStatus extends RaftStatus, Electorate {
   readonly snapshots?: SnapshotCounts | undefined;
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
-  /** With spread data: whether this process has the log, and is connected to a leader that could therefore make it a voter. */
+  /**
+   * With spread data: whether the shard may need the vote of this process. Either its removal is not committed yet (rule C5), or
+   * it has the log and is connected to the leader, which could therefore make it a voter.
+   */
   readonly isEligible?: boolean;
   /** With spread data: what this process could contribute to a recovery (rule H11). */
   readonly logEnd?: LogEnd;

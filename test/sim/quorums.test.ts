@@ -44,6 +44,20 @@ function remove(world: World, { name }: Peer): void {
   leader?.run(0, () => leader.process?.worker.change({ action: 'remove', name }));
 }
 
+it('the source of a move is needed until its removal is committed (C5)', UNTIMED, async () => {
+  const world = await started({ peers: 3, shards: 2, spread: { copies: 1, zones: 0, membersMax: 0 } });
+  const source = world.leader(1) as Peer;
+  const status = () => source.process?.worker.status()[1];
+  remove(world, source);
+  await world.run(world.scheduler.now + 3_000, () => status()?.joint !== undefined);
+  await world.run(world.scheduler.now + 3_000, () => status()?.voters.includes(source.id) === false);
+  expect(source.members(1)?.committed).toBe(false);
+  const leader = world.leader(1) as Peer;
+  kill(world, leader);
+  await world.run(world.scheduler.now + 1_000, () => !source.process?.network.isUp(leader.id));
+  expect(status()).toMatchObject({ standing: 'guest', isEligible: true });
+});
+
 describe('recover()', UNTIMED, () => {
   const three = () => started({ peers: 3, shards: 1, spread: undefined });
   const recoverOn = ({ id, name, process }: Peer, shards = (process as Process).worker.status()) => {
