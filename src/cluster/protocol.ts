@@ -116,8 +116,8 @@ export interface HostStatus extends RaftStatus, Electorate {
   /** With spread data: whether this process has the keys and has caught up. */
   readonly isHeld?: boolean;
   /**
-   * With spread data: whether the shard may need the vote of this process. Either its removal is not committed yet (rule C5), or
-   * it has the log and is connected to the leader, which could therefore make it a voter.
+   * With spread data: whether the shard may need the vote of this process. That holds until its removal is committed (rule C5).
+   * It also holds while the process has the log and reaches the leader, which could make it a voter.
    */
   readonly isEligible?: boolean;
   /** With spread data: what this process could contribute to a recovery (rule H11). */
