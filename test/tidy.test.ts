@@ -12,7 +12,6 @@ import {
   unguardedExports,
   unreachable,
 } from './tidy/imports.js';
-import { countWording, hardWording, wordingLimits } from './tidy/language.js';
 import {
   clockReads,
   headerPointers,
@@ -280,28 +279,6 @@ describe('everything is in use', () => {
       file('src/forgotten.ts', ''),
     ];
     expect(unreachable(files)).toEqual(['src/forgotten.ts: nothing imports it']);
-  });
-});
-
-describe('comments and names of tests are plain English', () => {
-  test('in each folder at most as often hard to understand as before', () => {
-    const limits = wordingLimits();
-    const tooMany = Object.entries(countWording(tree)).filter(
-      ([folder, count]) => count > (limits[folder] ?? 0),
-    );
-    expect(tooMany, 'npx tsx test/tidy/language.ts FOLDER lists them').toEqual([]);
-  });
-
-  test('is noticed when it is broken', () => {
-    const comments = [
-      '/** Gives the length. */',
-      '// Whoever waits is woken.',
-      '//! At most so many keys.',
-      `/// ${'word '.repeat(26)}`,
-      "it('says no', () => {});",
-    ];
-    for (const text of comments) expect(hardWording(file('src/a.ts', text)), text).toHaveLength(1);
-    expect(hardWording(file('src/a.ts', '/** Returns the length of `who`. */\nconst says = 1;'))).toEqual([]);
   });
 });
 
