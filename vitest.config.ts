@@ -52,7 +52,7 @@ const SLOW = [
   'test/resp/{administration,clients,cluster,sentinel}.test.ts',
   'test/resp/{blocking,blocking-order}.test.ts',
   'test/resp/{client-limits,message-order,misuse}.test.ts',
-  'test/resp/{migrate,migrate-cluster,server-commands}.test.ts',
+  'test/resp/server-commands.test.ts',
   'test/resp/{config-set,databases,with-log}.test.ts',
   'test/spread/resp*.test.ts',
   'test/cluster/damage.test.ts',

@@ -192,7 +192,7 @@ export type { Role, Timers } from './raft/types.js';
 export type { Consistency } from './rdb/consistency.js';
 export type { KeyFilter, LoadOptions, LoadResult, SaveOptions, SaveResult } from './rdb/index.js';
 export type { RespAddress } from './resp/server/endpoint.js';
-export type { MigrateOptions, SyncedCopies, WaitaofOptions } from './server-commands.js';
+export type { SyncedCopies, WaitaofOptions } from './server-commands.js';
 export { openShared } from './shared-store.js';
 export { open, Store, type UpgradeOptions } from './store.js';
 export type { FollowOptions, TakeOverOptions, Upstream } from './upstream/index.js';

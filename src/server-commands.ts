@@ -2,32 +2,20 @@
 import type { Duplex } from 'node:stream';
 import { AsyncCommands } from './commands/api/async.js';
 import { Meter } from './commands/api/meter.js';
-import { bytes, count, type OneOrMore, positive, pushAll } from './commands/arguments.js';
+import { count, positive } from './commands/arguments.js';
 import { install } from './commands/client-api.js';
-import { copyArgv } from './commands/executor.js';
-import { checkNames, flag, optionsOf } from './commands/options.js';
+import { checkNames } from './commands/options.js';
 import type { Engine } from './engine/engine.js';
 import { refusalOf } from './engine/refusals.js';
 import { HoldfastError } from './errors.js';
-import type { Argument, Bytes, ReplyValue } from './native/addon.js';
-import { text, trueOrFalse } from './option-checks.js';
-import { parseRedisAddress } from './redis-client/redis-address.js';
+import type { Argument, ReplyValue } from './native/addon.js';
+import { trueOrFalse } from './option-checks.js';
 import { thrownBy } from './resp-codec/encode.js';
 import { decodeOrThrow } from './resp-codec/reply.js';
 import { ReplySplitter } from './resp-codec/reply-splitter.js';
 import { encodeCommand } from './resp-codec/request-encoder.js';
 
 const TIMEOUT_MS = 10_000;
-
-/** Options of `migrate`. */
-export interface MigrateOptions {
-  /** Whether the keys also stay in this store. Default: false. */
-  copy?: boolean | undefined;
-  /** Whether existing keys of the target are overwritten. Default: false. */
-  replace?: boolean | undefined;
-  /** Milliseconds for which the target may be silent, or another transfer may have one of the keys. Default: 10,000. */
-  timeoutMs?: number | undefined;
-}
 
 /** Options of `waitaof`. */
 export interface WaitaofOptions {
@@ -47,11 +35,6 @@ export interface SyncedCopies {
   replicas: number;
 }
 
-const pushMigrateFlags = optionsOf<Omit<MigrateOptions, 'timeoutMs'>>('migrate', {
-  copy: flag,
-  replace: flag,
-});
-
 /** The commands of a store that run outside of its log. Transactions and scripts cannot contain them. */
 export abstract class ServerCommands extends AsyncCommands<string> {
   readonly #name: string;
@@ -66,33 +49,6 @@ export abstract class ServerCommands extends AsyncCommands<string> {
 
   /** @internal Opens a connection for a Redis client of this thread. */
   abstract connectClient(): Promise<Duplex>;
-
-  /**
-   * Moves keys to another store or to a Redis server at `redis://[user:password@]host[:port][/database]`. Returns false if
-   * none of the keys exists. A key is deleted here only if the target has accepted it, and if it has not changed
-   * meanwhile. After an error, some of the keys can have moved. Await earlier writes of the keys first.
-   *
-   * Redis: `MIGRATE`. O(size of the values).
-   * @throws TypeError at once, for an invalid address. The connection to the target cannot use TLS.
-   * @throws HoldfastError `CONFLICT` if a key has changed; `ERR` if the target refuses one; `IOERR` if the connection to it
-   * fails; `TRYAGAIN` if another transfer still has one of the keys after `timeoutMs`.
-   * @example
-   * await store.migrate('redis://10.0.0.9:6379', ['cart:1', 'cart:2'], { replace: true });
-   */
-  migrate(target: string, keys: OneOrMore<Bytes>, options?: MigrateOptions): Promise<boolean> {
-    const { host, port, db = 0, user, password, tls } = parseRedisAddress(text(target, 'target'));
-    if (tls !== undefined) throw new TypeError('migrate cannot use TLS; pass a redis:// address');
-    checkNames('migrate', options ?? {}, ['copy', 'replace', 'timeoutMs']);
-    const { timeoutMs = TIMEOUT_MS, ...flags } = options ?? {};
-    const argv = pushMigrateFlags(
-      ['MIGRATE', host, port, '', db, positive(timeoutMs, "option 'timeoutMs'")],
-      flags,
-    );
-    if (user !== undefined) argv.push('AUTH2', user, password ?? '');
-    else if (password !== undefined) argv.push('AUTH', password);
-    argv.push('KEYS');
-    return this.#ask(copyArgv(pushAll(argv, keys, 'keys', bytes))).then((reply) => reply === 'OK');
-  }
 
   /**
    * Waits until disks have synced all acknowledged writes, and returns which have. After `timeoutMs`, these can be fewer

@@ -15,7 +15,6 @@ import type { Inbox } from './commands/inbox.js';
 import type { ReplicaOfSettings, UpstreamServices } from './commands/replicaof.js';
 import type { Subscriptions } from './commands/subscriptions.js';
 import type { Tracking } from './commands/tracking.js';
-import type { RunningMigrations } from './migrate/running.js';
 import type { SharedCounters } from './shared-counters.js';
 import type { SharedValue } from './shared-value.js';
 import type { Topology } from './topology/view.js';
@@ -264,7 +263,6 @@ export interface ServerContext {
   /** The settings that never change. */
   readonly settings: Settings;
   readonly replicaOf: ReplicaOfSettings;
-  readonly migrations: RunningMigrations;
   readonly port: number;
   /** Missing without the option `resp`. */
   readonly discovery?: Discovery | undefined;

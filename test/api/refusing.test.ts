@@ -37,7 +37,6 @@ const ARGUMENTS: Readonly<Record<string, unknown[]>> = {
   lmove: ['k', 'k', 'left', 'left'],
   lmpop: ['k', 'left'],
   lock: ['k', { ttlMs: 1_000 }],
-  migrate: ['redis://127.0.0.1:1', 'k'],
   xautoclaim: ['k', 'g', 'c', 0, '0'],
   xclaim: ['k', 'g', 'c', 0, '1-0'],
   xread: [{ k: '0' }],

@@ -182,8 +182,6 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       ...['lcs specs', 'pubsub|help categories'],
       // PFCOUNT only reads, SINTERSTORE overwrites, and the key after STORE has a specification.
       ...['pfcount specs', 'sinterstore specs', 'sort specs', 'sort_ro specs', 'sort_ro flags'],
-      // Redis searches for KEYS from the end, and marks that specification as incomplete.
-      'migrate specs',
       // They have the options REPLACE and FORCE.
       ...['replicaof arity', 'slaveof arity'],
     ];
@@ -204,8 +202,6 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
         'sort a store x store y',
         'georadius a 1 2 3 m store d',
         'memory usage k',
-        'migrate h 1 k 0 0 auth keys',
-        'migrate h 1  0 0 auth keys keys a b',
         'nope k',
         'get a b',
         'echo a',

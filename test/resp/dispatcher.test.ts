@@ -11,7 +11,6 @@ import { ClientLimits } from '../../src/resp/client-limits.js';
 import { sharedClientSettings } from '../../src/resp/client-settings.js';
 import { ReplicaOfSettings } from '../../src/resp/commands/replicaof.js';
 import { type Dispatched, Dispatcher } from '../../src/resp/connection/dispatcher.js';
-import { RunningMigrations } from '../../src/resp/migrate/running.js';
 import { SharedCounters } from '../../src/resp/shared-counters.js';
 import { failure, thrownBy } from '../../src/resp-codec/encode.js';
 import { decodeReply } from '../../src/resp-codec/reply.js';
@@ -60,7 +59,6 @@ function connection() {
     clientSettings: sharedClientSettings(),
     keyspaces: [],
     replicaOf: new ReplicaOfSettings(),
-    migrations: new RunningMigrations(),
     clients: new Map(),
     settings: new Map(),
     port: 0,

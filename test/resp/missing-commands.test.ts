@@ -18,6 +18,7 @@ const EXCEPTIONS = {
   commands: [
     'FAILOVER',
     'HOTKEYS',
+    'MIGRATE',
     'MODULE LOAD',
     'MODULE LOADEX',
     'MODULE UNLOAD',

@@ -62,7 +62,7 @@ const NOT_COMPARED: Readonly<Record<string, RegExp>> = {
   'they describe or change this process':
     /^(acl|latency|slowlog|monitor|shutdown|bgrewriteaof|lastsave|role)\b|\|kill$|^config\|(resetstat|rewrite)$|^memory\|(stats|doctor|purge|malloc-stats)$|^debug\|(reload|set-active-expire)$/,
   'they depend on the members: see resp.test.ts and resp-cluster.test.ts':
-    /^(wait|waitaof|migrate|sentinel\|.*|cluster\|(info|myid|nodes|replicas|shards|slaves|slots))$/,
+    /^(wait|waitaof|sentinel\|.*|cluster\|(info|myid|nodes|replicas|shards|slaves|slots))$/,
   'the tests of subscriptions with spread data have them': /subscribe$|^pubsub\|/,
   'the tests of backups with spread data have them':
     /^(save|bgsave|p?sync|replconf|replicaof|slaveof|holdfast\.waitreplicas|debug\|digest)$/,

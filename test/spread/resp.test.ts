@@ -120,14 +120,6 @@ describe('three members with two copies', () => {
     });
   });
 
-  test('MIGRATE moves keys of all shards', async () => {
-    await using target = await open({ resp: { port: 0 } });
-    const keys = times(200, (n) => `moving:${n}`);
-    await Promise.all(keys.map((key) => guest.set(key, key)));
-    expect(await guest.migrate(`redis://127.0.0.1:${portOf(target)}`, [...keys, 'missing'])).toBe(true);
-    expect([await target.mget(keys), await guest.keys('moving:*')]).toEqual([keys, []]);
-  });
-
   test('the memory of a process is marked as a part, and INFO keyspace counts all keys', async () => {
     const redis = connect(guest);
     await Promise.all(TAGS.map((tag) => redis.set(`${tag}e`, 1, 'EX', 100_000)));

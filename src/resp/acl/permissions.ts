@@ -6,7 +6,6 @@ import { RUNS_SCRIPT, withCaller } from '../../commands/script-caller.js';
 import { native } from '../../native/addon.js';
 import type { Denial } from '../../native/addon-activity.js';
 import { carriedRequest, descriptionOf, excerpt, nameOf } from '../command.js';
-import { keysOfMigration } from '../migrate/request.js';
 import { COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { hasAllKeys, isFirstArgumentRule, type Selector, type User } from './rules.js';
 
@@ -48,7 +47,7 @@ function encodeSelectors(selectors: readonly Selector[], known: readonly Descrip
   return Buffer.from(lines.join('\n'), 'latin1');
 }
 
-/** Converts a request, such as one of a light client, to a request that needs the same permissions and that native code knows. */
+/** Converts a request of a light client to the request of Redis that needs the same permissions. */
 function equivalentOf(argv: readonly Buffer[]): readonly Buffer[] {
   switch (nameOf(argv[0])) {
     case 'HOLDFAST.UNWATCH':
@@ -59,9 +58,6 @@ function equivalentOf(argv: readonly Buffer[]): readonly Buffer[] {
       return [Buffer.from('INFO')];
     case 'HOLDFAST.WAITREPLICAS':
       return [Buffer.from('WAIT')];
-    // Native code has no parser for this command, so it receives only the host and the keys.
-    case 'MIGRATE':
-      return [...argv.slice(0, 2), ...keysOfMigration(argv)];
     default:
       return carriedRequest(argv);
   }

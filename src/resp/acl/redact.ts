@@ -5,7 +5,6 @@ import type { Description } from '../reference/catalog.js';
 /** The number of leading arguments that cannot be passwords, even if the request is invalid. */
 const PUBLIC_ARGUMENTS = new Map([
   ['auth', 1],
-  ['migrate', 6],
   ['acl|setuser', 2],
   ['acl|dryrun', 4],
   ['command|getkeys', 3],

@@ -39,7 +39,7 @@ export const CATEGORIES = new Set([...CATALOG.values()].flatMap(({ categories })
 export const SEPARATOR = /[\0\t-\r ]/;
 
 /** Rules from a Redis server may name these commands, although holdfast lacks them. */
-const ABSENT = /^(failover|restore-asking|(module|cluster|debug)\|[a-z-]+)$/;
+const ABSENT = /^(migrate|failover|restore-asking|(module|cluster|debug)\|[a-z-]+)$/;
 const ALIASES = new Map([
   ['allkeys', '~*'],
   ['allchannels', '&*'],

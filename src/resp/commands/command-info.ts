@@ -3,7 +3,6 @@ import { native, type ReplyEncoding } from '../../native/addon.js';
 import { array, bulk, error, integer, map, nil, record, set, status } from '../../resp-codec/encode.js';
 import type { Client } from '../client.js';
 import { descriptionOf, excerpt, type Family, family, fitsArity, nameOf, SYNTAX_ERROR } from '../command.js';
-import { keysOfMigration } from '../migrate/request.js';
 import { CATALOG, COMMAND_LIST, type Description } from '../reference/catalog.js';
 import { findKeys, type KeySpec, keyRange } from '../reference/key-specs.js';
 import type { Parameter } from '../reference/syntax.js';
@@ -121,16 +120,6 @@ function keyFlagsOf({ flags }: KeySpec, at: number, argv: readonly Buffer[]): re
   return flags.includes('variable_flags') ? (native.keyFlagsOf(argv)[at] ?? flags) : flags;
 }
 
-/** The specifications of `MIGRATE` cannot express that `KEYS` replaces the single key, or that a password is no keyword. */
-function keysOf(
-  { name }: Description,
-  spec: KeySpec,
-  argv: readonly Buffer[],
-): readonly Buffer[] | undefined {
-  if (name !== 'migrate') return findKeys(spec, argv);
-  return spec.keyword === undefined ? keysOfMigration(argv) : [];
-}
-
 function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client): string {
   const command = descriptionOf(argv);
   if (command === undefined) return error('ERR Invalid command specified');
@@ -141,7 +130,7 @@ function keys([, subcommand, ...argv]: readonly Buffer[], { protocol }: Client):
   const withFlags = nameOf(subcommand) === 'GETKEYSANDFLAGS';
   const found = specs.flatMap((spec, at) => {
     const flags = set(keyFlagsOf(spec, at, argv).map(status), protocol);
-    return keysOf(command, spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
+    return findKeys(spec, argv)?.map((key) => (withFlags ? array([bulk(key), flags]) : bulk(key)));
   });
   if (found.length > 0 && found.every((key) => key !== undefined)) return array(found);
   return command.flags.includes('no_mandatory_keys')

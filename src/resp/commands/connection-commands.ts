@@ -18,7 +18,6 @@ import {
   type Run,
   wrongArity,
 } from '../command.js';
-import { migrate } from '../migrate/migrate.js';
 import { type Description, serverCommandOf } from '../reference/catalog.js';
 import { REPLICATION } from '../replication/commands.js';
 import { CLUSTER_COMMANDS } from '../topology/cluster.js';
@@ -99,7 +98,6 @@ export const COMMANDS: ReadonlyMap<string, ConnectionCommand> = new Map<string, 
   ['MONITOR', monitor],
   ['WAIT', wait],
   ['WAITAOF', waitAof],
-  ['MIGRATE', migrate],
   ['LOLWUT', lolwut],
   ...Object.entries(PERSISTENCE),
   ...Object.entries(REPLICATION),

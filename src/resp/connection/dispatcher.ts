@@ -218,8 +218,8 @@ export class Dispatcher {
 
   #runOwn(argv: readonly Buffer[], { description, run }: OwnRequest): Dispatched {
     const { flags, dispatch } = description;
-    // Commands such as `MIGRATE` and `DEBUG POPULATE` choose their shards by themselves.
-    if (this.#executor.leaderReads !== undefined && (flags.includes('write') || flags.includes('admin')))
+    // Commands such as `DEBUG POPULATE` choose their shards by themselves.
+    if (this.#executor.leaderReads !== undefined && flags.includes('admin'))
       for (const shard of this.#server.keyspaces.keys()) this.#client.noteWrite(shard);
     if (this.#queue !== undefined) {
       if (flags.includes('no_multi') || dispatch.includes('neverQueued'))

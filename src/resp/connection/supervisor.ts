@@ -82,7 +82,7 @@ export class Supervisor {
 
   #writes(name: string): boolean {
     if (name === 'EXEC') return this.#queued.some(({ argv }) => this.#writes(nameOf(argv[0])));
-    return name === 'HOLDFAST.BLOCK' || name === 'MIGRATE' || factOf(name)?.write === true;
+    return name === 'HOLDFAST.BLOCK' || factOf(name)?.write === true;
   }
 
   #runRecorded(

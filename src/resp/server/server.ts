@@ -20,7 +20,6 @@ import { ReplicaOfSettings } from '../commands/replicaof.js';
 import { activityId } from '../commands/statistics.js';
 import { Connection } from '../connection/connection.js';
 import { Dispatcher } from '../connection/dispatcher.js';
-import { RunningMigrations } from '../migrate/running.js';
 import type { SharedCounters } from '../shared-counters.js';
 import { runTask } from '../threads.js';
 
@@ -61,7 +60,6 @@ export class RespServer {
   readonly #dependencies: RespDependencies;
   readonly #clients = new Map<number, Client>();
   readonly #replicaOf = new ReplicaOfSettings();
-  readonly #migrations = new RunningMigrations();
   readonly #connections = new Map<number, Connection>();
   readonly #counters: SharedCounters;
   readonly #users: Users;
@@ -87,10 +85,9 @@ export class RespServer {
     const timeout = new Promise((resolve) => {
       timer = setTimeout(resolve, limits.respCloseMs);
     });
-    const finishing = [this.#migrations, ...connections].map((each) => each.finish(closed));
+    const finishing = connections.map((connection) => connection.finish(closed));
     await Promise.race([Promise.all(finishing), timeout]);
     clearTimeout(timer);
-    this.#migrations.abort();
     for (const connection of this.#connections.values()) connection.destroy();
   }
 
@@ -199,7 +196,6 @@ export class RespServer {
       clientLimits: this.#limits,
       users: this.#users,
       replicaOf: this.#replicaOf,
-      migrations: this.#migrations,
       port: this.#counters.get('port'),
     };
   }

@@ -12,11 +12,8 @@ import type { Gate } from '../connection/gates.js';
 import type { Description } from '../reference/catalog.js';
 import { lacksMajority, type Node, whyNoMaster } from './view.js';
 
-/**
- * Each peer receives the messages of all shards. So a subscription need not move with the leader. `MIGRATE` handles
- * each of its keys on its own, so they need no common shard.
- */
-const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe', 'migrate'];
+/** Each peer receives the messages of all shards. So a subscription need not move with the leader. */
+const SERVED_EVERYWHERE = ['ssubscribe', 'sunsubscribe'];
 
 /**
  * After `READONLY`, a client receives `MOVED` for shards without a copy here at most once in this time. It needs one

@@ -25,22 +25,6 @@ export const GENERIC: Entries = {
   },
   'EXPIRETIME key': { since: '7.0.0', summary: 'Returns the Unix second at which a key expires.' },
   'KEYS pattern': { since: '1.0.0', summary: 'Searches the whole database for matching keys.' },
-  [`MIGRATE host port key index milliseconds [COPY] [REPLACE] [AUTH password|AUTH2 username password]
-    [KEYS key...]`]: {
-    since: '2.6.0',
-    summary: 'Transfers keys to another server. With KEYS, the first key must be an empty string.',
-    history: [
-      ['3.0.0', 'New: COPY, REPLACE.'],
-      ['3.0.6', 'New: KEYS.'],
-      ['4.0.7', 'New: AUTH.'],
-      ['6.0.0', 'New: AUTH2.'],
-    ],
-    flags: ['write'],
-    categories: ['keyspace', 'dangerous'],
-    tips: ['nondeterministic_output'],
-    keyFlags: ['RW', 'access', 'delete'],
-    dispatch: ['ordered', 'neverQueued'],
-  },
   'MOVE key index': { since: '1.0.0', summary: 'Transfers a key to a database that does not have it.' },
   OBJECT: { since: '2.2.3', helpSince: '6.2.0', summary: 'Shows how a value is stored and used.' },
   'OBJECT|ENCODING key': { summary: 'Returns the name of the representation of a value.' },
