@@ -38,7 +38,6 @@ const SLOW = [
   'test/spread/{console,cut-off,operations,shard-saves}.test.ts',
   'test/failover/survivor.test.ts',
   'test/failover/waiting.test.ts',
-  'test/failover/witness.test.ts',
   'test/monitoring/{cluster,health,serve}.test.ts',
   'test/{package,setup}.test.ts',
   'test/upstream/{follow,interruptions,random}.test.ts',

@@ -18,7 +18,7 @@ export type ErrorCode =
   | 'NOT_HELD'
   /** `store.local`: this peer has not caught up yet. */
   | 'NOT_READY'
-  /** The store was opened with `connect` or as a witness, so this process has no copy of the data. */
+  /** The store was opened with `connect`, so this process has no copy of the data. */
   | 'NOT_PEER'
   /** The store was opened with `redis`, and Redis has nothing that corresponds to this method. */
   | 'NOT_SUPPORTED'

@@ -23,8 +23,6 @@ export interface PeerStatus {
   readonly isMember: boolean;
   /** Whether its vote counts. False for a member after its process has left, until the next one has joined. */
   readonly hasVote: boolean;
-  /** Set for a witness, which has a log but no data. */
-  readonly isWitness?: true;
   /** Its option `zone`, if it has one. */
   readonly zone?: string;
   /** Set for a member that is being removed, while its shards move to the others. */

@@ -15,7 +15,7 @@ import { checkStore, RETRY_STEP_MS, retryDelayMs } from './store-clients.js';
 import { setTimeout } from './timers.js';
 
 /** After these errors of `Store.connectClient`, no further attempt can succeed. */
-const FINAL_CODES = ['CLOSED', 'NOT_PEER', 'NOT_SUPPORTED'];
+const FINAL_CODES = ['CLOSED', 'NOT_SUPPORTED'];
 const CLOSED = error('CLOSED the store is closed');
 const QUIT = Buffer.from(array([bulk('QUIT')]));
 

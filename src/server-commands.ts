@@ -21,7 +21,7 @@ const TIMEOUT_MS = 10_000;
 export interface WaitaofOptions {
   /** Whether to wait for the disk of this peer. For a light client, that is the peer which serves it. Default: true. */
   local?: boolean | undefined;
-  /** The number of other peers to wait for, without witnesses. Default: 0. */
+  /** The number of other peers to wait for. Default: 0. */
   replicas?: number | undefined;
   /** Milliseconds after which the call returns the numbers that were reached, at least 1. Default: 10,000. */
   timeoutMs?: number | undefined;
@@ -37,13 +37,11 @@ export interface SyncedCopies {
 
 /** The commands of a store that run outside of its log. Transactions and scripts cannot contain them. */
 export abstract class ServerCommands extends AsyncCommands<string> {
-  readonly #name: string;
   readonly #kind: Engine['kind'];
 
   /** @internal */
   constructor(name: string, engine: Engine) {
     super(engine.executor(false), false, new Meter(name));
-    this.#name = name;
     this.#kind = engine.kind;
   }
 
@@ -74,7 +72,7 @@ export abstract class ServerCommands extends AsyncCommands<string> {
 
   async #waitaof(argv: readonly Argument[]): Promise<SyncedCopies> {
     // Redis waits only for the writes of the same connection, so it would confirm a new one at once.
-    if (this.#kind === 'redis') throw refusalOf(this.#kind, this.#name, 'syncs');
+    if (this.#kind === 'redis') throw refusalOf(this.#kind, 'syncs');
     // The command covers what its peer has applied. After a read of all shards, that includes the writes of other peers.
     await this.dbsize();
     const [local, replicas] = (await this.#ask(argv)) as [number, number];

@@ -86,14 +86,13 @@ class AnyPeer {
 }
 
 function roleOf(
-  { name, isMember, hasVote, isWitness, isLeaving, isReplica }: PeerInfo,
+  { name, isMember, hasVote, isLeaving, isReplica }: PeerInfo,
   peers: readonly PeerInfo[],
 ): string {
-  const kind = isWitness ? 'witness' : 'member';
-  if (isLeaving) return `leaving ${kind}`;
-  if (hasVote) return kind;
-  if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return `next ${kind}`;
-  if (isMember || isWitness) return `${kind} without a vote`;
+  if (isLeaving) return 'leaving member';
+  if (hasVote) return 'member';
+  if (!isMember && peers.some((peer) => peer.isMember && peer.name === name)) return 'next member';
+  if (isMember) return 'member without a vote';
   return isReplica ? 'replica' : 'spare';
 }
 

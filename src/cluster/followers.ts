@@ -1,5 +1,5 @@
 /** Questions that a leader asks about its followers. */
-import { copiesOf, electorateOf, votersOf } from '../raft/configuration.js';
+import { electorateOf, votersOf } from '../raft/configuration.js';
 import type { Electorate } from '../raft/quorum.js';
 import type { Raft } from '../raft/raft.js';
 import type { MemberId } from '../raft/types.js';
@@ -32,9 +32,8 @@ export function withoutReplicas(
   raft: Raft,
   transport: Pick<ShardTransport, 'isReplica'>,
   except?: ReadonlyMap<MemberId, unknown>,
-): Pick<Raft, 'followers' | 'lowestIndexWithin' | 'bytesAfter' | 'members'> {
+): Pick<Raft, 'followers' | 'lowestIndexWithin' | 'bytesAfter'> {
   return {
-    members: raft.members,
     followers: () => raft.followers().filter(({ id }) => !transport.isReplica(id) || except?.has(id)),
     lowestIndexWithin: (index, bytes) => raft.lowestIndexWithin(index, bytes),
     bytesAfter: (index) => raft.bytesAfter(index),
@@ -71,12 +70,12 @@ export function readiestOf(raft: View, ids: readonly MemberId[]): MemberId | und
   return current.find((id) => !isReplaying(raft, id)) ?? current[0];
 }
 
-/** Returns the copy that can take over the leadership soonest. Among equals, it is the one with the longest log. */
+/** Returns the voter that can take over the leadership soonest. Among equals, it is the one with the longest log. */
 export function heirOf(raft: View): MemberId | undefined {
-  const copies = copiesOf(raft.members.configuration);
+  const voters = votersOf(raft.members.configuration);
   const candidates = raft
     .followers()
-    .filter(({ id, state, lostState }) => state === 'replicate' && copies.includes(id) && !lostState)
+    .filter(({ id, state, lostState }) => state === 'replicate' && voters.includes(id) && !lostState)
     .sort((a, b) => b.match - a.match)
     .map(({ id }) => id);
   return readiestOf(raft, candidates) ?? candidates[0];

@@ -204,7 +204,6 @@ export interface PeerInfo {
   readonly isEmpty?: true;
   /** Set for a running process with `role: 'replica'`. Unlike a spare, it cannot become a member. */
   readonly isReplica?: true;
-  readonly isWitness?: true;
   readonly zone?: string;
   readonly isLeaving?: true;
   /** Whether it is connected, or this process itself. */

@@ -94,11 +94,6 @@ export class ShardTransport {
     return this.#network.connected.get(peer)?.role === 'replica';
   }
 
-  /** Whether the peer is connected and has no data. */
-  isWitness(peer: MemberId): boolean {
-    return this.#network.connected.get(peer)?.role === 'witness';
-  }
-
   /** Sends a Raft message to `message.to`. */
   message(message: Message): void {
     if (message.type === 'heartbeat' || message.type === 'heartbeatReply') {

@@ -260,7 +260,7 @@ export interface StateLine {
 export interface ClusterView {
   /** The name of the store of the console. Empty before `open()` has created it. */
   readonly name: string;
-  readonly kind: 'memory' | 'member' | 'replica' | 'witness' | 'light-client' | 'redis' | 'unknown';
+  readonly kind: 'memory' | 'member' | 'replica' | 'light-client' | 'redis' | 'unknown';
   readonly state: 'opening' | 'ready' | 'no quorum' | 'draining' | 'closing' | 'faulted';
   readonly uptimeMs: number;
   /** What is wrong, with the worst first. Empty if the store is healthy. */
@@ -304,7 +304,7 @@ export interface PeerView {
   readonly name: string;
   readonly address: string;
   readonly isSelf: boolean;
-  readonly kind: 'member' | 'witness' | 'replica';
+  readonly kind: 'member' | 'replica';
   readonly hasVote: boolean;
   readonly isUp: boolean;
   readonly zone?: string;

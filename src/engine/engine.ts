@@ -166,7 +166,6 @@ export interface Spread {
  *
  * - `memory` has `data`.
  * - `member` and `replica` have `data` and `cluster`.
- * - `witness` has `cluster`, and cannot `load`.
  * - `light-client` has `remote`. Its peer serves `status` and `load`.
  * - `redis` has `remote`, and neither `status` nor `load`.
  */

@@ -232,7 +232,7 @@ export class Members {
    * call this to recover only the shards that have lost their majority. Each continues from its newest reachable copy.
    *
    * @throws TypeError at once, for an unknown or invalid option.
-   * @throws HoldfastError `ERR` if a majority is connected, for a witness or a replica, and with the names of missing shards.
+   * @throws HoldfastError `ERR` if a majority is connected, for a replica, and with the names of missing shards.
    * @example
    * const { stalenessMs } = await store.members.recover();
    * console.log(`writes of the last ${stalenessMs} ms may be lost`);

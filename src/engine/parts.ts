@@ -17,11 +17,11 @@ export class EngineParts {
   readonly #engine: Engine;
   readonly #name: string;
 
-  /** `name` is the name of the store, for errors. */
+  /** `name` is the name of the store. */
   constructor(engine: Engine, name: string) {
     this.#engine = engine;
     this.#name = name;
-    const why = () => refusalOf(engine.kind, name, 'reads');
+    const why = () => refusalOf(engine.kind, 'reads');
     this.local =
       engine.data?.local ?? new StoreReads(NO_READS, NO_READS, why, () => Number.POSITIVE_INFINITY);
     this.leased = engine.data?.leased ?? this.local;
@@ -67,6 +67,6 @@ export class EngineParts {
   }
 
   #refuse(feature: Feature): never {
-    throw refusalOf(this.#engine.kind, this.#name, feature);
+    throw refusalOf(this.#engine.kind, feature);
   }
 }

@@ -17,14 +17,9 @@ export type Feature = keyof typeof LACKS_OF_REDIS | 'upstream';
 
 /**
  * Returns the error for a store that lacks `feature`. `NOT_PEER` means that the call would work on another process of the
- * same cluster, and `NOT_SUPPORTED` that it works on no store with `redis`. `name` is the name of the store.
+ * same cluster, and `NOT_SUPPORTED` that it works on no store with `redis`.
  */
-export function refusalOf(kind: Engine['kind'], name: string, feature: Feature): HoldfastError {
-  if (kind === 'witness')
-    return new HoldfastError(
-      'NOT_PEER',
-      `${name} is a witness and has no copy of the data; use another peer`,
-    );
+export function refusalOf(kind: Engine['kind'], feature: Feature): HoldfastError {
   if (feature === 'upstream')
     return new HoldfastError('NOT_PEER', 'only a store with a copy of the data can follow a server');
   if (kind === 'redis')

@@ -62,8 +62,6 @@ export interface IdentityOptions {
   readonly name: string;
   /** Whether `name` is only a default, because the user has not set one. Default: false. */
   readonly isUnnamed?: boolean;
-  /** Rule W5: a witness and a copy refuse each other's directories. Default: false. */
-  readonly isWitness?: boolean;
   /** The configuration of this process. A directory of a cluster with another one is refused. */
   readonly expected?: {
     readonly shards: number;
@@ -79,7 +77,6 @@ export interface IdentityOptions {
 /** The new identity of {@link Identity.replace}. */
 export interface Replacement {
   readonly name: string;
-  readonly isWitness?: boolean;
   /** 32 hexadecimal digits. */
   readonly incarnation: string;
   readonly founding: FoundingRecord;
@@ -89,8 +86,6 @@ export interface Replacement {
 
 interface IdentityRecord {
   readonly name: string;
-  /** Whether the snapshots in the directory lack the keys. */
-  readonly isWitness: boolean;
   readonly incarnation: string;
   /** Set when the logs of all shards exist. */
   readonly founding: FoundingRecord | null;
@@ -159,7 +154,7 @@ export class Identity {
       // has.
       checkLogs(dir, found, options.isLossy ?? isOnlyVoter(found));
     }
-    const { name, isWitness = false } = options;
+    const { name } = options;
     const made = {
       name,
       incarnation: randomBytes(16).toString('hex'),
@@ -168,7 +163,7 @@ export class Identity {
       ends: [],
     };
     const incomplete = found !== undefined && isIncomplete(dir, found, bootId);
-    const record: IdentityRecord = { ...(found ?? made), name, isWitness, bootId, incomplete };
+    const record: IdentityRecord = { ...(found ?? made), name, bootId, incomplete };
     try {
       writeRecord(path, record);
     } catch (error) {
@@ -192,7 +187,7 @@ export class Identity {
    */
   static replace(
     dir: string,
-    { name, isWitness = false, incarnation, founding, nowMs }: Replacement,
+    { name, incarnation, founding, nowMs }: Replacement,
   ): { identity: Identity; lostPath: string } {
     const path = join(dir, fileName);
     const before = readableFounding(path);
@@ -202,7 +197,6 @@ export class Identity {
     const lostPath = moveLostFiles(dir, nowMs);
     const record = {
       name,
-      isWitness,
       incarnation,
       founding: null,
       members: [],
@@ -509,18 +503,12 @@ function isSingleStore({ members, incarnation }: IdentityRecord): boolean {
 }
 
 function refuseForeign(dir: string, record: IdentityRecord, options: IdentityOptions): void {
-  const { name, isWitness, founding } = record;
+  const { name, founding } = record;
   if (name !== options.name && !isSingleStore(record)) {
     const reason = options.isUnnamed
       ? `but the option name is missing; set name (--name) to ${name}`
       : `not to ${options.name}`;
     throw new HoldfastError('FOREIGN', `${dir} belongs to peer ${name}, ${reason}`);
-  }
-  if (founding !== null && isWitness !== (options.isWitness ?? false)) {
-    const reason = isWitness
-      ? "belongs to a witness and contains no data. Use it only with role: 'witness'"
-      : 'contains a copy of the data. A witness needs a directory of its own';
-    throw new HoldfastError('FOREIGN', `${dir} ${reason}`);
   }
   if (founding === null || options.expected === undefined) return;
   const { shards, copies, limits } = options.expected;

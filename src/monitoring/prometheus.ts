@@ -135,9 +135,11 @@ function addCluster(cluster: ClusterMetrics, self: string, add: Add): void {
   add('snapshot_load_duration_seconds', 'Time to load a snapshot.', cluster.snapshotLoad);
   add('members', 'Members of the cluster.', cluster.peers.filter(({ isMember }) => isMember).length);
   add('voters', 'Members that have a vote now.', cluster.peers.filter(({ hasVote }) => hasVote).length);
-  for (const { name: remote, up, isMember, isWitness } of onePerName(cluster.peers)) {
-    const voter = isWitness ? 'witness' : 'member';
-    add('peer_up', 'Whether another peer is connected.', up, { remote, role: isMember ? voter : 'replica' });
+  for (const { name: remote, up, isMember } of onePerName(cluster.peers)) {
+    add('peer_up', 'Whether another peer is connected.', up, {
+      remote,
+      role: isMember ? 'member' : 'replica',
+    });
   }
   add('copies', 'The number of members that should hold each shard.', cluster.spread?.copies);
   add('moves_left', 'Running and planned moves of shards.', cluster.spread?.moves?.length);

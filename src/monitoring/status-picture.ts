@@ -133,7 +133,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
     storedTable: parseTable(list(value, 'shards')[0]),
     shards: list(value, 'shards').map((shard) => ({
       shard: whole(shard, 'shard'),
-      role: value.isWitness === true ? 'witness' : text(shard, 'role'),
+      role: text(shard, 'role'),
       leader: leaderOf(shard),
       term: whole(shard, 'term'),
       commit: whole(shard, 'commit'),
@@ -146,7 +146,7 @@ export function parseAnswer(address: string, value: unknown): PeerStatus {
 }
 
 /** Converts the result of `Store.status` to the form in which other peers reply. */
-export function ownAnswer(status: StoreStatus, isWitness: boolean): PeerStatus {
+export function ownAnswer(status: StoreStatus): PeerStatus {
   const { name, shards, peers, version, moves = [] } = status;
   return {
     name,
@@ -158,7 +158,7 @@ export function ownAnswer(status: StoreStatus, isWitness: boolean): PeerStatus {
     peers: peers.filter(({ address }) => address !== ''),
     shards: shards.map(({ shard, role, leader, silentMs, term, commit, applied, ...holding }) => ({
       shard,
-      role: isWitness ? 'witness' : role,
+      role,
       leader: silentMs > LEADER_SILENT_MS_MAX ? undefined : leader,
       term,
       commit,

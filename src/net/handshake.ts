@@ -63,7 +63,7 @@ export interface ClusterFacts {
   readonly members: readonly string[];
 }
 
-/** `member`: may have a vote. `replica`: never has a vote. `witness`: may have a vote, and has no data. */
+/** `member`: may have a vote. `replica`: never has a vote. */
 export type PeerRole = (typeof PEER_ROLES)[number];
 
 /**
@@ -119,7 +119,7 @@ interface HelloBody {
 }
 
 const ROLES = ['control', 'bulk', 'client'] as const;
-const PEER_ROLES = ['member', 'replica', 'witness'] as const;
+const PEER_ROLES = ['member', 'replica'] as const;
 const NONCE_BYTES = 32;
 const NAME_LENGTH_MAX = 255;
 const ADDRESS_LENGTH_MAX = 300;

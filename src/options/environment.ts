@@ -123,7 +123,7 @@ export function optionsWithSecrets(
 
 /**
  * Removes what an image or a unit file has set for all of its processes, but this one does not use. An empty
- * `HOLDFAST_DIR` overrides their directory. `HOLDFAST_RESP_HOST` also reaches a witness without Redis clients, and
+ * `HOLDFAST_DIR` overrides their directory. `HOLDFAST_RESP_HOST` also reaches a peer without Redis clients, and
  * `open()` would refuse a part of `resp` without its port or path.
  */
 export function withoutUnusedParts(given: OpenOptions): OpenOptions {

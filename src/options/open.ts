@@ -65,8 +65,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   /**
    * `'member'`: this process can have a vote. `'replica'`: it never has one. A replica has a full copy of the data
    * with synchronous reads, sends writes to the leaders, and can start and stop at any time. It needs `peers`,
-   * but need not be among them. `'witness'`: it has a vote and the newest log entries, but no data. With a witness,
-   * two copies tolerate the failure of one. Commands on it reject with `NOT_PEER`. Default: `'member'`.
+   * but need not be among them. Default: `'member'`.
    */
   role?: PeerRole | undefined;
   /**
@@ -103,7 +102,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   shards?: number;
   /**
    * Spreads the data: each shard is kept on this number of members, so that further members add memory and write capacity.
-   * Needs several `shards`, and cannot be combined with a witness. Fixed at the first start of the cluster. Each shard then
+   * Needs several `shards`. Fixed at the first start of the cluster. Each shard then
    * has its own part of `maxMemory`, and `store.local` only reads the keys of {@link hold}. A store without `peers` applies
    * the same rules, so that tests can use the options of production. Default: each peer has all data.
    */
@@ -233,7 +232,6 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
   const peers = Object.entries(values.peers ?? {})
     .map(([name, address]) => ({ name, address }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  checkWitness(values, peers);
   const self = checkSelf(values, peers);
   const listen = values.listen ?? (self.address === '' ? undefined : self.address);
   const isClustered = values.peers !== undefined || values.dir !== undefined;
@@ -287,15 +285,8 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
 }
 
 /** Refuses the options with which spread data cannot work. `isClustered`: whether `peers` or `dir` is set. */
-function checkCopies({ copies, shards, role, clock }: Values, isClustered: boolean): void {
+function checkCopies({ copies, shards, clock }: Values, isClustered: boolean): void {
   if (copies === undefined) return;
-  if (role === 'witness') {
-    const reason =
-      'a witness votes in every shard, but with copies only the members that hold a shard vote in it';
-    throw new TypeError(
-      `copies cannot be combined with role: 'witness': ${reason}. Run it as a member instead`,
-    );
-  }
   // A store without peers refuses this too, so that a test does not pass with options that fail in production. Only a test
   // clock is exempt, because it cannot be combined with shards.
   if (shards === 1 && (isClustered || clock === undefined))
@@ -306,13 +297,6 @@ function checkCopies({ copies, shards, role, clock }: Values, isClustered: boole
     throw new TypeError(
       'clock cannot be combined with shards, which need a log; omit shards, and keep copies and hold',
     );
-}
-
-function checkWitness(values: Values, peers: readonly LinkPeer[]): void {
-  if (values.role !== 'witness') return;
-  if (peers.length < 2) throw new TypeError("role: 'witness' needs other peers");
-  const needsData = (['resp', 'backup'] as const).find((name) => values[name] !== undefined);
-  if (needsData !== undefined) throw new TypeError(`a witness has no data; set ${needsData} on another peer`);
 }
 
 /** Returns this process as the others see it. `peers` is empty for a process alone. */

@@ -287,13 +287,12 @@ export const OPTIONS = {
     details: 'See [Deploy an application](../operations/applications.md#members-from-a-statefulset)',
   },
   role: {
-    kind: kind.choice('role', ['member', 'replica', 'witness']),
+    kind: kind.choice('role', ['member', 'replica']),
     default: 'member',
     stores: DATA,
     flag: '--role',
-    help: 'a member has the data and a vote, a replica only the data, and a witness only a vote',
-    details:
-      'See [Replicas](../operations/members.md#replicas) and [witnesses](../operations/members.md#two-copies-and-a-witness)',
+    help: 'a member has the data and a vote, and a replica only the data',
+    details: 'See [Replicas](../operations/members.md#replicas)',
   },
   dir: {
     kind: kind.path('dir'),

@@ -16,12 +16,18 @@ export interface Member {
   readonly id: MemberId;
   /** Set if `id` is 0 because the previous process has left, and not because the member is new (rule C12). */
   readonly hasLeft?: true;
-  /** Set if the process has a log but no data (rule W1). */
-  readonly isWitness?: true;
   /** H4: the failure domain of the process. The copies of a shard are kept in different zones. */
   readonly zone?: string;
   /** H5: set if the member is being removed, and its shards move to the others first. */
   readonly isLeaving?: true;
+}
+
+/** Returns a process as it appears in a configuration, without its other fields. */
+export function memberOf(
+  process: Pick<Member, 'name' | 'address' | 'id'> & { readonly zone?: string | undefined },
+): Member {
+  const { name, address, id, zone } = process;
+  return { name, address, id, ...(zone !== undefined && { zone }) };
 }
 
 /** I2: returns the id of a process, the first 48 bits of its incarnation. 0 means no member, so 0 becomes 1. */
@@ -98,18 +104,8 @@ export function versionOf({ version }: Configuration): number {
 }
 
 /** Returns the ids of the members that vote, without those that are leaving. */
-export function votersOf({ members }: Configuration): MemberId[] {
+export function votersOf({ members }: Pick<Configuration, 'members'>): MemberId[] {
   return members.map(({ id }) => id).filter((id) => id !== 0);
-}
-
-/** Returns the ids of the voters that have the data. Only they can serve as the leader. */
-export function copiesOf({ members }: Pick<Configuration, 'members'>): MemberId[] {
-  return members.filter(({ id, isWitness }) => id !== 0 && !isWitness).map(({ id }) => id);
-}
-
-/** Returns the id of the witness that votes, or undefined. */
-export function witnessOf({ members }: Configuration): MemberId | undefined {
-  return members.find(({ id, isWitness }) => id !== 0 && isWitness)?.id;
 }
 
 /** Returns the ids of all processes that vote, also of those that are leaving. */

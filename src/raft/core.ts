@@ -1,4 +1,4 @@
-import { type Configuration, electorateOf, witnessOf } from './configuration.js';
+import { type Configuration, electorateOf } from './configuration.js';
 import { Contacts } from './contacts.js';
 import { Delay } from './delay.js';
 import { Holding } from './holding.js';
@@ -25,7 +25,6 @@ const NO_TIME = new Uint8Array(0);
 /** The state that the classes of the Raft core share. Only `Raft` changes the role and the term. */
 export class Core {
   readonly id: MemberId;
-  readonly isWitness: boolean;
   readonly timers: Timers;
   readonly limits: Limits;
   readonly rules: Rules;
@@ -64,7 +63,6 @@ export class Core {
 
   constructor(options: RaftOptions, rules: Rules) {
     this.id = options.id;
-    this.isWitness = options.isWitness ?? false;
     this.timers = options.timers;
     this.limits = { ...LIMITS, ...options.limits };
     this.rules = rules;
@@ -109,15 +107,6 @@ export class Core {
     const { configurations } = this.log;
     const { index } = configurations.newest;
     return index > this.commit && electorateOf(configurations.at(index - 1)).includes(this.id);
-  }
-
-  /**
-   * The leader to which requests can be sent, or 0 if there is none. A witness that has won an election only
-   * passes its log and the leadership on, so it does not count (rule W2).
-   */
-  get servingLeader(): MemberId {
-    const { id, leader, isWitness, configuration } = this;
-    return (leader === id ? isWitness : leader === witnessOf(configuration)) ? 0 : leader;
   }
 
   /** All processes that vote, except this one. */

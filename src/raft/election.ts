@@ -1,4 +1,3 @@
-import { witnessOf } from './configuration.js';
 import type { Core } from './core.js';
 import { generationOf } from './generation.js';
 import type { Promises } from './lease.js';
@@ -265,11 +264,7 @@ export class Election {
     const core = this.#core;
     const candidate = { index: message.lastIndex, term: message.lastTerm };
     const free = !isInContact && !this.#hasLeader() && !this.#electing;
-    // A witness that wins must pass the leadership on, which costs a second election. That is only worth it
-    // if the witness has entries that this peer lacks (rule W2).
-    const needless =
-      message.from === witnessOf(core.configuration) && core.rules.upToDate(core.log.last, candidate);
-    const granted = message.term > core.term && this.#isComplete(candidate) && free && !needless;
+    const granted = message.term > core.term && this.#isComplete(candidate) && free;
     core.output.send({
       type: 'preVoteReply',
       from: core.id,

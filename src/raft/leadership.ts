@@ -1,4 +1,4 @@
-import { type Configuration, checkChange, copiesOf, encodeConfiguration } from './configuration.js';
+import { type Configuration, checkChange, encodeConfiguration, votersOf } from './configuration.js';
 import type { Core } from './core.js';
 import { Grants } from './grants.js';
 import { Lease, type Promises } from './lease.js';
@@ -58,8 +58,6 @@ export class Leadership {
     this.replication = new Replication(core, this.lease);
     this.#grants = new Grants(core, this.lease, this.replication, promises);
     this.#tickedAt = core.now;
-    // W2: without an entry of its term, a witness commits nothing, has no lease and changes no members.
-    if (core.isWitness) return;
     this.#append('noop', core.time());
     // H1: a process that receives no entries learns of this leader only from a heartbeat.
     this.#heartbeatAt = core.holding.isSpread ? core.now : this.#nextHeartbeat();
@@ -78,7 +76,6 @@ export class Leadership {
   }
 
   propose(data: Uint8Array, senders: Iterable<MemberId>): LogIndex | ProposalRefusal {
-    if (this.#core.isWitness) return 'notLeader';
     // A transfer waits until its target has the whole log, which might never happen if the log kept growing
     // (rule E9).
     if (this.#transfer !== undefined || this.lease.relinquished) return 'busy';
@@ -188,8 +185,7 @@ export class Leadership {
     this.replication.tick();
     // The timeout for commits runs only while entries wait. It detects a leader that gets replies to its
     // heartbeats, but cannot get its entries onto the disks of a quorum (rule E10).
-    if (this.#core.isWitness) this.#transferToCopy();
-    else if (log.lastIndex === commit) this.#commitMovedAt = now;
+    if (log.lastIndex === commit) this.#commitMovedAt = now;
     const isOverdue = this.lease.overdueMs > delay.stepDownMs;
     if (this.#left || isOverdue || now - this.#commitMovedAt > this.#commitMs) return 'stepDown';
     const result = this.#tickTransfer();
@@ -211,20 +207,6 @@ export class Leadership {
     if (pausedMs <= LATE_MS) return;
     this.lease.paused(pausedMs);
     if (this.#commitMovedAt < now) this.#commitMovedAt = Math.min(now, this.#commitMovedAt + pausedMs);
-  }
-
-  /**
-   * W2: transfers the leadership of a witness to a copy with the whole log. The copy must have answered a
-   * heartbeat, which contains the group clock (D3). The witness resigns if no copy makes progress (E10).
-   */
-  #transferToCopy(): void {
-    const { configuration, log } = this.#core;
-    for (const id of copiesOf(configuration)) {
-      const progress = this.replication.progress(id);
-      if (progress === undefined || progress.lostState) continue;
-      this.#commitMovedAt = Math.max(this.#commitMovedAt, progress.matchedAt);
-      if (progress.match === log.lastIndex && progress.repliedAt > 0) this.transfer(id);
-    }
   }
 
   /** E10: how long entries may wait for a commit. Slow disks and large values need more time. */
@@ -293,7 +275,7 @@ export class Leadership {
     const { configuration, connected, now, rules, delay } = this.#core;
     if (this.#transfer !== undefined || this.lease.relinquished) return false;
     if (!rules.mayTransfer(this.lease.barrierUntil, now)) return false;
-    if (!copiesOf(configuration).includes(to) || !connected.has(to)) return false;
+    if (!votersOf(configuration).includes(to) || !connected.has(to)) return false;
     const stepMs = 2 * delay.timeoutFor(this.replication.progress(to)?.roundTripMs ?? 0);
     this.#transfer = { to, since: now, stepMs };
     this.#grants.recall();
@@ -315,7 +297,6 @@ export class Leadership {
     const transfer = this.#transfer;
     if (transfer === undefined) return 'lead';
     const late = now >= this.#transferEndsAt;
-    if (late && this.#core.isWitness) return 'stepDown';
     if (this.lease.relinquished) return late ? 'reelect' : 'lead';
     if (this.replication.progress(transfer.to)?.match === log.lastIndex && this.#grants.isEmpty) {
       this.lease.relinquished = true;
@@ -346,7 +327,6 @@ export class Leadership {
     }
     this.extendLease();
     this.commit();
-    if (this.#core.isWitness) this.#transferToCopy();
     if (this.#transfer === undefined) this.#grants.grant();
     else this.#tickTransfer();
   }

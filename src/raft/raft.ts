@@ -338,11 +338,6 @@ export class Raft {
     return this.#core.log.base;
   }
 
-  /** Whether this process has a log but no data. */
-  get isWitness(): boolean {
-    return this.#core.isWitness;
-  }
-
   /** H1, H7: whether this process follows the log and has the data. The host sets `isWanted` and `isDropped`. */
   get holding(): Holding {
     return this.#core.holding;
@@ -360,10 +355,8 @@ export class Raft {
     this.#election.postpone();
   }
 
-  /** W2: a witness that has won an election serves no request, so it is still reported as a candidate. */
   status(): RaftStatus {
-    const { id, term, servingLeader: leader, commit, applied, log } = this.#core;
-    const role = this.#core.role === 'leader' && this.isWitness ? 'candidate' : this.#core.role;
+    const { id, role, term, leader, commit, applied, log } = this.#core;
     const barrierUntil = Math.max(0, this.#leadership?.lease.barrierUntil ?? 0);
     return { id, role, term, leader, commit, applied, lastIndex: log.lastIndex, barrierUntil };
   }
@@ -578,7 +571,7 @@ export class Raft {
   }
 
   #statusChange(): RaftStatus | undefined {
-    const { role, term, servingLeader: leader } = this.#core;
+    const { role, term, leader } = this.#core;
     const reported = this.#reportedStatus;
     if (reported?.role === role && reported.term === term && reported.leader === leader) return undefined;
     this.#reportedStatus = { role, term, leader };

@@ -43,7 +43,7 @@ export class Recovery {
   update(): void {
     const core = this.#core;
     if (!core.unsynced) return;
-    const { id, servingLeader: leader, log, commit, term, rules, configuration, connected } = core;
+    const { id, leader, log, commit, term, rules, configuration, connected } = core;
     // A committed entry of the current term comes after all entries that earlier terms have kept. With it and
     // with every reported commit, the log is complete again.
     if (leader !== 0 && log.term(commit) === term && commit >= core.reportedCommit) this.#incomplete = false;

@@ -270,8 +270,6 @@ export interface RaftOptions {
   /** Replaces single values of `LIMITS`. */
   readonly limits?: Partial<Limits>;
   readonly id: MemberId;
-  /** W2: whether this process has no data, so that it passes each leadership on. Default: false. */
-  readonly isWitness?: boolean;
   /** H1: whether a process without a vote receives the log only on request. Default: false. */
   readonly isSpread?: boolean;
   /** H7: whether the data at `snapshot` was dropped. Default: false. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { lowestWriteRate, writeRate } from '../../src/cluster/shard/compaction.js';
+import { writeRate } from '../../src/cluster/shard/compaction.js';
 import type { FollowerStatus } from '../../src/raft/types.js';
 
 const follower = (id: number, match: number, state: FollowerStatus['state']): FollowerStatus => {
@@ -19,24 +19,6 @@ describe('the rate of writes', () => {
     const raft = leader(follower(2, 999, 'replicate'), follower(3, 0, 'replicate'));
     expect(writeRate(raft, new Map(), bytesMax)).toBe(Number.POSITIVE_INFINITY);
     expect(writeRate(raft, new Map([[2, 900]]), bytesMax)).toBe(Number.POSITIVE_INFINITY);
-  });
-
-  it('falls before a connected copy lags by more than the witness keeps (W3)', () => {
-    const copy = (id: number) => ({ id, name: `p${id}`, address: '' });
-    const configuration = {
-      members: [copy(1), copy(2), { ...copy(3), isWitness: true as const }],
-      outgoing: [],
-    };
-    const rate = (lagging: FollowerStatus) =>
-      lowestWriteRate(
-        { ...leader(lagging), members: { configuration, committed: true } },
-        new Map(),
-        500_000,
-      );
-    expect(rate(follower(2, 400, 'replicate'))).toBeLessThan(Number.POSITIVE_INFINITY);
-    expect(rate(follower(2, 600, 'replicate'))).toBe(Number.POSITIVE_INFINITY);
-    expect(rate(follower(2, 400, 'probe'))).toBe(Number.POSITIVE_INFINITY);
-    expect(rate(follower(3, 400, 'replicate'))).toBe(Number.POSITIVE_INFINITY);
   });
 
   it('falls while a follower that was sent a snapshot lags, so that it never needs the next one', () => {

@@ -7,7 +7,7 @@ import type { MemberId } from '../../src/raft/types.js';
 import { Cluster } from '../raft/cluster.js';
 
 /** Elects peer 1, which is connected to the processes in `up`. `run` passes two seconds. */
-function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly MemberId[] = [], shard = 0) {
+function lead(cluster: Cluster, up: readonly MemberId[], shard = 0) {
   for (const id of cluster.ids) if (id !== 1 && !up.includes(id)) cluster.crash(id);
   cluster.elect(1);
   const memberOf = (id: MemberId) => ({ id, name: `p${id}`, address: '' });
@@ -15,7 +15,7 @@ function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly Mem
     return {
       ...memberOf(id),
       runId: 'run',
-      role: witnesses.includes(id) ? 'witness' : 'member',
+      role: 'member',
       slot: id,
       newest: 1,
     };
@@ -49,16 +49,9 @@ function lead(cluster: Cluster, up: readonly MemberId[], witnesses: readonly Mem
   return { changes, run, connected, network };
 }
 
-describe('a spare (C8)', () => {
-  it('replaces a copy while the witness is away and has no spare', () => {
-    const { run } = lead(new Cluster({ peers: 5, replicas: 1, witness: 2 }), [4, 5, 6]);
-    expect(run()).toEqual([1, 2, 6, 4, 5]);
-  });
-
-  it('replaces a witness only if it is a witness', () => {
-    const { run } = lead(new Cluster({ peers: 3, replicas: 2, witness: 2 }), [3, 4, 5], [5]);
-    expect(run()).toEqual([1, 5, 3]);
-  });
+it('a spare replaces one of two members that are away (C8)', () => {
+  const { run } = lead(new Cluster({ peers: 5, replicas: 1 }), [4, 5, 6]);
+  expect(run()).toEqual([1, 6, 3, 4, 5]);
 });
 
 it('adding a voter is complete only when its new process has the vote', () => {
@@ -71,12 +64,6 @@ it('adding a voter is complete only when its new process has the vote', () => {
   });
   run();
   expect(changes.request({ action: 'add', name: 'p3' }).done).toBe(true);
-});
-
-it('a witness is not added under the name of a copy (W5)', () => {
-  const { changes, connected } = lead(new Cluster({ replicas: 1 }), [2, 4], [4]);
-  connected.set(4, { ...(connected.get(4) ?? expect.fail('not connected')), name: 'p3' });
-  expect(() => changes.request({ action: 'add', name: 'p3' })).toThrow('Remove it, then add it');
 });
 
 describe('a departure (C12)', () => {
@@ -127,7 +114,7 @@ describe('a departure (C12)', () => {
 
   it('is followed by a shard that the successor still copies, but an older decision is not', () => {
     const cluster = new Cluster({ peers: 2 });
-    const { run, network } = lead(cluster, [2], [], 1);
+    const { run, network } = lead(cluster, [2], 1);
     const before = cluster.raft(1).members.configuration;
     const members = before.members.map((member) => (member.id === 2 ? { ...member, id: 4 } : member));
     network.members = {

@@ -118,14 +118,6 @@ describe('founding a cluster', () => {
     expect(a?.founded).toEqual([]);
   });
 
-  it('does not happen with two witnesses (W5)', () => {
-    const a = peer('a', hex('1'));
-    const [b, c] = [peer('b', hex('2'), { role: 'witness' }), peer('c', hex('3'), { role: 'witness' })];
-    for (const other of [b, c]) a.membership.up(hello(other));
-    expect(a.founded).toEqual([]);
-    expect(b.membership.checkPeer(hello(c))?.message).toContain('can have only one');
-  });
-
   it('is not prevented by a replica of an earlier cluster (C15)', () => {
     const [a, b, c] = [peer('a', hex('d')), peer('b', hex('e')), peer('c', hex('f'))];
     const replica = peer('x', hex('4'), { role: 'replica', founding: foundedRecord() });

@@ -141,15 +141,6 @@ describe('opening the new process before the old one closes', () => {
   });
 });
 
-test('a witness closes last without a warning', async () => {
-  const peers = await freePeers(['a', 'b', 'w']);
-  const opening = Object.keys(peers).map((name) =>
-    start({ name, peers, role: name === 'w' ? 'witness' : 'member' }),
-  );
-  for (const store of await Promise.all(opening)) await store.close();
-  expect(unsafeCloses).toEqual([]);
-});
-
 test('peers with directories that all stop do not wait for each other, but for one that still works', async () => {
   const [a, b, c] = (await found(['a', 'b', 'c'], {}, true)).founders;
   await a.close();

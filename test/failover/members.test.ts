@@ -90,15 +90,15 @@ describe('a replica', () => {
 
 describe('store.members', () => {
   test('adds, replaces and removes members (TC8)', async () => {
-    await using cluster = await TestCluster.open({ shards: 2 });
+    await using cluster = await TestCluster.open({ durable: true, shards: 2 });
     const [a, b] = [cluster.store('a'), cluster.store('b')];
     await a.set('k', '1');
     const peers = { ...cluster.options('a').peers, d: await freeAddress(), e: await freeAddress() };
-    const d = await join(cluster, { name: 'd', peers });
+    const d = await join(cluster, { name: 'd', peers, dir: cluster.dir('d') });
     expect(await namesOf(a)).toEqual(['a', 'b', 'c']);
     await b.members.add('d');
     expect(await namesOf(a)).toEqual(['a', 'b', 'c', 'd']);
-    const e = await join(cluster, { name: 'e', peers });
+    const e = await join(cluster, { name: 'e', peers, dir: cluster.dir('e') });
     await e.members.replace('c', 'e');
     await a.members.remove('b');
     while ((await namesOf(d)).join() !== 'a,e,d') await new Promise((resolve) => setTimeout(resolve, 10));
@@ -107,6 +107,15 @@ describe('store.members', () => {
     await safeToStop(a);
     await cluster.stop('a');
     expect(await e.incr('k')).toBe(3);
+
+    // A start without a majority names the members of today, not the founders. On a busy machine, the first
+    // attempts end before the directory is read.
+    await Promise.all([d.close(), e.close()]);
+    let attempts = 0;
+    const failure = () => cluster.start('a', { openTimeoutMs: 500 * 2 ** attempts++ }).catch(String);
+    await expect
+      .poll(failure, { timeout: 30_000 })
+      .toMatch(/Members: a .*; e \(.*cannot be reached.*; d \(.*cannot be reached/);
   });
 
   test('a spare replaces a member that stays away, which can be promoted again (C8)', async () => {

@@ -67,7 +67,7 @@ test(
 );
 
 test('a replica becomes a new cluster when all members are lost', TIMEOUT, async () => {
-  await using cluster = await TestCluster.open({ durable: true, witness: 'c' });
+  await using cluster = await TestCluster.open({ durable: true });
   await (await cluster.start('r', { role: 'replica' })).set('k', 'v');
   await Promise.all(['a', 'b', 'c', 'r'].map((name) => cluster.stop(name)));
   for (const name of cluster.names) rmSync(cluster.dir(name), { recursive: true });

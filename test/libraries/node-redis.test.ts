@@ -169,8 +169,8 @@ test('traffic restarts the timer of socketTimeout, and silence ends the connecti
   expect(String(client.errors[0])).toContain('Socket timeout');
 });
 
-test('a client stays connected when the leader changes, and one of a witness does not try forever', async () => {
-  await using cluster = await TestCluster.open({ witness: 'c' });
+test('a client stays connected when the leader changes', async () => {
+  await using cluster = await TestCluster.open();
   const leader = await cluster.leader();
   const follower = cluster.store(leader.name === 'a' ? 'b' : 'a');
   const client = await connected(createClient({ socket: socketOptions(follower) }) as Client);
@@ -178,8 +178,6 @@ test('a client stays connected when the leader changes, and one of a witness doe
   expect(await leader.transfer(0, follower.name)).toBe(true);
   expect([await client.incr('n'), await leader.get('n'), client.errors]).toEqual([2, '2', []]);
   await client.close();
-  const onWitness = createClient({ socket: socketOptions(cluster.store('c')) }) as Client;
-  await expect(connected(onWitness)).rejects.toMatchObject({ code: 'NOT_PEER' });
 });
 
 test('a promise of a store is refused', async () => {

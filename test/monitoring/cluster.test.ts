@@ -117,7 +117,6 @@ describe('the text for Prometheus', () => {
   beforeAll(async () => {
     using dir = temporaryDirectory();
     await using cluster = await TestCluster.open({
-      witness: 'c',
       shards: 2,
       tls: new Authority(dir.path).issue(),
     });
@@ -132,11 +131,11 @@ describe('the text for Prometheus', () => {
     text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));
   }, LONG.timeout);
 
-  test('describes witnesses, replicas and backups', () => {
+  test('describes members, replicas and backups', () => {
     expect(text).toContain('holdfast_quorum{peer="c"} 1');
-    expect(text).not.toMatch(/holdfast_keys\{peer="c"|NaN|Infinity|undefined| -\d/);
+    expect(text).not.toMatch(/NaN|Infinity|undefined| -\d/);
     expect(text).toContain('holdfast_keys{peer="copy"} 1');
-    expect(text).toContain('holdfast_peer_up{peer="a",remote="c",role="witness"} 1');
+    expect(text).toContain('holdfast_peer_up{peer="a",remote="c",role="member"} 1');
     expect(text).toMatch(/^holdfast_backup_timestamp_seconds\S+ \d{10}\b/m);
   });
 

@@ -48,8 +48,6 @@ interface ClusterOptions {
   readonly peers?: number;
   /** Further processes, which do not vote at first. */
   readonly replicas?: number;
-  /** The voter without data. */
-  readonly witness?: MemberId;
   readonly timers?: Partial<Timers>;
   readonly limits?: Partial<Limits>;
   /** Draws of all peers, in order, then again from the first. */
@@ -76,10 +74,7 @@ export class Cluster {
     this.#options = options;
     const { peers = 3, replicas = 0 } = options;
     this.ids = Array.from({ length: peers + replicas }, (_, at) => at + 1);
-    const members = configurationOf(this.ids.slice(0, peers)).members.map((member) =>
-      member.id === options.witness ? { ...member, isWitness: true as const } : member,
-    );
-    this.founding = { members, outgoing: [] };
+    this.founding = configurationOf(this.ids.slice(0, peers));
     const fresh = { hardState: { term: 0, vote: 0 }, snapshot: { index: 0, term: 0 }, entries: [] };
     this.members = this.ids.map((id) => ({
       id,
@@ -109,7 +104,6 @@ export class Cluster {
     const { timers, limits, draws = [0.5], leaseReads = false, unsynced = false } = this.#options;
     return new Raft({
       id,
-      isWitness: id === this.#options.witness,
       configuration: this.#configurationAt(id, disk.snapshot.index),
       timers: { ...TIMERS, ...timers },
       limits: limits ?? {},

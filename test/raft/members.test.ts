@@ -134,8 +134,8 @@ describe('a change of the voters', () => {
     expect(votersAt(cluster, leaders[0] ?? 0).committed).toBe(true);
   });
 
-  it.each([0, 3])('ends if only the leaving voter has its second entry (C5; TC7), witness: %i', (witness) => {
-    const cluster = new Cluster({ peers: 3, replicas: 1, witness, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
+  it('ends if only the leaving voter has its second entry (C5; TC7)', () => {
+    const cluster = new Cluster({ peers: 3, replicas: 1, draws: [0.1, 0.8, 0.4, 0.95, 0.25] });
     cluster.elect(1);
     cluster.do(1, (raft) => raft.change(cluster.now, configurationOf([1, 2, 4], [1, 2, 3])));
     cluster.deliver();

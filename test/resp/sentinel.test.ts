@@ -155,8 +155,8 @@ test('a follower does not name a leader that has just stopped replying', async (
   expect(await masterOf(redis)).not.toEqual(['127.0.0.1', String(leader.port)]);
 });
 
-test('a witness is invisible, a replica is no sentinel, and a member forwards for a leader without a port', async () => {
-  await using cluster = await TestCluster.open({ witness: 'c' });
+test('a replica is no sentinel, and a member forwards for a leader without a port', async () => {
+  await using cluster = await TestCluster.open();
   await cluster.stop('b');
   const b = await cluster.start('b', { resp: { port: 0 } });
   await using replica = await open({ ...cluster.options('r'), role: 'replica', resp: { port: 0 } });

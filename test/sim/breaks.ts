@@ -357,38 +357,6 @@ const defects = {
       }),
     flavour: 'memberChanges',
   },
-  'witness-only-votes': {
-    text: 'W2: a witness never wins an election, so a copy cannot get the entries that it lacks',
-    seed: 20,
-    install: afterReady((ready, raft) => {
-      const messages = ready.messages.filter(({ type }) => type !== 'preVote');
-      return raft.isWitness ? { ...ready, messages } : ready;
-    }),
-    flavour: 'witnessStragglers',
-  },
-  'witness-ignores-its-log': {
-    text: 'W1: a witness votes for a copy that lacks entries of its log',
-    seed: 90,
-    install: () =>
-      replace(Raft.prototype, 'step', (original) => {
-        return function (this: Raft, now, message) {
-          const isAsked = this.isWitness && (message.type === 'vote' || message.type === 'preVote');
-          original.call(this, now, isAsked ? { ...message, lastIndex: Number.MAX_SAFE_INTEGER } : message);
-        };
-      }),
-    flavour: 'witnessStragglers',
-  },
-  'witness-keeps-nothing': {
-    text: 'W3: a witness removes all entries that it has applied, as a copy does',
-    seed: 14,
-    install: () =>
-      replace(Raft.prototype, 'lowestIndexWithin', (original) => {
-        return function (this: Raft, index, bytes) {
-          return this.isWitness ? index : original.call(this, index, bytes);
-        };
-      }),
-    flavour: 'witnessStragglers',
-  },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
     seed: 14,

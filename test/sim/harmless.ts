@@ -16,7 +16,6 @@ function drawSwarm(random: Random): Partial<Swarm> {
     shards: 1,
     timers: TIMERS,
     limits: {},
-    hasWitness: false,
     clients: 1,
     pendingMax: 1,
     thinkMs: random.pick([50, 5_000]),

@@ -121,9 +121,7 @@ export class LifeCycles {
         .leader(0)
         ?.members(0)
         ?.configuration.members.some(({ id, isLeaving }) => id === peer.id && !isLeaving);
-      return state === 'open' && votes && peer.role !== 'witness' && !this.#removing.includes(peer.name)
-        ? [peer]
-        : [];
+      return state === 'open' && votes && !this.#removing.includes(peer.name) ? [peer] : [];
     });
   }
 

@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import type { ShardHost } from '../../src/cluster/shard/shard-host.js';
 import { HoldfastError } from '../../src/errors.js';
 import { Identity, shardDirectory } from '../../src/log/identity.js';
-import type { PeerRole } from '../../src/net/handshake.js';
 import { electorateOf } from '../../src/raft/configuration.js';
 import type { Raft } from '../../src/raft/raft.js';
 import type { LogIndex, MemberId, Term } from '../../src/raft/types.js';
@@ -54,10 +53,6 @@ export class Peer {
     this.disk = new Disk(join(world.dir, `peer-${id}`), world);
     const { withoutDirectory } = world.swarm;
     this.hasDirectory = withoutDirectory === undefined || !world.random.chance(withoutDirectory);
-  }
-
-  get role(): PeerRole {
-    return this.#world.roleOf(this.name);
   }
 
   get isAlive(): boolean {

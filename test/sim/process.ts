@@ -16,7 +16,7 @@ import { ProcessEvents } from './events/process-events.js';
 import { memoryOf } from './memory.js';
 import type { Peer } from './peer.js';
 import { generationIn, generationOfKey } from './recoveries.js';
-import { VirtualReplica, VirtualWitness } from './replica.js';
+import { VirtualReplica } from './replica.js';
 import { VirtualSnapshotFiles } from './snapshot-files.js';
 import type { World } from './world.js';
 
@@ -94,7 +94,6 @@ export class Process {
         wakeUps: this.events?.wakeUps,
         versions: { oldest: 1, newest: peer.newest },
         raft: { rules: world.rules, limits: world.swarm.limits },
-        witness: (id) => new VirtualWitness(id),
         machine: (id) => this.replicas.find((replica) => replica.id === id) as VirtualReplica,
       },
     );
@@ -258,7 +257,7 @@ export class Process {
       settings: {
         ...workerSettingsOf(checkOpenOptions({})),
         self,
-        role: this.#peer.role,
+        role: 'member',
         peers: [],
         timers: swarm.timers,
         shards: swarm.shards,
@@ -332,6 +331,6 @@ export class Process {
   }
 }
 
-function connectedPeer({ id, runId, name, role, newest }: Peer): ConnectedPeer {
-  return { id, runId, name, address: `${name}:1`, role, slot: 0, newest };
+function connectedPeer({ id, runId, name, newest }: Peer): ConnectedPeer {
+  return { id, runId, name, address: `${name}:1`, role: 'member', slot: 0, newest };
 }

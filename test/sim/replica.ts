@@ -1,6 +1,5 @@
 import type { SessionId } from '../../src/cluster/entry-payload.js';
 import { type MachineState, type Outcomes, Replica } from '../../src/cluster/shard/state-machine.js';
-import { WitnessReplica } from '../../src/cluster/worker/witness.js';
 import { entryVersion } from '../../src/log/entry-version.js';
 import { type NativeRoom, native } from '../../src/native/addon.js';
 import type { ShardMemory } from '../../src/native/addon-spread.js';
@@ -39,13 +38,6 @@ function withNativeVersion(entry: Entry): Entry {
   const data = Buffer.from(entry.data);
   data.writeUInt16LE(newest);
   return { ...entry, data };
-}
-
-/** The state machine of a witness, for all simulated releases. */
-export class VirtualWitness extends WitnessReplica {
-  override apply(entry: Entry, own: SessionId): Outcomes | 'pending' {
-    return super.apply(withNativeVersion(entry), own);
-  }
 }
 
 /** The native replica, in virtual time. */

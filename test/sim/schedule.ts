@@ -180,18 +180,9 @@ function heal(world: World, faults: Faults): Peer[] {
     return peers;
   // A peer in trouble would not learn that an added member gets its vote.
   if (peers.some((peer) => peer.members(0)?.configuration.members.some(({ id }) => id === 0))) return peers;
-  const victim = drawVictim(world, peers);
-  if (victim === undefined || world.isLastCopy(victim)) return peers;
-  const lame = cripple(world, victim);
+  if (!world.random.chance(0.3)) return peers;
+  const lame = cripple(world, world.random.pick(peers));
   return peers.filter((peer) => !lame.includes(peer.id));
-}
-
-/** Draws the peer that stays in trouble, if any. A witness is needed if that is the copy with the longest log. */
-function drawVictim({ random, swarm }: World, peers: readonly Peer[]): Peer | undefined {
-  if (random.chance(0.3)) return random.pick(peers);
-  if (!swarm.hasWitness) return undefined;
-  const copies = peers.filter(({ role }) => role !== 'witness');
-  return copies.sort((a, b) => b.disk.log(0).lastIndex - a.disk.log(0).lastIndex)[0];
 }
 
 /** One peer stays dead, deaf, mute, or without a connection to one other. Returns the peers that need not catch up. */
@@ -253,7 +244,7 @@ async function runUntil(world: World, until: number, reached: () => boolean): Pr
 
 /** Reads all lists through the log and compares them with what the clients saw. */
 async function checkLists(world: World, healthy: readonly Peer[]): Promise<void> {
-  const reader = healthy.find(({ role }) => role !== 'witness');
+  const [reader] = healthy;
   for (const [name, list] of world.lists) {
     const [shard = '', key = ''] = name.split('/');
     const peer = reader ?? world.leader(Number(shard));

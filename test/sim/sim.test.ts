@@ -105,13 +105,6 @@ describe('simulated clusters', UNTIMED, () => {
     expect((await runSchedule(40, { flavour: 'memberChanges', swarm })).failure).toBeUndefined();
   });
 
-  it.each(['witness', 'witnessStragglers', 'witnessReplacements'] as const)(
-    'lose nothing with a witness: %s',
-    async (flavour) => {
-      expect(explain(await search(1, 2, { flavour }), flavour)).toBe('nothing');
-    },
-  );
-
   it('lose nothing while two releases alternate (V4)', async () => {
     expect(explain(await search(1, 3, { flavour: 'deployments' }), 'deployments')).toBe('nothing');
   });
@@ -127,12 +120,6 @@ describe('simulated clusters', UNTIMED, () => {
       expect(failure).toBeUndefined();
     },
   );
-
-  it('have a witness in some schedules without a flavour', () => {
-    const worlds = Array.from({ length: 30 }, (_, seed) => new World(seed));
-    for (const world of worlds) world.close();
-    expect(worlds.some(({ swarm }) => swarm.hasWitness)).toBe(true);
-  });
 
   it('replay exactly', async () => {
     for (const seed of [3, 14, 15]) expect(await runSchedule(seed)).toEqual(await runSchedule(seed));

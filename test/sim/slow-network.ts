@@ -28,7 +28,6 @@ export function slowNetwork(random: Random): Partial<Swarm> {
     snapshotLogBytes: SNAPSHOT_LOG_BYTES,
     peers: random.pick([3, 3, 5]),
     shards: random.pick([1, 1, 2]),
-    hasWitness: false,
     clients: 1,
     pendingMax: 1,
     thinkMs: random.pick([200, 2_000]),

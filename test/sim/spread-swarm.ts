@@ -175,7 +175,6 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       ...lifeCycles(random),
       spread: { copies: 1, zones: 0, membersMax: 0 },
       storage: 'memory',
-      hasWitness: false,
       peers: 3,
       shards: 3,
       faultsMs: 2_000,
@@ -185,7 +184,6 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       ...lifeCycles(random),
       spread: { copies: 3, zones: 0, membersMax: 5, stallMs: random.pick([0, 500, 1_500]) },
       storage: 'newDirectories',
-      hasWitness: false,
       peers: random.pick([4, 5]),
       shards: random.pick([3, 4]),
     }),
@@ -193,7 +191,6 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
     spreadLifeCycles: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),
       spread: { copies: random.pick([1, 2, 3, 3]), zones: 0, membersMax: 0 },
-      hasWitness: false,
       peers: random.pick([2, 3, 4, 5]),
       shards: random.pick([2, 3, 4]),
     }),

@@ -13,8 +13,6 @@ export interface Swarm {
   /** Whether isolated peers reject calls at once. */
   readonly failFast?: boolean;
   readonly peers: number;
-  /** Whether the second peer is a witness. */
-  readonly hasWitness?: boolean;
   readonly shards: number;
   readonly timers: Timers;
   readonly limits: Partial<Limits>;
@@ -107,7 +105,7 @@ export type FaultKind = (typeof FAULTS)[number];
 const HOST_FAULTS = ['suspend', 'suspendAll', 'setClock', 'loseLog', 'replace', 'add', 'remove'] as const;
 
 /** Adds suspended hosts, wrong wall clocks, lost logs, changes of the members, full queues and large values to a schedule. */
-function addHostFaults(swarm: Swarm, random: Random): Swarm {
+export function addHostFaults(swarm: Swarm, random: Random): Swarm {
   const weights = { ...swarm.weights };
   for (const kind of HOST_FAULTS) weights[kind] = random.chance(0.6) ? random.next() : 0;
   weights.suspendAll *= 0.1;
@@ -336,7 +334,7 @@ const MEMBER_FLAVOURS = {
       },
       storage: random.pick(['memory', 'memory', 'keptDirectories', 'newDirectories']),
       peers,
-      hasWitness: peers > 2 && random.chance(0.2),
+      ...(peers > 2 && skipDraw(random)),
       timers: TIMERS,
       limits: {},
       shards: random.pick([1, 2, 3]),
@@ -359,7 +357,7 @@ const MEMBER_FLAVOURS = {
     faultEveryMs: 120,
     buggify: 0.1,
     rollbackWindowMs: random.pick([0, 200, 800]),
-    hasWitness: random.chance(0.3),
+    ...skipDraw(random),
     weights: only({ kill: 3, powerFailure: 1, endAll: 0.2, replace: 1, transfer: 1, isolate: 0.5, heal: 3 }),
   }),
   /** The members change while connections fail, which the processes notice late. */
@@ -448,36 +446,9 @@ const HOLDER_FLAVOURS = {
   }),
 } as const;
 
-/** Clusters with a witness. */
-const WITNESS_FLAVOURS = {
-  /** Any schedule, with all kinds of faults. */
-  witness: (random: Random): Partial<Swarm> => ({
-    ...addHostFaults(drawSwarm(random), random),
-    hasWitness: true,
-    peers: random.pick([3, 3, 3, 5]),
-  }),
-  /** A copy lags by less or more than the witness keeps, and then the leader fails. */
-  witnessStragglers: (random: Random): Partial<Swarm> => ({
-    ...FLAVOURS.stragglers(random),
-    hasWitness: true,
-    peers: 3,
-    shards: 1,
-    faultsMs: 3_000,
-    timers: { heartbeatMs: 30, leaseMs: 90, electionTimeoutMs: 120, stepDownMs: 120, drift: 0.1 },
-    weights: only({ isolate: 2, heal: 3, kill: 1, powerFailure: 0.3, replace: 0.5, tug: 0.5 }),
-  }),
-  /** Copies and the witness lose their directories and are replaced. */
-  witnessReplacements: (random: Random): Partial<Swarm> => ({
-    ...MEMBER_FLAVOURS.replacements(random),
-    hasWitness: true,
-    peers: 3,
-    faultsMs: 4_000,
-  }),
-} as const;
 const ALL_FLAVOURS = {
   ...FLAVOURS,
   ...MEMBER_FLAVOURS,
-  ...WITNESS_FLAVOURS,
   ...HOLDER_FLAVOURS,
   ...spreadFlavours({
     brisk,
@@ -510,11 +481,10 @@ export function drawSwarm(random: Random, hunting?: Flavour, share = 0.8): Swarm
   return chosen === undefined ? drawn : { ...drawn, ...ALL_FLAVOURS[chosen](random) };
 }
 
-/** Completes a schedule without a requested flavour: most get faults of hosts, the others a witness. */
-export function vary(swarm: Swarm, random: Random): Swarm {
-  const withHostFaults = addHostFaults(swarm, random);
-  if (random.chance(0.85)) return withHostFaults;
-  return drawSwarm(random, random.pick(Object.keys(WITNESS_FLAVOURS) as Flavour[]), 1);
+/** Draws a number and sets nothing. The stored seeds of the breaks depend on the position of each later draw. */
+function skipDraw(random: Random): Partial<Swarm> {
+  random.chance(0.5);
+  return {};
 }
 
 function drawOrdinary(random: Random): Swarm {

@@ -4,15 +4,12 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { newestTime } from '../../src/cluster/entry-payload.js';
-import { memberOf } from '../../src/cluster/members/witness-members.js';
 import type { Failure, HostEvent } from '../../src/cluster/protocol.js';
-import { witnessBytes } from '../../src/cluster/shard/compaction.js';
 import { firstPlacement } from '../../src/cluster/spread/placement-table.js';
 import type { FoundingRecord } from '../../src/log/identity.js';
 import { native } from '../../src/native/addon.js';
 import { FrameKind } from '../../src/net/codec/frame.js';
 import { decodeMessage } from '../../src/net/codec/message-codec.js';
-import type { PeerRole } from '../../src/net/handshake.js';
 import type { PeerConnection } from '../../src/net/peer-link.js';
 import { type Configuration, electorateOf, quorumOf, votersOf } from '../../src/raft/configuration.js';
 import { generationOf } from '../../src/raft/generation.js';
@@ -37,7 +34,7 @@ import { Releases } from './releases.js';
 import type { VirtualReplica } from './replica.js';
 import { Scheduler } from './scheduler.js';
 import { Spread } from './spread.js';
-import { drawSwarm, type Flavour, type Swarm, vary, withReaders } from './swarm.js';
+import { addHostFaults, drawSwarm, type Flavour, type Swarm, withReaders } from './swarm.js';
 
 /** Files in memory cost a tenth of the time. */
 const FILES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
@@ -112,7 +109,7 @@ export class World {
     const drawn = drawSwarm(this.random, flavour ?? defect?.flavour, isMixed ? undefined : 1);
     // Deliberate defects are found sooner without them, and the tests choose exactly what happens.
     const isPlain = broken !== undefined || flavour !== undefined || swarm !== undefined;
-    const varied = isPlain ? drawn : vary(drawn, new Random(~seed));
+    const varied = isPlain ? drawn : addHostFaults(drawn, new Random(~seed));
     const mayAddReaders = broken === undefined && swarm === undefined && !drawn.spread?.losesMajority;
     const whole = {
       failFast: !isPlain && seed % 4 === 0,
@@ -154,7 +151,7 @@ export class World {
     const clusterId = id();
     const members = Array.from({ length: this.swarm.peers }, (_, at) => {
       const name = `p${at + 1}`;
-      return memberOf({ id: at + 1, name, address: `${name}:1`, ...this.zoneOf(name) }, this.roleOf(name));
+      return { id: at + 1, name, address: `${name}:1`, ...this.zoneOf(name) };
     });
     const { spread, shards } = this.swarm;
     return {
@@ -171,10 +168,6 @@ export class World {
       }),
       timers: this.swarm.timers,
     };
-  }
-
-  roleOf(name: string): PeerRole {
-    return this.swarm.hasWitness && name === 'p2' ? 'witness' : 'member';
   }
 
   zoneOf(name: string): { zone?: string } {
@@ -211,7 +204,7 @@ export class World {
     if (peer.isGone) return;
     peer.start();
     const { process } = peer;
-    if (process === undefined || peer.role === 'witness') return;
+    if (process === undefined) return;
     this.spread?.report(peer, process);
     this.recoveries?.watch(peer, process);
     for (let i = 1; i <= this.swarm.clients; i++) {
@@ -276,7 +269,6 @@ export class World {
 
   /** M4: whether each shard keeps a majority with its data if `peer` loses its own. */
   canLose(peer: Peer): boolean {
-    if (this.isLastCopy(peer)) return false;
     const hasData = (id: MemberId) => {
       const { isGone, hasLostLog } = this.peer(id);
       return id === peer.id || isGone || hasLostLog ? 0 : 1;
@@ -284,19 +276,6 @@ export class World {
     return this.truths.every((_, shard) => {
       const known = this.peers.flatMap((other) => (other.votes(shard) ? (other.members(shard) ?? []) : []));
       return known.length > 0 && known.every(({ configuration }) => quorumOf(configuration, hasData) === 1);
-    });
-  }
-
-  /** W3: whether the witness may have removed entries that no other copy than `peer` has. */
-  isLastCopy(peer: Peer): boolean {
-    if (!this.swarm.hasWitness || peer.role === 'witness') return false;
-    const others = this.peers.filter(
-      (other) => other !== peer && other.role !== 'witness' && !other.hasLostLog,
-    );
-    const keptBytes = witnessBytes(this.swarm.snapshotLogBytes);
-    return this.truths.some(({ logs }, shard) => {
-      const { index, term } = logs.before(keptBytes);
-      return !others.some((other) => other.votes(shard) && other.disk.log(shard).holds(index, term));
     });
   }
 

@@ -8,10 +8,6 @@ import { failure } from '../api/suite/subject.js';
 const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2', c: '127.0.0.1:3' };
 
 test.each<[OpenOptions, string]>([
-  [
-    { name: 'a', peers, shards: 4, copies: 2, role: 'witness' },
-    "copies cannot be combined with role: 'witness'",
-  ],
   [{ name: 'a', peers, copies: 2 }, 'copies needs several shards'],
   [{ copies: 3 }, 'copies needs several shards'],
   [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],

@@ -31,8 +31,6 @@ export interface ClusterOptions extends Omit<OpenOptions, 'name' | 'peers' | 'di
   names?: readonly string[];
   /** Whether peers have directories. Default: no. */
   durable?: boolean;
-  /** The name of the peer without data. */
-  witness?: string;
 }
 
 /** Peers of one cluster. */
@@ -88,9 +86,9 @@ export class TestCluster implements AsyncDisposable {
 
   /** The options with which a peer is opened. */
   options(name: string): OpenOptions {
-    const { names: _, durable, witness, ...rest } = this.#options;
+    const { names: _, durable, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
-    return { name, peers: this.#peers, ...dir, ...rest, ...(name === witness && { role: 'witness' }) };
+    return { name, peers: this.#peers, ...dir, ...rest };
   }
 
   store(name: string): Store {

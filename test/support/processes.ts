@@ -142,8 +142,6 @@ export interface Hosts {
 interface SharedOptions extends Omit<OpenOptions, 'name' | 'peers' | 'dir' | 'on' | 'signal'> {
   /** Whether peers have directories. Default: yes. */
   durable?: boolean;
-  /** The name of the peer without data. */
-  witness?: string;
   /** Directory of the package that the peers run. Default: this one. */
   release?: string;
   /** The names of the peers. Default: a, b and c. */
@@ -212,14 +210,12 @@ export class ProcessCluster implements AsyncDisposable {
   async start(name: string, release = this.#options.release): Promise<void> {
     const peer = new PeerProcess(this.#dir.path, this.#hosts?.prefix(name), release);
     this.#processes.set(name, peer);
-    const { durable = true, witness, own, release: _, names: __, ...rest } = this.#options;
+    const { durable = true, own, release: _, names: __, ...rest } = this.#options;
     const dir = durable ? { dir: this.dir(name) } : {};
-    const role = name === witness ? { role: 'witness' } : {};
     await peer.ask('open', {
       insecure: this.#hosts !== undefined,
       ...rest,
       ...own?.[name],
-      ...role,
       name,
       peers: this.#peers,
       ...dir,

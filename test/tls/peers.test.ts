@@ -20,8 +20,8 @@ const showing = (files: Files) => ({ ...pemOf({ ...files, caFile: tls.caFile }),
 const failure = (text: string, code = 'TLS') => ({ code, message: expect.stringContaining(text) });
 
 describe('peers with TLS', WITHIN, () => {
-  it('replicate with a witness and a replica, and fail over', async () => {
-    await using cluster = await TestCluster.open({ tls, witness: 'c' });
+  it('replicate with a replica, and fail over', async () => {
+    await using cluster = await TestCluster.open({ tls });
     const chained = new Authority(dir, authority).issue({ usages: 'clientAuth' });
     const replica = await cluster.start('r', { role: 'replica', tls: chained });
     const large = 'x'.repeat(1 << 20);

@@ -100,19 +100,6 @@ describe('this release and the next one', { timeout: 90_000 }, () => {
     expect(filesOf(dir.path)).toEqual(files);
   });
 
-  it('wait for a witness, which then stores the version', async () => {
-    const witness = (release: typeof present) => ({
-      open: (options?: OpenOptions) => release.open({ ...options, role: 'witness' }),
-    });
-    const releases = { a: next, b: next, c: witness(present) };
-    await using cluster = await TestCluster.open({ durable: true, rollbackWindowMs: 0 }, releases);
-    expect(await versionOf(cluster.store('a'))).toMatchObject({ current: 1, blockedBy: [{ name: 'c' }] });
-    await deploy(cluster, 'c', witness(next));
-    await soon(() => readFileSync(join(cluster.dir('c'), 'identity.json'), 'utf8')).toContain('"version": 2');
-    await cluster.stop('a');
-    expect(await cluster.store('b').call('NEXTSET', 'new', '1')).toBe('OK');
-  });
-
   it('found a new store with the newest version', async () => {
     using dir = temporaryDirectory();
     await using store = await next.open({ dir: dir.path });

@@ -152,7 +152,7 @@ function diagnoseMinority(opening: Opening, voters: readonly PeerInfo[]): [reaso
   const needed = majority(voters.length);
   const absent = voters.filter(({ up }) => !up);
   const restarted = absent.filter(({ name }) => peers.some((peer) => peer.name === name && peer.up));
-  const survivor = voters.find(({ up, isWitness }) => up && !isWitness);
+  const survivor = voters.find(({ up }) => up);
   // A running survivor is recovered through its address. This process has never caught up, so if it is the
   // survivor itself, only its directory can be recovered.
   const isRunning = survivor !== undefined && survivor.id !== opening.id;

@@ -18,7 +18,6 @@ import {
 import { heldSlotsOf } from '../../engine/held-slots.js';
 import { loadKeys } from '../../engine/load.js';
 import type { MemberReply, MemberRequest } from '../../engine/member-requests.js';
-import { refusalOf } from '../../engine/refusals.js';
 import { HoldfastError } from '../../errors.js';
 import type { PeerStatus, RespPort, StoreEvents } from '../../events.js';
 import { type HandleMode, type NativeHandle, native } from '../../native/addon.js';
@@ -53,7 +52,7 @@ export class PeerEngine implements Engine, Cluster {
   readonly kind: Engine['kind'];
   readonly dir: string | undefined;
   readonly cluster: Cluster = this;
-  readonly data: LocalData | undefined;
+  readonly data: LocalData;
   readonly spread: Spread | undefined;
   readonly load: Engine['load'];
   readonly #options: CheckedOptions;
@@ -104,14 +103,9 @@ export class PeerEngine implements Engine, Cluster {
     this.spread = options.copies === undefined ? undefined : spreadOf(this.#peer, options.copies);
     this.#metrics = new PeerMetrics(this.#peer, () => this.status());
     for (const id of this.#peer.replicas) native.setKeyspaceEvents(id, options.notifyKeyspaceEvents);
-    if (options.role === 'witness') {
-      // `Store` creates the methods of commands for every kind of store, and their requests arrive at these clients.
-      for (const client of this.#peer.clients) client.close(refusalOf('witness', options.self.name, 'data'));
-    } else {
-      const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
-      this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
-      this.data = this.#localData();
-    }
+    const send = (shard: number, resp: Buffer) => this.#peer.client(shard).encoded(resp);
+    this.load = (path, watched) => loadKeys(path, options.shards, send, watched);
+    this.data = this.#localData();
   }
 
   #localData(): LocalData {
@@ -243,7 +237,7 @@ export class PeerEngine implements Engine, Cluster {
   async metrics(): Promise<ClusterMetrics> {
     const { moves, ...metrics } = await this.#metrics.read();
     const { hasQuorum, unavailableShards, spread } = this;
-    const ageMs = this.data?.local.staleness();
+    const ageMs = this.data.local.staleness();
     return {
       hasQuorum,
       stalenessMs: Number.isFinite(ageMs) ? ageMs : undefined,

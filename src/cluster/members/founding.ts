@@ -96,9 +96,9 @@ export function readMembers(value: unknown): Member[] {
 }
 
 function readMember(value: unknown): Member {
-  const { id, name, address, isWitness, ...later } = fields(value);
+  const { id, name, address, ...later } = fields(value);
   if (typeof name !== 'string' || typeof address !== 'string' || !isAddress(address)) throw malformed();
-  return { ...later, id: number(id), name, address, ...(isWitness === true && { isWitness }) };
+  return { ...later, id: number(id), name, address };
 }
 
 function isAddress(address: string): boolean {

@@ -17,7 +17,6 @@ import { HoldfastError } from '../../errors.js';
 import type { LinkPeer } from '../../net/link.js';
 import {
   type Configuration,
-  copiesOf,
   type Departure,
   type Member,
   quorumOf,
@@ -25,7 +24,6 @@ import {
   votersOf,
   withoutTables,
   withoutVote,
-  witnessOf,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
@@ -39,8 +37,7 @@ import { rowOf } from '../spread/placement-table.js';
 import { withRecoveries } from '../spread/recovery-plan.js';
 import { awaitsVoter, nextOfRow } from '../spread/row-members.js';
 import type { Network } from '../transport.js';
-import { mayVoteFor, type RunningProcess, Succession } from './succession.js';
-import { memberOf, witnessConflict } from './witness-members.js';
+import { type RunningProcess, Succession } from './succession.js';
 
 const DONE: MemberReply = { done: true };
 
@@ -149,9 +146,7 @@ export class MemberChanges {
     // A single store that was opened under a new name is a voter, but its member has the old name for a moment.
     if (votersOf(committed).includes(self.id)) return 'joining';
     if (member === undefined || self.role === 'replica') return 'spare';
-    const isDue =
-      this.#succession(committed).isVacant(member) && mayVoteFor(memberOf(self, self.role), member);
-    return isDue ? 'joining' : 'spare';
+    return this.#succession(committed).isVacant(member) ? 'joining' : 'spare';
   }
 
   /**
@@ -253,8 +248,7 @@ export class MemberChanges {
       return waiting('the leader is not connected to all processes yet');
     const [successor] = members
       .filter((member) => succession.isVacant(member))
-      .flatMap((member) => succession.successorsOf(member))
-      .filter(({ isWitness }) => isDurable || !isWitness);
+      .flatMap((member) => succession.successorsOf(member));
     return successor === undefined
       ? DONE
       : waiting(`the new process of ${successor.name} still copies the data`);
@@ -271,8 +265,7 @@ export class MemberChanges {
     const memory =
       hasBegun || requested === members ? undefined : this.#deps.memoryConflict?.(configuration, requested);
     if (memory?.isPending) return waiting(memory.reason);
-    const conflict = witnessConflict(requested) ?? memory?.reason;
-    if (conflict !== undefined) throw refused(conflict);
+    if (memory !== undefined) throw refused(memory.reason);
     if (request.action === 'add') return this.#add(configuration, request, member);
     if (request.action === 'promote') return this.#promote(configuration, request.name, member);
     if (request.action === 'replace') return this.#replace(configuration, request, member);
@@ -288,8 +281,8 @@ export class MemberChanges {
   }
 
   /**
-   * Returns the members that would result from a request, so that a conflict of witnesses is refused before
-   * it starts. The role of a new member is only known while its process is connected.
+   * Returns the members that would result from a request, so that a change without enough memory is refused before
+   * it starts. A new member is only known while its process is connected.
    */
   #requested(members: readonly Member[], request: MemberChange): readonly Member[] {
     const others = members.filter(({ name }) => name !== request.name);
@@ -313,8 +306,6 @@ export class MemberChanges {
       const { isLeaving: _, ...staying } = member;
       this.#start(configuration, configuration.members.with(configuration.members.indexOf(member), staying));
     } else if (member.id !== 0 && (process === undefined || process.id === member.id)) return DONE;
-    else if (process !== undefined && !mayVoteFor(process, member))
-      throw refused(`${name} runs as a witness, but the member is a copy. Remove it, then add it`);
     return waiting(process === undefined ? notStarted(name) : `${name} copies the data`);
   }
 
@@ -395,7 +386,7 @@ export class MemberChanges {
     const leaves = ({ id, isDurable }: Departure) =>
       !isDurable && voters.includes(id) && !votersOf(next).includes(id);
     const members = next.members.map((member) => (voters.includes(member.id) ? member : withoutVote(member)));
-    if (next.departures?.some(leaves) && copiesOf({ members }).length > 0)
+    if (next.departures?.some(leaves) && votersOf({ members }).length > 0)
       this.#begin(current, { ...next, members });
   }
 
@@ -428,7 +419,7 @@ export class MemberChanges {
   #begin(current: Configuration, next: Configuration): boolean {
     const [before, after] = [votersOf(current), votersOf(next)];
     const isEqual = before.length === after.length && before.every((id) => after.includes(id));
-    if (!isEqual && !(this.#isSafe(before, after) && this.#keepsEntries(current, next))) return false;
+    if (!isEqual && !this.#isSafe(before, after)) return false;
     this.#change(current, { ...next, outgoing: isEqual ? [] : before });
     return true;
   }
@@ -446,20 +437,6 @@ export class MemberChanges {
   }
 
   /**
-   * Whether the copies can do without the entries of the present witness (rule W5). A write may be only on
-   * the leader and the witness, and a new witness may lack it. So the witness changes only while a majority
-   * of the copies is current.
-   */
-  #keepsEntries(current: Configuration, next: Configuration): boolean {
-    if (witnessOf(current) === witnessOf(next)) return true;
-    const { host, self } = this.#deps;
-    const copies = copiesOf(next);
-    return (
-      copies.filter((id) => id === self.id || isCurrent(host.raft, id)).length >= majority(copies.length)
-    );
-  }
-
-  /**
    * Appends `next`. If it removes this leader, the leadership is transferred to a member that stays, and that
    * member makes the change. Otherwise the shard would have no leader from the commit until the next election
    * timeout (rule C6). Without such a member, this leader appends only the joint configuration, in which a
@@ -468,7 +445,7 @@ export class MemberChanges {
   #change(current: Configuration, next: Configuration): void {
     const { host, network, self } = this.#deps;
     const staying = votersOf(next);
-    const heirs = copiesOf(current).filter((id) => staying.includes(id) && network.isUp(id));
+    const heirs = votersOf(current).filter((id) => staying.includes(id) && network.isUp(id));
     const heir = readiestOf(host.raft, heirs) ?? heirs[0];
     if (!staying.includes(self.id) && heir !== undefined) host.transfer(heir);
     else if (staying.includes(self.id) || next.outgoing.length > 0) host.change(next);

@@ -14,11 +14,10 @@ import { type VersionRange, versionError } from '../../log/entry-version.js';
 import { copiesText, differingLimit, type FoundingLimits, type FoundingRecord } from '../../log/identity.js';
 import { type ClusterFacts, type Hello, type PeerRole, zeroId } from '../../net/handshake.js';
 import type { LinkPeer, Refusal } from '../../net/link.js';
-import { isNew, type Member, memberIdOf } from '../../raft/configuration.js';
+import { isNew, type Member, memberIdOf, memberOf } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { leftBehindError, memberDigest, reasonToYield } from './rival-clusters.js';
-import { memberOf, twoWitnesses, witnessConflict } from './witness-members.js';
 
 const SAME_OPTION = 'Start each process with the value that the cluster had at its first start';
 
@@ -159,8 +158,6 @@ export class Membership {
     const bothFound = isFounding && canFound(hello) && canFound(this.#deps);
     if (bothFound && this.#hasEmptyNamesake(hello))
       return foreign(hello, 'runs twice; until the cluster is founded, each process needs its own name');
-    if (bothFound && hello.role === 'witness' && this.#deps.role === 'witness')
-      return { code: 'FOREIGN', message: twoWitnesses(this.#deps.self.name, hello.name) };
     return bothFound && hello.peersDigest !== peersDigest
       ? foreign(hello, 'has a different list of peers, so they cannot found a cluster')
       : this.#checkVersions(hello);
@@ -339,11 +336,10 @@ export class Membership {
       const its = name === self.name ? this.#deps : hello;
       return its === undefined
         ? []
-        : memberOf({ name, address, id: memberIdOf(its.incarnation), zone: its.zone }, its.role);
+        : memberOf({ name, address, id: memberIdOf(its.incarnation), zone: its.zone });
     });
     const version = Math.min(...[this.#deps, ...empty].map(({ versions }) => versions.newest));
-    if (members.length === peers.length && witnessConflict(members) === undefined)
-      this.#setFounding(found(members, version));
+    if (members.length === peers.length) this.#setFounding(found(members, version));
   }
 
   /**

@@ -147,10 +147,7 @@ export async function refuseMajority(members: readonly Member[], options: Recove
   const running = voters.filter((voter) => voter.name === name || up.includes(voter.name));
   if (up.length === 0 || running.length < majority(voters.length)) return;
   const text = `${up.join(', ')} can be reached, and with ${name} this is a majority of the members`;
-  const witness = others.find((member) => member.isWitness && up.includes(member.name));
-  const hint = witness
-    ? `If ${name} lacks more than the witness keeps, stop ${witness.name} and repeat`
-    : 'If the others have lost their data or elect no leader, stop them and repeat';
+  const hint = 'If the others have lost their data or elect no leader, stop them and repeat';
   throw new HoldfastError('ERR', `${text}: start ${name} instead. ${hint}`);
 }
 

@@ -4,17 +4,17 @@
  */
 import {
   type Configuration,
-  copiesOf,
   type Departure,
   isNew,
   type Member,
+  memberOf,
+  votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
 import { majority } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import { membersOfRow } from '../spread/placement-table.js';
 import type { ConnectedPeer } from '../transport.js';
-import { memberOf, witnessConflict } from './witness-members.js';
 
 /** Departures that stay in the configuration although their processes are not connected. */
 const DEPARTURES_KEPT = 16;
@@ -105,7 +105,7 @@ export class Succession {
   /** Returns the processes that can take the vote of a member as soon as they have the data. */
   successorsOf(member: Member): Member[] {
     return this.#candidates().filter((process) => {
-      return process.name === member.name && process.id !== member.id && mayVoteFor(process, member);
+      return process.name === member.name && process.id !== member.id;
     });
   }
 
@@ -114,13 +114,12 @@ export class Succession {
    * member.
    */
   next(isOverdue: (member: Member) => boolean): readonly Member[] {
-    const filled = this.#configuration.members.reduce((members, member, at) => {
-      const changed = members.with(at, {
+    const filled = this.#configuration.members.map(
+      (member): Member => ({
         ...this.#voterOf(member),
         ...(member.isLeaving && { isLeaving: true }),
-      });
-      return witnessConflict(changed) === undefined ? changed : members;
-    }, this.#configuration.members);
+      }),
+    );
     return this.#withoutDeparted(this.#withSpare(filled, isOverdue));
   }
 
@@ -128,7 +127,7 @@ export class Succession {
   #candidates(): Member[] {
     return this.#processes
       .filter(({ id, role }) => role !== 'replica' && this.departureOf(id) === undefined)
-      .map((process) => memberOf(process, process.role));
+      .map(memberOf);
   }
 
   /** C4: returns the process that should vote for a member, with its present name and address. */
@@ -139,30 +138,23 @@ export class Succession {
 
   /** C8: returns the members, where a spare takes the place of one that is overdue. */
   #withSpare(members: readonly Member[], isOverdue: (member: Member) => boolean): readonly Member[] {
-    const spares = this.#candidates().filter(({ id, name }) => {
+    const spare = this.#candidates().find(({ id, name }) => {
       return members.every((member) => member.name !== name) && this.#hasData(id);
     });
-    for (const [at, member] of members.entries()) {
-      if (isNew(member) || member.isLeaving || !isOverdue(member)) continue;
-      const spare = spares.find(({ isWitness }) => isWitness === member.isWitness);
-      if (spare !== undefined) return members.with(at, spare);
-    }
-    return members;
+    const at = members.findIndex((member) => !isNew(member) && !member.isLeaving && isOverdue(member));
+    return spare === undefined || at < 0 ? members : members.with(at, spare);
   }
 
   /**
    * Returns the members without the votes of closing processes that have no directory (rule C12). Their logs
    * end with them, so each later majority would otherwise have to do without a voter that never returns.
    *
-   * If all running copies close, the leader stays the last voter. A witness then loses its vote, too. It has
-   * no data to protect, and as a voter it would prevent the founding of the next cluster (rule C15).
+   * If all running voters close, the leader stays the last voter.
    */
   #withoutDeparted(members: readonly Member[]): readonly Member[] {
     const leaves = (id: MemberId) => this.departureOf(id)?.isDurable === false;
-    const hasHeir = copiesOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
-    const leaving = members.filter(({ id, isWitness }) => {
-      return hasHeir ? leaves(id) : id !== 0 && id !== this.#self.id && (leaves(id) || isWitness);
-    });
+    const hasHeir = votersOf({ members }).some((id) => this.isRunning(id) && !leaves(id));
+    const leaving = members.filter(({ id }) => leaves(id) && (hasHeir || id !== this.#self.id));
     if (leaving.length === 0) return members;
     const staying = members.filter((member) => member.id !== 0 && !leaving.includes(member));
     const absent = staying.filter(({ id }) => !this.isRunning(id));
@@ -171,9 +163,4 @@ export class Succession {
     if (staying.length - absent.length < majority(staying.length)) leaving.push(...absent);
     return members.map((member) => (leaving.includes(member) ? withoutVote(member) : member));
   }
-}
-
-/** W5: a witness never takes the vote of a copy by itself, because the cluster would have one copy less. */
-export function mayVoteFor(process: Pick<Member, 'isWitness'>, member: Member): boolean {
-  return !process.isWitness || member.isWitness === true || isNew(member);
 }

@@ -2,7 +2,6 @@
  * Decides which part of the log a leader keeps for its followers after a snapshot, and when it slows writes
  * down for them.
  */
-import { copiesOf, witnessOf } from '../../raft/configuration.js';
 import type { Raft } from '../../raft/raft.js';
 import type { LogIndex, MemberId, SnapshotMark } from '../../raft/types.js';
 
@@ -66,28 +65,4 @@ export function writeRate(
   );
   if (behind < bytesMax / 2) return Number.POSITIVE_INFINITY;
   return Math.max(RATE_MIN, (bytesMax - behind) / CATCH_UP_MS);
-}
-
-/** W3: returns the size of the newest entries that a witness keeps. `logBytesMax` is `snapshotLogBytes`. */
-export function witnessBytes(logBytesMax: number): number {
-  return 2 * logBytesMax;
-}
-
-/**
- * Returns the {@link writeRate} that suits all followers. With a witness, the leader can commit without the
- * other copy. If that copy lagged by more than the witness keeps, only the leader would have some
- * acknowledged writes. So the rate also falls for each connected copy (rule W3).
- */
-export function lowestWriteRate(
-  raft: Pick<Raft, 'followers' | 'bytesAfter' | 'members'>,
-  sent: SentSnapshots,
-  logBytesMax: number,
-): number {
-  const rate = writeRate(raft, sent);
-  const { configuration } = raft.members;
-  if (witnessOf(configuration) === undefined) return rate;
-  const copies = copiesOf(configuration);
-  const following = raft.followers().filter(({ id, state }) => state === 'replicate' && copies.includes(id));
-  const matches = new Map(following.map(({ id, match }) => [id, match]));
-  return Math.min(rate, writeRate(raft, matches, witnessBytes(logBytesMax)));
 }

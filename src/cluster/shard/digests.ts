@@ -42,7 +42,7 @@ export class Digests {
     this.#comparedIndex = index;
     const report = { index, digest: machine.digestAt(index) };
     if (role === 'leader') this.received(id, report);
-    else if (leader !== 0 && !raft.isWitness) transport.report(leader, report);
+    else if (leader !== 0) transport.report(leader, report);
   }
 
   /** Handles a report. `differs` and `lost` fault the store, other reports are for the leader. */

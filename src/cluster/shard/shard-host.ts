@@ -22,7 +22,7 @@ import type { SnapshotState } from '../snapshot/snapshot-store.js';
 import type { ShardTransport } from '../transport.js';
 import type { Alarm } from '../worker/alarm.js';
 import { Applier } from './applier.js';
-import { compactIndex, lowestWriteRate, type SentSnapshots } from './compaction.js';
+import { compactIndex, type SentSnapshots, writeRate } from './compaction.js';
 import { Digests } from './digests.js';
 import { Evictions } from './evictions.js';
 import type { GroupClock } from './group-clock.js';
@@ -276,7 +276,7 @@ export class ShardHost {
     return isDone;
   }
 
-  /** Whether this peer is the leader. A witness that has won an election is not. */
+  /** Whether this peer is the leader. */
   get leads(): boolean {
     return this.raft.status().role === 'leader';
   }
@@ -347,9 +347,9 @@ export class ShardHost {
     for (const part of [this.raft, this.#deps.machine]) part.compact(index);
   }
 
-  /** Slows writes down while a follower lags. See {@link lowestWriteRate}. */
-  limitWrites(sent: SentSnapshots, logBytesMax: number): void {
-    this.#writeRate = lowestWriteRate(withoutReplicas(this.raft, this.#deps.transport), sent, logBytesMax);
+  /** Slows writes down while a follower lags. See {@link writeRate}. */
+  limitWrites(sent: SentSnapshots): void {
+    this.#writeRate = writeRate(withoutReplicas(this.raft, this.#deps.transport), sent);
   }
 
   /** Returns the state of this shard. */

@@ -1,4 +1,4 @@
-/** The parts of a shard that its snapshots use. A witness, which has snapshots without keys, uses the same ones. */
+/** The parts of a shard that its snapshots use. */
 import type { ShardId } from '../../engine/router.js';
 import type { Raft } from '../../raft/raft.js';
 import type { MemberId, SnapshotMark } from '../../raft/types.js';

@@ -28,7 +28,7 @@ import { SnapshotStatistics } from './snapshot-statistics.js';
 import { StreamQueue } from './stream-queue.js';
 
 /** After a snapshot failed, for example because the disk is full, the next one is tried after this time. */
-export const RETRY_MS = 10_000;
+const RETRY_MS = 10_000;
 /** How often to check the lag of followers that were sent a snapshot. */
 const LIMIT_EVERY_MS = 100;
 /** How long to wait when the connection is full. */
@@ -100,7 +100,7 @@ export class Snapshots {
       this.#forgetGuests();
       this.#forgetReplicas();
       this.#forgetRefusals();
-      host.limitWrites(this.#sent, this.#deps.logBytesMax);
+      host.limitWrites(this.#sent);
     }
     if (this.#taking !== undefined || this.#receiver.isReceiving || now < this.#retryAtMs) return;
     const isDue = machine.applied > log.mark.index && (this.#isLogLong || this.#deps.isOutdated(log.mark));

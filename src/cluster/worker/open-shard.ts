@@ -2,12 +2,12 @@
 
 import type { ShardId } from '../../engine/router.js';
 import { type FoundingRecord, shardDirectory } from '../../log/identity.js';
+import { memberOf } from '../../raft/configuration.js';
 import type { Entry, HardState, MemberId, SnapshotMark } from '../../raft/types.js';
 import { encodeTime, newestTime } from '../entry-payload.js';
 import { firstConfiguration } from '../members/founding.js';
 import { MemberChanges } from '../members/member-changes.js';
 import { VersionChanges } from '../members/version-changes.js';
-import { memberOf } from '../members/witness-members.js';
 import type { Failure, PostFromShard, WorkerSetup } from '../protocol.js';
 import { GroupClock } from '../shard/group-clock.js';
 import { Session } from '../shard/session.js';
@@ -26,7 +26,6 @@ import { TimedRaft, timedIo } from '../timings.js';
 import { type Network, ShardTransport } from '../transport.js';
 import type { Alarm } from './alarm.js';
 import type { Platform } from './platform.js';
-import { offerMark, type WitnessDeps, WitnessSnapshots } from './witness.js';
 
 /** Dependencies of {@link openShard}. */
 export interface ShardDeps {
@@ -56,7 +55,7 @@ export interface ShardDeps {
 /** The parts of an open shard to which its worker passes messages and ticks. */
 export interface OpenedShard {
   readonly host: ShardHost;
-  readonly snapshots: Snapshots | WitnessSnapshots;
+  readonly snapshots: Snapshots;
   readonly members: MemberChanges;
   readonly versions: VersionChanges;
   /** Set with spread data. */
@@ -88,8 +87,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   const { log, mark, entries } = recovered;
   const timings = setup.timings?.[shard];
   const store = new SnapshotStore({ clusterId: founding.logId, shard }, dir, timedIo(platform, timings));
-  const isWitness = settings.role === 'witness';
-  const machine = isWitness ? platform.witness(deps.replica) : platform.machine(deps.replica);
+  const machine = platform.machine(deps.replica);
   machine.hashBy(founding.hashSecret);
   const state = mark.index > 0 ? await store.loadAt(mark, machine.id) : undefined;
   if (state !== undefined) machine.restore(mark, state);
@@ -98,11 +96,10 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
   if (time !== undefined) groupClock.recover(time, deps.isSameBoot);
   const raft = newRaft(deps, recovered, state, groupClock);
   const transport = new ShardTransport(shard, deps.network);
-  const sendSnapshot = (to: MemberId): void =>
-    transport.isWitness(to) ? offerMark(parts, to, groupClock.read()) : snapshots.send(to);
+  const sendSnapshot = (to: MemberId): void => snapshots.send(to);
   const host = newHost(deps, { raft, machine, log, transport, groupClock, sendSnapshot });
   const changes = newChanges(deps, host, machine, groupClock);
-  const parts: WitnessDeps = {
+  const parts: SnapshotsDeps = {
     shard,
     self: deps.self,
     host,
@@ -117,7 +114,7 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
     isOutdated: (mark) => changes.versions.hasRisenSince(mark.index),
     failed: (failure) => post({ type: 'event', event: { event: 'snapshotFailed', shard, ...failure } }),
   };
-  const snapshots = isWitness ? new WitnessSnapshots(parts) : new Snapshots(parts);
+  const snapshots = new Snapshots(parts);
   const spread = newSpread(deps, { ...parts, host, machine }, snapshots);
   return {
     host,
@@ -136,11 +133,11 @@ export async function openShard(deps: ShardDeps): Promise<OpenedShard> {
 function newSpread(
   deps: ShardDeps,
   parts: SnapshotsDeps & Pick<SpreadShardDeps, 'host' | 'machine'>,
-  snapshots: OpenedShard['snapshots'],
+  snapshots: Snapshots,
 ): SpreadShard | undefined {
-  if (!(snapshots instanceof Snapshots) || deps.founding.copies === undefined) return undefined;
+  if (deps.founding.copies === undefined) return undefined;
   const { settings } = deps.setup;
-  const member = memberOf({ ...settings.self, id: deps.self, zone: settings.zone }, settings.role);
+  const member = memberOf({ ...settings.self, id: deps.self, zone: settings.zone });
   const survivor = new SurvivorShard({ ...parts, member, snapshots, network: deps.network });
   return new SpreadShard({ ...deps, ...parts, settings, snapshots, survivor });
 }
@@ -168,7 +165,6 @@ function newRaft(
     hardState,
     snapshot: mark,
     entries,
-    isWitness: setup.settings.role === 'witness',
     restarted: deps.restarted,
     startedAt: setup.lockedAtMs,
     unsynced: setup.settings.fsync === 'everysec',

@@ -51,7 +51,7 @@ export class Placement {
     this.#reach.delete(peer);
   }
 
-  /** A connected member reports how many others it reaches. A witness or a closing member reports 0. */
+  /** A connected member reports how many others it reaches. A closing member reports 0. */
   reported(peer: MemberId, reach: number): void {
     if (this.#up.has(peer)) this.#reach.set(peer, reach);
   }

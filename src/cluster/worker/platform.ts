@@ -11,7 +11,6 @@ import type { Writable } from '../../rdb/new-file.js';
 import { loadStream, saveStream } from '../../rdb/streams.js';
 import { type Clock, processClock } from '../clock.js';
 import { Replica } from '../shard/state-machine.js';
-import { WitnessReplica } from './witness.js';
 
 /** An open snapshot file. */
 export interface OpenFile extends Writable {
@@ -57,8 +56,6 @@ export interface Platform {
   readonly wakeUps?: WakeUps | undefined;
   /** Returns the state machine of a native replica. */
   machine(replica: number): Replica;
-  /** The same on a witness. */
-  witness(replica: number): Replica;
 }
 
 /** The file system of this machine. */
@@ -89,5 +86,4 @@ export const processPlatform: Platform = {
   raft: { rules: new Rules(), limits: {} },
   wakeUps: wakeUpSocket,
   machine: (replica) => new Replica(replica),
-  witness: (replica) => new WitnessReplica(replica),
 };

@@ -9,7 +9,7 @@ import { HoldfastError } from '../../errors.js';
 import { isError } from '../../kinds.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { FrameKind } from '../../net/codec/frame.js';
-import { type Configuration, copiesOf, electorateOf, revisionOf } from '../../raft/configuration.js';
+import { type Configuration, electorateOf, revisionOf, votersOf } from '../../raft/configuration.js';
 import { InvariantError, LostCommitError } from '../../raft/invariant.js';
 import type { MemberId, Message } from '../../raft/types.js';
 import { decodeDigestReport } from '../comparison.js';
@@ -30,7 +30,6 @@ import type {
   WorkerSetup,
 } from '../protocol.js';
 import type { ShardHost } from '../shard/shard-host.js';
-import { Snapshots } from '../snapshot/snapshots.js';
 import { LeaderReports } from '../spread/leader-reports.js';
 import { MoveEvents } from '../spread/move-events.js';
 import type { Moves } from '../spread/moves.js';
@@ -154,7 +153,7 @@ export class ShardWorker {
       else if (message.type === 'requests') host.requests(message.count, message.requests);
       else if (message.type === 'withdraw') host.withdraw(message.ids);
       else if (message.type === 'barrier') host.barrier();
-      else if (message.type === 'compact') this.#snapshotsOf(message.shard)?.request();
+      else if (message.type === 'compact') this.#shards.get(message.shard)?.snapshots?.request();
       else this.#post({ type: 'transferred', id: message.id, begun: host.transfer(message.to) });
     });
   }
@@ -250,7 +249,7 @@ export class ShardWorker {
 
   /** Returns the state of all shards. */
   status(): readonly HostStatus[] {
-    return [...this.#shards.values()].map(({ host, members, versions, spread, moves }) => {
+    return [...this.#shards.values()].map(({ host, members, versions, spread, moves, snapshots }) => {
       const status = { ...host.status(), ...members.status() };
       const report = this.#reports.get(status.shard);
       // A process that closes waits until all shards have recorded its departure. If it still loads a
@@ -259,7 +258,7 @@ export class ShardWorker {
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       // With spread data, a leader also receives its own reports. If it read them here, it would repeat the first forever.
       const matches = status.role !== 'leader' && report?.term === status.term ? report.matches : own;
-      const { isCompacting = false, statistics, attempts } = this.#snapshotsOf(status.shard) ?? {};
+      const { isCompacting, statistics, attempts } = snapshots;
       // A process that lacks the shard applies nothing, so only the leader knows which of the matches are committed.
       const committed = spread !== undefined && report?.term === status.term ? report.commit : undefined;
       const synced = syncedOf({ ...status, matches }, this.#disks, committed);
@@ -269,7 +268,7 @@ export class ShardWorker {
         matches,
         synced,
         isCompacting,
-        snapshots: statistics?.counts,
+        snapshots: statistics.counts,
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
@@ -304,16 +303,10 @@ export class ShardWorker {
     const { commit } = raft.status();
     return raft.followers().flatMap(({ id, votes, match }) => {
       if (votes || this.#network.connected.get(id)?.role === 'replica') return [];
-      const snapshots = this.#snapshotsOf(shard);
+      const snapshots = this.#shards.get(shard)?.snapshots;
       const progress = snapshots?.progressOf(id) ?? { lag: Math.max(0, commit - match) };
       return { id, ...progress, failure: snapshots?.failureOf(id) };
     });
-  }
-
-  /** Returns `undefined` for a witness, which has no data to save. */
-  #snapshotsOf(shard: ShardId): Snapshots | undefined {
-    const snapshots = this.#shards.get(shard)?.snapshots;
-    return snapshots instanceof Snapshots ? snapshots : undefined;
   }
 
   /** A process has reported the shards that it leads, and its disk. */
@@ -423,7 +416,7 @@ export class ShardWorker {
     const led = new Map<MemberId, number>();
     const countOf = (id: MemberId) => led.get(id) ?? 0;
     for (let shard = 0; shard < founding.shards; shard++) {
-      const [leader = 0] = copiesOf(firstConfiguration(founding, shard)).sort(
+      const [leader = 0] = votersOf(firstConfiguration(founding, shard)).sort(
         (a, b) => countOf(a) - countOf(b),
       );
       led.set(leader, countOf(leader) + 1);

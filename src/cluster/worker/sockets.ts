@@ -18,13 +18,12 @@ import { zeroId } from '../../net/handshake.js';
 import { Link } from '../../net/link.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { TlsMaterial } from '../../net/tls.js';
-import { type Configuration, type Member, versionOf } from '../../raft/configuration.js';
+import { type Configuration, type Member, memberOf, versionOf } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId, Message } from '../../raft/types.js';
 import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../timers.js';
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import { memberOf } from '../members/witness-members.js';
 import type {
   DiskReport,
   HostStatus,
@@ -108,7 +107,7 @@ export class Sockets implements Network {
     { self, membership, members }: { self: Member; membership: Membership; members: readonly Member[] },
     owner: SocketsOwner,
   ) {
-    this.#self = memberOf(self, setup.settings.role);
+    this.#self = memberOf(self);
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#isReplica = setup.settings.role === 'replica';
     this.#membership = membership;
@@ -233,11 +232,7 @@ export class Sockets implements Network {
       ...(isReplica && { isReplica }),
     });
     const others = [...this.connected.values()].map((peer) => {
-      return marked(
-        memberOf(peer, peer.role),
-        peer.role === 'replica',
-        this.#membership.helloOf(peer.id)?.clusterId,
-      );
+      return marked(memberOf(peer), peer.role === 'replica', this.#membership.helloOf(peer.id)?.clusterId);
     });
     const processes = [marked(this.#self, this.#isReplica, this.#membership.clusterId), ...others];
     const errorOf = (name: string) => this.#link?.statistics().get(name)?.lastError;
@@ -283,7 +278,7 @@ export class Sockets implements Network {
    * one.
    */
   #report(statuses = this.statuses()): void {
-    const reach = this.#leaving || this.#self.isWitness ? 0 : this.#placement.reach;
+    const reach = this.#leaving ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
     const disk = this.#fsync && diskReportOf(this.#fsync, statuses);
     const { isStopping } = this.service;
@@ -411,8 +406,7 @@ export class Sockets implements Network {
     const { members } = (request ?? {}) as { members?: MemberRequest };
     if (members !== undefined) return this.service.request(members);
     const shards = this.statuses().sort((a, b) => a.shard - b.shard);
-    const { name, isWitness } = this.#self;
-    return { name, isWitness, peers: this.#infos(), shardCount: settings.shards, shards };
+    return { name: this.#self.name, peers: this.#infos(), shardCount: settings.shards, shards };
   }
 
   #receive(from: MemberId, frame: Frame): void {

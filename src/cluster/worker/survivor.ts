@@ -117,11 +117,8 @@ function recoverSurvivor({ setup, self, identity, membership, network, worker }:
   const { founding } = membership;
   const previous = network.members;
   const shards = network.statuses();
-  if (setup.settings.role !== 'member')
-    throw new HoldfastError(
-      'ERR',
-      `${self.name} is a ${setup.settings.role} and cannot lead. Recover a member instead`,
-    );
+  if (setup.settings.role === 'replica')
+    throw new HoldfastError('ERR', `${self.name} is a replica and cannot lead. Recover a member instead`);
   refuseIfWorking(self.name, shards, (id) => id === self.id || network.isUp(id));
   if (founding === undefined || previous === undefined || shards.some(({ ready }) => !ready)) {
     const step =

@@ -52,7 +52,6 @@ interface WorkerThread {
 
 const setup: WorkerSetup = workerData;
 const { settings } = setup;
-const isWitness = settings.role === 'witness';
 const port = parentPort;
 if (port === null) throw new Error('this file is the entry of a worker thread');
 const toApplication: Caller = (message) => port.postMessage(message);
@@ -292,7 +291,6 @@ function openIdentity(limits: FoundingLimits): Identity | undefined {
     return Identity.open(dir, {
       name: self.name,
       isUnnamed,
-      isWitness,
       expected: { shards, copies, limits },
     });
   } catch (error) {
@@ -317,7 +315,7 @@ function storeFounding(founding: FoundingRecord, incarnation: string): void {
     return;
   }
   const nowMs = processClock.wall();
-  const replaced = Identity.replace(dir, { name: self.name, isWitness, incarnation, founding, nowMs });
+  const replaced = Identity.replace(dir, { name: self.name, incarnation, founding, nowMs });
   identity = replaced.identity;
   post({ type: 'event', event: { event: 'repair', path: replaced.lostPath } });
 }

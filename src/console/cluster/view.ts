@@ -13,7 +13,7 @@ import type { Survey } from './survey.js';
 /** Returns the status that a peer has reported about itself. */
 function answerOf(peer: PeerStatus, survey: Survey): PeerAnswer | undefined {
   if (peer !== survey.reporter) return survey.replyOf(peer)?.value;
-  return ownAnswer(survey.status as StoreStatus, peer.isWitness === true);
+  return ownAnswer(survey.status as StoreStatus);
 }
 
 function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
@@ -29,7 +29,7 @@ function peerViewOf(peer: PeerStatus, survey: Survey): PeerView {
     name,
     address,
     isSelf: peer === survey.reporter && survey.inside.engine.remote === undefined,
-    kind: peer.isWitness ? 'witness' : peer.isMember ? 'member' : 'replica',
+    kind: peer.isMember ? 'member' : 'replica',
     hasVote,
     isUp,
     ...(zone !== undefined && { zone }),

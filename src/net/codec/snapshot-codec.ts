@@ -16,7 +16,7 @@ export interface SnapshotOffer {
   readonly from: MemberId;
   readonly term: Term;
   readonly mark: SnapshotMark;
-  /** Size of the snapshot, or an estimate if it is encoded while it is sent. 0 only for a witness (rule W4). */
+  /** Size of the snapshot, or an estimate if it is encoded while it is sent. */
   readonly sizeBytes: number;
   /** Further data of the sender, such as clocks. */
   readonly header: Uint8Array;

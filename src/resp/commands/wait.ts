@@ -14,7 +14,7 @@ const POLL_MS_MAX = 100;
  * same name. With spread data only the voters count, because another follower can drop the shard at any time.
  */
 function copiesOf({ peers }: StoreStatus, { copies }: ShardStatus): string[] {
-  const names = new Set(peers.filter(({ up, isWitness }) => up && !isWitness).map(({ name }) => name));
+  const names = new Set(peers.filter(({ up }) => up).map(({ name }) => name));
   return [...names].filter((name) => copies?.includes(name) ?? true);
 }
 

@@ -14,7 +14,7 @@ import type { Client, ServerContext } from '../client.js';
 /** How long a reply waits for the leaders. Clients ask another peer if this one names no master. */
 export const CONFIRM_MS = 1_000;
 
-/** A peer with data. Without a port that the clients of this peer can use, `port` is 0. */
+/** A member or replica. Without a port that the clients of this peer can use, `port` is 0. */
 export interface Node extends Address {
   readonly name: string;
   /** 40 hex digits, the same on all peers and after a restart. */
@@ -34,13 +34,13 @@ export interface Node extends Address {
 /** The view of one peer. */
 export interface Topology {
   readonly self: Node;
-  /** All peers with data, ordered by name. */
+  /** All peers, ordered by name. */
   readonly peers: readonly Node[];
   /** The peers with a port. */
   readonly nodes: readonly Node[];
   /** The master of each shard, or `undefined` if it has none. */
   readonly masters: readonly (Node | undefined)[];
-  /** The numbers of the connected members including witnesses, and of the members that form a majority. */
+  /** The numbers of the connected members, and of the members that form a majority. */
   readonly reached: number;
   readonly quorum: number;
   readonly status: StoreStatus;
@@ -64,7 +64,7 @@ export function topologyOf(server: ServerContext, status: StoreStatus, client?: 
   const ownPeer = own ?? { name: status.name, address: '', isMember: true, hasVote: true, up: true };
   const self = { ...nodeOf(ownPeer, server, status), ...ownAddress(server, client) };
   const others = known.filter((peer) => peer !== own);
-  const peers = [self, ...others.flatMap((peer) => (peer.isWitness ? [] : nodeOf(peer, server, status)))];
+  const peers = [self, ...others.map((peer) => nodeOf(peer, server, status))];
   peers.sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = peers.filter(({ port }) => port !== 0);
   const hasCopy = ({ name }: Node, shard: number): boolean =>
