@@ -50,11 +50,12 @@ export abstract class ServerCommands extends AsyncCommands<string> {
 
   /**
    * Waits until disks have synced all acknowledged writes, and returns which have. After `timeoutMs`, these can be fewer
-   * than requested. With `fsync: 'everysec'`, it lets single writes survive a power failure of all machines. With the default
-   * `'always'`, a majority has already synced each acknowledged write. A restricted user also needs `DBSIZE`.
+   * than requested. Only peers with `dir` and the default `fsync: 'always'` count. If all members have these
+   * options, a majority has already synced each acknowledged write. A restricted user also needs `DBSIZE`.
    *
    * Redis: `WAITAOF`.
-   * @throws HoldfastError `ERR` for `local` on a peer without `dir`; `NOT_SUPPORTED` on Redis; the errors of a read.
+   * @throws HoldfastError `ERR` on a peer with `fsync: 'everysec'`, and for `local` on a peer without `dir`;
+   * `NOT_SUPPORTED` on Redis; the errors of a read.
    * @example
    * const { local, replicas } = await store.waitaof({ replicas: 1 });
    * if (!local || replicas < 1) throw new Error('the payment is not on two disks yet');

@@ -100,9 +100,9 @@ export interface HostStatus extends RaftStatus, Electorate {
   /** Size of the log after the last snapshot. */
   readonly logBytes: number;
   readonly snapshotIndex: number;
-  /** The last entry of the log that is synced, committed or not. Missing without a directory. */
-  readonly syncedIndex?: number | undefined;
-  /** The last committed entry that each process with a directory is known to have synced, including this one. */
+  /** The last entry of the log that this process has stored, committed or not. */
+  readonly durable?: number | undefined;
+  /** The last committed entry that each process with `fsync: 'always'` is known to have synced, including this one. */
   readonly synced?: readonly (readonly [MemberId, number])[];
   readonly version: VersionStatus;
   /** On the leader: the voters that are connected and have almost the whole log. Empty on other peers. */
@@ -172,6 +172,7 @@ export type ShardReport = Pick<
   | 'joint'
   | 'current'
   | 'matches'
+  | 'durable'
   | 'revision'
   | 'copies'
   | 'usedBytes'
@@ -182,14 +183,6 @@ export type ShardReport = Pick<
   /** The commit index, for processes that lack the shard. */
   readonly commit?: number;
 };
-
-/** What a process with a directory reports about its disk, for `WAITAOF`. */
-export interface DiskReport {
-  /** Whether it syncs each entry before its acknowledgement, as with `fsync: 'always'`. */
-  readonly syncsFirst: boolean;
-  /** The last committed entry that it has synced, by shard. */
-  readonly indexes: Readonly<Record<ShardId, number>>;
-}
 
 /** A member, or a connected replica. */
 export interface PeerInfo {

@@ -21,6 +21,8 @@ export interface ConnectedPeer {
   readonly zone?: string;
   /** Whether it may have a vote. */
   readonly role: PeerRole;
+  /** Whether it syncs each entry before it acknowledges the entry. */
+  readonly syncsFirst?: boolean | undefined;
   /**
    * The newest cluster version of its release. It must receive no kind of frame or message of a later version
    * (rule V6).

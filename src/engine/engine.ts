@@ -57,8 +57,8 @@ export interface ShardStatus {
    */
   readonly followers?: Readonly<Record<string, number>>;
   /**
-   * Index of the last committed entry that each connected peer with `dir` has synced to its disk, by name, including this
-   * peer. The others report it twice a second. Missing in a store without a log.
+   * Index of the last committed entry that each connected peer with `dir` and `fsync: 'always'` has synced, by name,
+   * including this peer. The leader reports it twice a second. Missing in a store without a log.
    */
   readonly synced?: Readonly<Record<string, number>>;
   /**

@@ -60,11 +60,10 @@ export interface RecoveredShard {
 
 /**
  * Replies to a shard. `durable` covers all requests up to `seq`. After `failed`, only `closed` can follow.
- * With `everysec`, a `durable` without `isSynced` is followed by one with it after the next sync.
  */
 export type DiskReply =
   | { readonly type: 'opened'; readonly recovered: RecoveredShard }
-  | { readonly type: 'durable'; readonly seq: number; readonly logBytes: number; readonly isSynced: boolean }
+  | { readonly type: 'durable'; readonly seq: number; readonly logBytes: number }
   | { readonly type: 'failed'; readonly code: string; readonly message: string }
   | { readonly type: 'closed' };
 

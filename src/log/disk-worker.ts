@@ -63,8 +63,6 @@ class ShardHandler {
   #queued = 0;
   #written = 0;
   #reported = 0;
-  /** Whether the newest acknowledgement has covered only synced records. */
-  #wasSynced = true;
   /** Whether records were written since the last sync. */
   #dirty = false;
   /**
@@ -116,11 +114,9 @@ class ShardHandler {
   /** Acknowledges the written records, after their sync if they need one. */
   acknowledge(): void {
     if (this.awaitsSync) this.sync();
-    const isSynced = !this.#dirty;
-    if (this.#failed || (this.#written === this.#reported && isSynced === this.#wasSynced)) return;
+    if (this.#failed || this.#written === this.#reported) return;
     this.#reported = this.#written;
-    this.#wasSynced = isSynced;
-    this.#reply({ type: 'durable', seq: this.#written, logBytes: this.#log?.bytes ?? 0, isSynced });
+    this.#reply({ type: 'durable', seq: this.#written, logBytes: this.#log?.bytes ?? 0 });
   }
 
   sync(): void {
@@ -142,10 +138,7 @@ class ShardHandler {
    */
   tick(): void {
     this.checkDirectory();
-    if (fsync === 'everysec') {
-      this.sync();
-      this.acknowledge();
-    }
+    if (fsync === 'everysec') this.sync();
     // Syncing the watermark of a busy log would cost a further sync, so it waits for a whole interval without
     // writes.
     if (!this.#busy) this.#try(() => this.#log?.syncWatermark());

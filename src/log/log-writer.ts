@@ -18,8 +18,8 @@ export interface LogWriterOptions {
   readonly clusterId: string;
   /** See `LogFileOptions`. */
   readonly versions?: VersionRange | undefined;
-  /** All records up to `seq` are durable. Not called for each number. With `everysec`, a number is repeated when it is synced. */
-  readonly onDurable: (seq: number, isSynced: boolean) => void;
+  /** All records up to `seq` are durable. Not called for each number. */
+  readonly onDurable: (seq: number) => void;
   /** A write or sync failed, or the disk thread ended. No more records become durable. Called once. */
   readonly onError: (error: HoldfastError) => void;
   /** Default: `logQueueBytesMax`. */
@@ -159,7 +159,7 @@ export class LogWriter {
       case 'durable':
         this.#removeDurable(reply.seq);
         this.#logBytes = reply.logBytes;
-        this.#options.onDurable(reply.seq, reply.isSynced);
+        this.#options.onDurable(reply.seq);
         return;
       case 'failed':
         this.#fail(new HoldfastError(reply.code, reply.message));

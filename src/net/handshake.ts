@@ -39,6 +39,8 @@ export interface Hello {
   readonly copies?: number | undefined;
   readonly zone?: string | undefined;
   readonly role: PeerRole;
+  /** Set if the process has `dir` and `fsync: 'always'`. Only such a process counts for `WAITAOF`. */
+  readonly syncsFirst?: boolean | undefined;
   /** Whether this process may have lost the data of a cluster. It never founds a new one. */
   readonly lostData: boolean;
   /** A digest of the list of peers. */
@@ -257,6 +259,7 @@ function readHello(value: unknown): Hello {
     ...(fields.copies !== undefined && { copies: integer(fields, 'copies') }),
     ...(fields.zone !== undefined && { zone: text(fields, 'zone', NAME_LENGTH_MAX) }),
     role: peerRole(fields),
+    ...(fields.syncsFirst === true && { syncsFirst: true }),
     lostData: fields.lostData === true,
     peersDigest: text(fields, 'peersDigest', DIGEST_LENGTH_MAX),
     limits: numbers(fields, 'limits'),

@@ -333,6 +333,11 @@ export class Raft {
     return this.#core.log.lowestIndexWithin(index, bytes);
   }
 
+  /** The last entry that the host has reported as durable. A leader can commit beyond it (rule R4). */
+  get durable(): LogIndex {
+    return this.#core.log.durable;
+  }
+
   /** The log starts after this entry. */
   get base(): SnapshotMark {
     return this.#core.log.base;

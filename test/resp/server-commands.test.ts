@@ -18,33 +18,31 @@ function clientOf(port: number | undefined): Redis {
 }
 
 describe('waitaof', () => {
-  test('counts each peer by its own disk, whatever the others use', async () => {
+  test('counts only the peers with dir and always, and is refused with everysec', async () => {
     await using cluster = await TestCluster.open({ durable: true, shards: 2, resp: { port: 0 } });
     await cluster.stop('b');
     const everySecond = await cluster.start('b', { fsync: 'everysec' });
     const { peers } = cluster.options('a');
     await using replica = await open({ name: 'r', role: 'replica', shards: 2, ...(peers && { peers }) });
-    await using light = await open({ connect: cluster.respAddress('b') });
-    const syncsOf = async () => (await everySecond.metrics()).cluster?.fsync.count ?? 0;
-    for (const store of [...cluster.stores, light]) {
-      const before = await syncsOf();
-      await replica.set('k', store.name);
-      expect(await store.waitaof({ replicas: 2, ...PATIENT })).toEqual({ local: true, replicas: 2 });
-      expect(await syncsOf()).toBeGreaterThan(before);
-    }
-    expect(await replica.waitaof({ local: false, replicas: 3, ...PATIENT })).toEqual({
-      local: false,
-      replicas: 3,
-    });
+    await using light = await open({ connect: cluster.respAddress('a') });
+    await cluster.store('a').set('k', 'v');
+    for (const local of [true, false])
+      await expect(everySecond.waitaof({ local })).rejects.toThrow("Start this peer with fsync: 'always'");
     await expect(replica.waitaof()).rejects.toThrow(/appendonly is disabled/);
-    const { replicas } = await everySecond.waitaof({ replicas: 3, timeoutMs: 600 });
-    expect(replicas).toBeLessThan(3);
+    // After WAIT, this peer knows that b and the replica have the write, so only their options keep them from counting.
+    expect(await clientOf(cluster.store('a').respAddress?.port).wait(3, 0)).toBe(3);
+    for (const store of [cluster.store('a'), cluster.store('c'), light])
+      expect(await store.waitaof({ replicas: 1, ...PATIENT })).toEqual({ local: true, replicas: 1 });
+    expect(await replica.waitaof({ local: false, replicas: 2, ...PATIENT })).toEqual({
+      local: false,
+      replicas: 2,
+    });
   });
 
   test('confirms the data of an earlier run, and a new write only after its sync', async () => {
     using dir = temporaryDirectory();
     for (let run = 0; run < 2; run++) {
-      await using store = await open({ dir: dir.path, fsync: 'everysec' });
+      await using store = await open({ dir: dir.path });
       expect(await store.waitaof(PATIENT)).toEqual({ local: true, replicas: 0 });
       const before = (await store.metrics()).cluster?.fsync.count ?? 0;
       await store.set('k', run);

@@ -56,7 +56,7 @@ class Port extends EventEmitter {
   #handle(request: DiskRequest): void {
     if (request.type === 'append') {
       this.#records.push(request.records);
-      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0, isSynced: false });
+      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0 });
       return;
     }
     this.#flush();
@@ -67,7 +67,7 @@ class Port extends EventEmitter {
       this.log?.setMark(request.mark);
       this.log?.sync();
       this.#durable.setMark(request.mark);
-      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0, isSynced: false });
+      this.#replies.push({ type: 'durable', seq: request.seq, logBytes: 0 });
     } else {
       this.log?.close();
       this.#replies.push({ type: 'closed' });

@@ -88,11 +88,11 @@ export class Spread {
         .status()
         .filter(({ role }) => role === 'leader')
         .map(shardReportOf);
-      process.worker.reported(peer.id, led, undefined);
+      process.worker.reported(led);
       for (const other of this.#world.peers) {
         if (other === peer || other.isGone) continue;
         network.send(peer.id, other.id, 'control', 200, () => {
-          other.process?.enter('io', () => other.process?.worker.reported(peer.id, led, undefined));
+          other.process?.enter('io', () => other.process?.worker.reported(led));
         });
       }
     });

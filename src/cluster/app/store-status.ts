@@ -34,8 +34,7 @@ export function storeStatusOf(name: string, shards: readonly HostStatus[], known
 }
 
 function withoutInternals(status: HostStatus) {
-  const { id, barrierUntil, voters, current, standing, revision, hasMajority, syncedIndex, ...fields } =
-    status;
+  const { id, barrierUntil, voters, current, standing, revision, hasMajority, durable, ...fields } = status;
   const {
     moves,
     storedTable,

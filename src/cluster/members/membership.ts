@@ -34,6 +34,7 @@ export interface MembershipDeps {
   readonly shards: number;
   readonly copies?: number | undefined;
   readonly zone?: string | undefined;
+  readonly syncsFirst?: boolean | undefined;
   /** A digest of the list of peers. */
   readonly peersDigest: string;
   /** Limits for the encodings of collections, by name. */
@@ -95,7 +96,7 @@ export class Membership {
   /** Returns the identity of this process for a handshake. */
   hello(): Hello {
     const { self, role, lostData, incarnation, runId, shards, peersDigest, limits } = this.#deps;
-    const { copies, zone } = this.#deps;
+    const { copies, zone, syncsFirst } = this.#deps;
     const { clusterId } = this;
     const process = { ...self, role, lostData, incarnation, runId };
     const clusterVersion = Math.max(this.#version, this.#founding?.version ?? 0);
@@ -107,6 +108,7 @@ export class Membership {
       shards,
       ...(copies !== undefined && { copies }),
       ...(zone !== undefined && { zone }),
+      ...(syncsFirst && { syncsFirst }),
       peersDigest,
       limits,
       cluster: this.#founding && this.#facts(this.#founding),

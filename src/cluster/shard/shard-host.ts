@@ -365,7 +365,7 @@ export class ShardHost {
       silentMs: status.role === 'leader' ? 0 : this.#observer.silentMs(now),
       logBytes: this.#deps.log.bytes,
       snapshotIndex: this.#deps.log.mark.index,
-      syncedIndex: this.#deps.log.syncedIndex,
+      durable: this.raft.durable,
       ...votersStatus(this.raft),
     };
   }

@@ -17,8 +17,6 @@ export interface ShardLog {
   readonly full: boolean;
   /** The newest snapshot that the log refers to. Its index is 0 if there is none. */
   readonly mark: SnapshotMark;
-  /** The last entry that a power failure cannot remove. `undefined` without a disk. */
-  readonly syncedIndex: LogIndex | undefined;
   /**
    * Makes these changes durable after all earlier ones. Throws `VERSION` and stores nothing if this release does
    * not support an entry (rule V3).
@@ -40,7 +38,6 @@ export interface ShardLog {
 export class MemoryLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
   readonly full: boolean = false;
-  readonly syncedIndex = undefined;
   bytes = 0;
   mark: SnapshotMark = { index: 0, term: 0 };
 
@@ -81,11 +78,6 @@ export class DiskLog implements ShardLog {
   onDurable: (persist: Persist) => void = () => {};
   bytes = 0;
   mark: SnapshotMark;
-  syncedIndex: LogIndex = 0;
-  /** The last entry in the file. With `everysec`, it is acknowledged before it is synced. */
-  #writtenIndex: LogIndex = 0;
-  /** The first index of each append that is not durable yet. It can replace entries that the file still has. */
-  readonly #queuedFrom: LogIndex[] = [];
   readonly #writer: LogWriter;
   readonly #versions: VersionRange | undefined;
   #seq = 0;
@@ -105,7 +97,7 @@ export class DiskLog implements ShardLog {
     onError: (error: HoldfastError) => void,
   ): Promise<{ log: DiskLog; recovered: RecoveredShard }> {
     let log: DiskLog | undefined;
-    const onDurable = (seq: number, isSynced: boolean) => log?.durable(seq, isSynced);
+    const onDurable = (seq: number) => log?.durable(seq);
     const failed = (error: HoldfastError) => {
       log?.failed(error);
       onError(error);
@@ -113,9 +105,6 @@ export class DiskLog implements ShardLog {
     const { writer, recovered } = await LogWriter.open({ ...options, onDurable, onError: failed });
     log = new DiskLog(writer, recovered.mark, options.versions);
     log.bytes = bytesOf(recovered.entries);
-    // Opening has synced what the previous run has left.
-    log.#writtenIndex = recovered.entries.at(-1)?.index ?? recovered.mark.index;
-    log.syncedIndex = log.#writtenIndex;
     return { log, recovered };
   }
 
@@ -132,14 +121,7 @@ export class DiskLog implements ShardLog {
     if (hardState !== undefined) records.unshift({ type: 'hardState', hardState });
     this.bytes += bytesOf(entries);
     if (records.length > 0) this.#writer.append(++this.#seq, records);
-    const from = entries[0]?.index ?? Number.POSITIVE_INFINITY;
-    this.syncedIndex = Math.min(this.syncedIndex, from - 1);
-    this.#queuedFrom.push(from);
-    this.#wait(() => {
-      this.#queuedFrom.shift();
-      this.#writtenIndex = entries.at(-1)?.index ?? this.#writtenIndex;
-      this.onDurable(persist);
-    });
+    this.#wait(() => this.onDurable(persist));
   }
 
   drained(): Promise<void> {
@@ -151,7 +133,6 @@ export class DiskLog implements ShardLog {
     return new Promise((resolve, reject) =>
       this.#wait(() => {
         this.mark = mark;
-        this.#writtenIndex = Math.max(this.#writtenIndex, mark.index);
         resolve();
       }, reject),
     );
@@ -167,16 +148,11 @@ export class DiskLog implements ShardLog {
   }
 
   /** All changes up to `seq` are durable. */
-  durable(seq: number, isSynced: boolean): void {
+  durable(seq: number): void {
     this.#durableSeq = seq;
     const first = this.#waiting.findIndex((waiting) => waiting.seq > seq);
     const done = this.#waiting.splice(0, first < 0 ? this.#waiting.length : first);
     for (const waiting of done) waiting.done();
-    if (isSynced)
-      this.syncedIndex = this.#queuedFrom.reduce(
-        (last, from) => Math.min(last, from - 1),
-        this.#writtenIndex,
-      );
   }
 
   /** No further changes will become durable. Informs all waiting callers. */

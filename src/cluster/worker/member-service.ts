@@ -15,7 +15,7 @@ import { hasQuorum, majority } from '../../raft/quorum.js';
 import type { MemberId, Milliseconds } from '../../raft/types.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
 import { readMembers } from '../members/founding.js';
-import type { DiskReport, HostStatus, PeerInfo, ShardReport } from '../protocol.js';
+import type { HostStatus, PeerInfo, ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from '../spread/placement-table.js';
 import type { Network } from '../transport.js';
 import { readRespPort } from './resp-ports.js';
@@ -267,8 +267,6 @@ export interface Report {
   readonly shards: readonly ShardReport[];
   /** Its port for Redis clients. */
   readonly resp: RespPort | undefined;
-  /** Missing if it has no directory. */
-  readonly disk?: DiskReport | undefined;
   /** See {@link MemberService.isStopping}. */
   readonly isStopping?: boolean;
   /** The newest members that it knows. Only in the first report of a connection, and after a change. */
@@ -277,7 +275,7 @@ export interface Report {
 
 /** Returns what the leader of a shard reports. */
 export function shardReportOf(status: HostStatus): ShardReport {
-  const { shard, term, voters, joint, current, matches, revision, commit, copies, copying } = status;
+  const { shard, term, voters, joint, current, matches, durable, revision, commit, copies, copying } = status;
   const memory = { usedBytes: status.usedBytes, memoryLimit: status.memoryLimit };
   const version = { current: status.version.current };
   return {
@@ -287,6 +285,7 @@ export function shardReportOf(status: HostStatus): ShardReport {
     joint,
     current,
     matches,
+    durable,
     revision,
     commit,
     copies,
@@ -300,9 +299,5 @@ export function shardReportOf(status: HostStatus): ShardReport {
 export function decodeReport(body: Buffer): Report {
   const report = decodeJson(body) as Report;
   const members = report.members && { ...report.members, members: readMembers(report.members.members) };
-  const disk = report.disk && {
-    syncsFirst: report.disk.syncsFirst === true,
-    indexes: { ...report.disk.indexes },
-  };
-  return { ...report, members, disk, resp: readRespPort(report.resp) };
+  return { ...report, members, resp: readRespPort(report.resp) };
 }

@@ -11,7 +11,7 @@ import type { FrameKind } from '../../net/codec/frame.js';
 import type { PeerConnection } from '../../net/peer-link.js';
 import type { Configuration } from '../../raft/configuration.js';
 import type { Heartbeat, HeartbeatReply, MemberId } from '../../raft/types.js';
-import type { DiskReport, HostStatus, ShardReport } from '../protocol.js';
+import type { HostStatus, ShardReport } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 
 /** From the thread with the sockets. */
@@ -20,12 +20,7 @@ export type ToRelay =
   | { readonly type: 'down'; readonly peer: MemberId }
   | { readonly type: 'members'; readonly members: Configuration }
   | { readonly type: 'recover'; readonly members: Configuration }
-  | {
-      readonly type: 'reports';
-      readonly from: MemberId;
-      readonly shards: readonly ShardReport[];
-      readonly disk: DiskReport | undefined;
-    }
+  | { readonly type: 'reports'; readonly shards: readonly ShardReport[] }
   | { readonly type: 'transfer'; readonly shard: ShardId; readonly to: MemberId }
   | { readonly type: 'heartbeat'; readonly shard: ShardId; readonly message: Heartbeat | HeartbeatReply }
   | {

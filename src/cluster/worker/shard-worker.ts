@@ -19,7 +19,6 @@ import { firstConfiguration } from '../members/founding.js';
 import { LOST_COMMIT } from '../members/repair.js';
 import type {
   Copying,
-  DiskReport,
   Failure,
   Founded,
   FromWorker,
@@ -39,7 +38,7 @@ import { Alarm } from './alarm.js';
 import { type OpenedShard, openShard } from './open-shard.js';
 import type { Move } from './placement.js';
 import { type Platform, processPlatform } from './platform.js';
-import { syncedOf } from './synced.js';
+import { storedOf, syncsFirst } from './synced.js';
 
 /** If the two clocks diverge by this time between two ticks, the system was suspended. */
 const SUSPENDED_MS = 500;
@@ -57,7 +56,6 @@ export class ShardWorker {
   readonly #post: PostFromShard;
   readonly #reports: LeaderReports;
   readonly #moveEvents: MoveEvents;
-  readonly #disks = new Map<MemberId, DiskReport>();
   readonly #shards = new Map<ShardId, OpenedShard>();
   readonly #onFault: (failure: Failure) => void;
   /** Messages that arrived before all shards were open. Undefined afterwards. */
@@ -197,7 +195,6 @@ export class ShardWorker {
 
   /** The connections to a peer are closed. */
   down(peer: MemberId): void {
-    this.#disks.delete(peer);
     this.#guard(() => {
       for (const { host, snapshots, spread } of this.#shards.values()) {
         snapshots.peerDown(peer);
@@ -257,11 +254,12 @@ export class ShardWorker {
       if (!status.ready) status.revision = Math.max(status.revision, report?.revision ?? 0);
       const own = host.raft.followers().map(({ id, match }) => [id, match] as const);
       // With spread data, a leader also receives its own reports. If it read them here, it would repeat the first forever.
-      const matches = status.role !== 'leader' && report?.term === status.term ? report.matches : own;
+      const ofLeader = status.role !== 'leader' && report?.term === status.term ? report : undefined;
+      const matches = ofLeader?.matches ?? own;
       const { isCompacting, statistics, attempts } = snapshots;
-      // A process that lacks the shard applies nothing, so only the leader knows which of the matches are committed.
-      const committed = spread !== undefined && report?.term === status.term ? report.commit : undefined;
-      const synced = syncedOf({ ...status, matches }, this.#disks, committed);
+      const synced = storedOf({ ...status, matches }, ofLeader).filter(([id]) =>
+        id === status.id ? syncsFirst(this.#setup.settings) : this.#network.connected.get(id)?.syncsFirst,
+      );
       return {
         ...status,
         version: versions.status(),
@@ -309,9 +307,8 @@ export class ShardWorker {
     });
   }
 
-  /** A process has reported the shards that it leads, and its disk. */
-  reported(from: MemberId, reports: readonly ShardReport[], disk: DiskReport | undefined): void {
-    if (disk !== undefined) this.#disks.set(from, disk);
+  /** A process has reported the shards that it leads. */
+  reported(reports: readonly ShardReport[]): void {
     this.#reports.add(reports);
     // The leader of shard 0 may have waited for the end of a move.
     if (this.#shards.get(0)?.moves !== undefined && this.host(0)?.leads) this.alarm.changed();

@@ -8,7 +8,6 @@ import type { ShardId } from '../../engine/router.js';
 import { type HoldfastError, protocolError } from '../../errors.js';
 import type { RespPort } from '../../events.js';
 import { limits } from '../../limits.js';
-import type { FsyncMode } from '../../log/disk-protocol.js';
 import type { FoundingRecord } from '../../log/identity.js';
 import { native } from '../../native/addon.js';
 import { type Frame, FrameKind } from '../../net/codec/frame.js';
@@ -24,21 +23,13 @@ import { clearInterval, clearTimeout, setInterval, setTimeout } from '../../time
 import { readFounding } from '../members/founding.js';
 import { KnownMembers } from '../members/known-members.js';
 import type { Membership } from '../members/membership.js';
-import type {
-  DiskReport,
-  HostStatus,
-  PeerInfo,
-  ShardReport,
-  SocketsSetup,
-  WorkerSetup,
-} from '../protocol.js';
+import type { HostStatus, PeerInfo, ShardReport, SocketsSetup, WorkerSetup } from '../protocol.js';
 import type { ConnectedPeer, Network } from '../transport.js';
 import { decodeReport, MemberService, type Report, shardReportOf } from './member-service.js';
 import { type Move, Placement } from './placement.js';
 import { type FromRelay, ownBytes, type ToRelay } from './relay.js';
 import { RespPorts } from './resp-ports.js';
 import { SubscriberCounts } from './subscriber-counts.js';
-import { diskReportOf } from './synced.js';
 
 /** Handles messages and events on the thread with the sockets. */
 export interface SocketsOwner {
@@ -58,8 +49,8 @@ export interface SocketsOwner {
   recover(request: LeaderlessRequest): MemberReply | Promise<MemberReply>;
   /** Returns the state of this thread's shards. */
   status(): readonly HostStatus[];
-  /** Another peer has reported the shards that it leads, and its disk. */
-  reported(from: MemberId, shards: readonly ShardReport[], disk: DiskReport | undefined): void;
+  /** Another peer has reported the shards that it leads. */
+  reported(shards: readonly ShardReport[]): void;
   /** Transfers one of this thread's shards. */
   transfer(move: Move): void;
   /** With spread data: another process has begun or ceased to reach more members than this one. */
@@ -95,8 +86,6 @@ export class Sockets implements Network {
   readonly #votersOf = new Map<MemberId, number>();
   /** What all connected processes have received. */
   #reportedState: string | undefined;
-  /** Missing without a directory. */
-  readonly #fsync: FsyncMode | undefined;
   readonly #isReplica: boolean;
   #placementTimer: NodeJS.Timeout | undefined;
   #foundingTimer: NodeJS.Timeout | undefined;
@@ -111,7 +100,6 @@ export class Sockets implements Network {
     this.known = new KnownMembers(this.#self, setup.settings.peers, members);
     this.#isReplica = setup.settings.role === 'replica';
     this.#membership = membership;
-    this.#fsync = setup.settings.dir === undefined ? undefined : setup.settings.fsync;
     this.service = new MemberService({
       shardCount: setup.settings.shards,
       isSpread: setup.settings.copies !== undefined,
@@ -280,17 +268,15 @@ export class Sockets implements Network {
   #report(statuses = this.statuses()): void {
     const reach = this.#leaving ? 0 : this.#placement.reach;
     const led = statuses.filter(({ role }) => role === 'leader').map(shardReportOf);
-    const disk = this.#fsync && diskReportOf(this.#fsync, statuses);
     const { isStopping } = this.service;
     const voters = this.#voters;
-    const state = JSON.stringify([reach, disk, isStopping, voters]);
+    const state = JSON.stringify([reach, isStopping, voters]);
     if (led.length === 0 && state === this.#reportedState) return;
     const frame = encodeJson(FrameKind.report, {
       clusterId: this.#membership.clusterId,
       reach,
       voters,
       shards: led,
-      disk,
       isStopping,
       resp: this.#respPorts.of(this.#self.id),
       members: this.#reportedState === undefined ? this.known.newest : undefined,
@@ -300,7 +286,7 @@ export class Sockets implements Network {
       if (!this.send(peer, 'control', frame)) this.#reportedState = undefined;
     this.service.reported(led);
     // The leader of shard 0 also needs the voters of the shards that its own process leads (rule H5).
-    if (this.known.committed?.placement !== undefined) this.#owner.reported(this.#self.id, led, undefined);
+    if (this.known.committed?.placement !== undefined) this.#owner.reported(led);
   }
 
   #transferShards(): void {
@@ -353,7 +339,7 @@ export class Sockets implements Network {
       checkPeer: (hello) => this.#membership.checkPeer(hello),
       onFrame: (from, frame) => this.#receive(from, frame),
       onUp: (id, { name, address, role, ...hello }, slot) => {
-        const { runId, zone, versions } = hello;
+        const { runId, zone, versions, syncsFirst } = hello;
         this.#connect({
           id,
           runId,
@@ -361,6 +347,7 @@ export class Sockets implements Network {
           address,
           ...(zone !== undefined && { zone }),
           role,
+          syncsFirst,
           slot,
           newest: versions.newest,
         });
@@ -444,7 +431,7 @@ export class Sockets implements Network {
   }
 
   #reported(from: MemberId, report: Report): void {
-    const { clusterId, reach, shards, resp, disk, isStopping, members } = report;
+    const { clusterId, reach, shards, resp, isStopping, members } = report;
     const membership = this.#membership;
     const before = membership.helloOf(from)?.clusterId;
     membership.stated(from, clusterId);
@@ -463,13 +450,12 @@ export class Sockets implements Network {
       this.#link?.setPeers(this.known.targets());
     }
     if (hasNewPort || members !== undefined || before !== clusterId) this.announce();
-    // A process ignores reports until it belongs to the cluster, and a follower does not repeat an unchanged one.
-    // Without another report, `WAITAOF` in that process would never count the disk of this one.
+    // A process can ignore the members in a report until it belongs to the cluster, so the next report repeats them.
     if (before !== clusterId) this.#reportedState = undefined;
     if (!membership.sharesCluster(from)) return;
     this.service.reported(shards);
-    this.#owner.reported(from, shards, disk);
-    this.#toRelays({ type: 'reports', from, shards, disk });
+    this.#owner.reported(shards);
+    this.#toRelays({ type: 'reports', shards });
     membership.admit();
   }
 

@@ -1,38 +1,25 @@
-/** Which entries the processes have synced to their disks. The option `fsync` can differ between them, so each reports its own. */
-import type { FsyncMode } from '../../log/disk-protocol.js';
+/** Which entries the processes have synced to their disks, for `WAITAOF`. */
 import type { MemberId } from '../../raft/types.js';
-import type { DiskReport, HostStatus } from '../protocol.js';
+import type { HostStatus, ShardReport, WorkerSetup } from '../protocol.js';
 
-type Progress = Pick<HostStatus, 'id' | 'shard' | 'applied' | 'syncedIndex' | 'matches'>;
-
-/** An entry that is not committed can still be replaced, so it proves nothing about the write with the same index. */
-const committedPart = ({ syncedIndex = 0, applied }: Progress): number => Math.min(syncedIndex, applied);
-
-/** Returns the report of a process with a directory. */
-export function diskReportOf(fsync: FsyncMode, statuses: readonly HostStatus[]): DiskReport {
-  // The leader already reports what a follower has acknowledged. Without the indexes, an unchanged report is not repeated.
-  const syncsFirst = fsync === 'always';
-  const needed = statuses.filter(({ role }) => !syncsFirst || role === 'leader');
-  return {
-    syncsFirst,
-    indexes: Object.fromEntries(needed.map((status) => [status.shard, committedPart(status)])),
-  };
+/** Whether a process with these options syncs each entry before it acknowledges the entry. */
+export function syncsFirst({ dir, fsync }: WorkerSetup['settings']): boolean {
+  return dir !== undefined && fsync === 'always';
 }
 
 /**
- * Returns {@link HostStatus.synced}. `disks` are the reports of the connected processes. `reportedCommit` is the
- * commit index from the same report as the matches.
+ * Returns the last committed entry that each process is known to have stored. If {@link syncsFirst} holds for a process, it
+ * has also synced that entry. `report` is from the leader of the present term, and is missing on the leader itself.
  */
-export function syncedOf(
-  own: Progress,
-  disks: ReadonlyMap<MemberId, DiskReport>,
-  reportedCommit = 0,
+export function storedOf(
+  own: Pick<HostStatus, 'id' | 'leader' | 'applied' | 'durable' | 'matches'>,
+  report: ShardReport | undefined,
 ): [MemberId, number][] {
-  const committed = Math.max(own.applied, reportedCommit);
-  const matches = new Map(own.matches);
-  const synced = [...disks].map(([id, { syncsFirst, indexes }]): [MemberId, number] => [
-    id,
-    Math.max(indexes[own.shard] ?? 0, syncsFirst ? Math.min(matches.get(id) ?? 0, committed) : 0),
-  ]);
-  return own.syncedIndex === undefined ? synced : [[own.id, committedPart(own)], ...synced];
+  const stored = new Map(own.matches);
+  if (report?.durable !== undefined) stored.set(own.leader, report.durable);
+  stored.set(own.id, Math.min(own.durable ?? 0, own.applied));
+  // An entry that is not committed can still be replaced, so it proves nothing about the write with the same index.
+  // A process that lacks the shard applies nothing, so it takes the commit index from the leader.
+  const committed = Math.max(own.applied, report?.commit ?? 0);
+  return [...stored].map(([id, index]) => [id, Math.min(index, committed)]);
 }

@@ -26,6 +26,7 @@ import { RelayNetwork, type ToRelay } from './relay.js';
 import { failureOf, ShardWorker } from './shard-worker.js';
 import { Sockets, type SocketsOwner, sentBy } from './sockets.js';
 import { handleRecovery } from './survivor.js';
+import { syncsFirst } from './synced.js';
 
 /** How often a thread without sockets reports the state of its shards. */
 const STATUS_EVERY_MS = 250;
@@ -206,6 +207,7 @@ function describeProcess() {
     shards,
     copies,
     zone,
+    syncsFirst: syncsFirst(settings),
     runId,
     peersDigest: digestOf(peers),
     versions: native.clusterVersions,
@@ -245,7 +247,7 @@ function socketsOwner(recover: SocketsOwner['recover']): SocketsOwner {
     change: (request) => thread.worker.change(request),
     recover,
     status: () => thread.worker.status(),
-    reported: (from, shards, disk) => thread.worker.reported(from, shards, disk),
+    reported: (shards) => thread.worker.reported(shards),
     transfer: (move) => thread.worker.transfer(move),
     cutOff: (isCutOff) => post({ type: 'event', event: { event: 'cutOff', isCutOff } }),
     failed: (error) => thread.worker.fault(failureOf(error)),
@@ -341,7 +343,7 @@ function withRelay(): WorkerThread {
 
 function receiveRelayed(worker: ShardWorker, network: RelayNetwork, message: ToRelay): void {
   if (message.type === 'heartbeat') worker.message(message.shard, message.message);
-  else if (message.type === 'reports') worker.reported(message.from, message.shards, message.disk);
+  else if (message.type === 'reports') worker.reported(message.shards);
   else if (message.type === 'transfer') worker.transfer(message);
   else if (message.type === 'frame') receiveFrame(worker, network, message);
   else if (message.type === 'members') {

@@ -145,6 +145,10 @@ export async function waitAof(
   if (local < 0 || local > 1) return encode.error('ERR value is out of range, value must between 0 and 1');
   if (wanted === undefined || wanted < 0) return encode.error('ERR value is out of range, must be positive');
   if (typeof timeoutMs === 'string') return timeoutMs;
+  if (server.settings.get('appendfsync') === 'everysec')
+    return encode.error(
+      "ERR WAITAOF cannot be used with fsync: 'everysec'. Start this peer with fsync: 'always' (--fsync always)",
+    );
   if (local > 0 && server.settings.get('appendonly') === 'no')
     return encode.error('ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.');
   const isEnough = ([own, others]: [number, number]) => own >= local && others >= wanted;
