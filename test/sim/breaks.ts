@@ -359,7 +359,7 @@ const defects = {
   },
   'rise-without-all-members': {
     text: 'V4: the cluster version rises while a member is not connected',
-    seed: 14,
+    seed: 38,
     install: () => replace(VersionChanges.prototype, 'absentMembers', () => () => []),
     flavour: 'deployments',
   },
