@@ -5,7 +5,7 @@ import type { MoveStatus } from './cluster-status.js';
 export interface MoveProgress {
   /** While the leader sends a snapshot: the bytes that the member has acknowledged. */
   readonly sentBytes?: number | undefined;
-  /** The size of that snapshot. Without `dir`, it is an estimate. Missing while the leader still writes the snapshot. */
+  /** The size of that snapshot. Missing while the leader still writes the snapshot. */
   readonly totalBytes?: number | undefined;
   /** Without a running transfer: the number of log entries that the member lacks. */
   readonly lag?: number | undefined;

@@ -102,7 +102,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   shards?: number;
   /**
    * Spreads the data: each shard is kept on this number of members, so that further members add memory and write capacity.
-   * Needs several `shards`. Fixed at the first start of the cluster. Each shard then
+   * Needs `dir` (except on a replica) and several `shards`. Fixed at the first start of the cluster. Each shard then
    * has its own part of `maxMemory`, and `store.local` only reads the keys of {@link hold}. A store without `peers` applies
    * the same rules, so that tests can use the options of production. Default: each peer has all data.
    */
@@ -143,7 +143,7 @@ export interface OpenOptions extends MemoryOptions, NotificationOptions, ClockOp
   openTimeoutMs?: Duration;
   /**
    * Time in milliseconds that `close` may take to pass on the vote of this peer. Then it closes anyway, and emits
-   * `unsafeClose`. With `copies`, the time begins again while another member copies the last copy of a shard. Default: 10,000.
+   * `unsafeClose`. Default: 10,000.
    */
   closeTimeoutMs?: Duration | undefined;
   /**
@@ -234,10 +234,8 @@ export function checkOpenOptions(given: OpenOptions): CheckedOptions {
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const self = checkSelf(values, peers);
   const listen = values.listen ?? (self.address === '' ? undefined : self.address);
-  const isClustered = values.peers !== undefined || values.dir !== undefined;
-  checkCopies(values, isClustered);
-  // Only a store with a log has shards. A test with the options of production gets one in memory, and so the same refusals.
-  const replicated = isClustered || (values.copies !== undefined && values.shards > 1);
+  const replicated = values.peers !== undefined || values.dir !== undefined;
+  checkCopies(values, replicated);
   if (isSet(options.fsync) && values.dir === undefined) throw new TypeError('fsync needs dir');
   if (values.shards > 1 && !replicated) throw new TypeError('shards need peers or dir');
   if (values.clock !== undefined && replicated) {
@@ -285,18 +283,26 @@ function checkSecurity(values: Values, listen: string | undefined): TlsSource | 
 }
 
 /** Refuses the options with which spread data cannot work. `isClustered`: whether `peers` or `dir` is set. */
-function checkCopies({ copies, shards, clock }: Values, isClustered: boolean): void {
+function checkCopies({ copies, shards, dir, role, clock }: Values, isClustered: boolean): void {
   if (copies === undefined) return;
-  // A store without peers refuses this too, so that a test does not pass with options that fail in production. Only a test
-  // clock is exempt, because it cannot be combined with shards.
-  if (shards === 1 && (isClustered || clock === undefined))
-    throw new TypeError(
-      'copies needs several shards, such as shards: 16, because every peer holds the first shard',
-    );
-  if (!isClustered && shards > 1 && clock !== undefined)
+  // A store with a test clock, such as that of `testRedis`, has no log. There, `copies` only restricts `store.local`.
+  if (!isClustered && clock !== undefined) {
+    if (shards === 1) return;
     throw new TypeError(
       'clock cannot be combined with shards, which need a log; omit shards, and keep copies and hold',
     );
+  }
+  // A store without peers gets the same refusals, so that a test does not pass with options that fail in production.
+  if (shards === 1)
+    throw new TypeError(
+      'copies needs several shards, such as shards: 16, because every peer holds the first shard',
+    );
+  // A replica never votes, so no shard depends on its data.
+  if (dir === undefined && role !== 'replica') {
+    const reason = 'a shard would be lost with the few processes that hold it';
+    const remedy = "Set dir (--dir). A cache or a test can use a temporary directory with fsync: 'everysec'";
+    throw new TypeError(`copies needs dir, because ${reason}. ${remedy}`);
+  }
 }
 
 /** Returns this process as the others see it. `peers` is empty for a process alone. */

@@ -322,7 +322,7 @@ export const OPTIONS = {
     flag: '--copies',
     help: 'number of members that hold each shard, so that more members hold more data; fixed at the first start of the cluster',
     details:
-      'Needs `shards`. Each shard then has its [own part of `maxMemory`](../guides/memory.md#spread-data)',
+      'Needs `shards`, and `dir` except on a replica. Each shard then has its [own part of `maxMemory`](../guides/memory.md#spread-data)',
   },
   zone: {
     kind: kind.asciiName,

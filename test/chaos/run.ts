@@ -149,7 +149,7 @@ export class Round {
     }
     // With several shards, transfers for balance would count as elections.
     const shards = harmless ? 1 : starved || moves ? 4 : this.#random.pick([1, 1, 3]);
-    const durable = !this.#random.once(3);
+    const durable = moves || !this.#random.once(3);
     return Holdfast.open({ names: this.names, shards, durable, isSpread: moves }, machines);
   }
 

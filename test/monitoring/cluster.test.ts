@@ -125,7 +125,14 @@ describe('the text for Prometheus', () => {
     await using saved = await open({ backup: { dir: dir.path } });
     await new Promise((resolve) => saved.on('backup', resolve));
     await using client = await open({ connect: `127.0.0.1:${single.respAddress?.port}` });
-    await using spread = await open({ name: 'spread', shards: 2, copies: 1, maxMemory: '64mb' });
+    using spreadDir = temporaryDirectory();
+    await using spread = await open({
+      name: 'spread',
+      dir: spreadDir.path,
+      shards: 2,
+      copies: 1,
+      maxMemory: '64mb',
+    });
     const stores = [...cluster.stores, single, saved, client, spread];
     await Promise.allSettled(stores.map((store) => store.incr('n')));
     text = formatPrometheus(await Promise.all(stores.map((store) => store.metrics())));

@@ -12,7 +12,6 @@ import { Moves } from '../../src/cluster/spread/moves.js';
 import { OwnReads } from '../../src/cluster/spread/own-reads.js';
 import { plannedMoves, withMove } from '../../src/cluster/spread/placement-table.js';
 import { SpreadShard } from '../../src/cluster/spread/spread-shard.js';
-import { ShardWorker } from '../../src/cluster/worker/shard-worker.js';
 import { type Configuration, withoutVote } from '../../src/raft/configuration.js';
 import { Holding } from '../../src/raft/holding.js';
 import { Raft } from '../../src/raft/raft.js';
@@ -256,29 +255,6 @@ export const SPREAD_DEFECTS = {
       faultEveryMs: 400,
       weights: only({ borrow: 1 }),
     },
-  },
-  'last-copy-ends': {
-    text: 'H8: the last copy of a shard ends with its process',
-    install: () =>
-      replace(MemberChanges.prototype, 'status', (original) => {
-        return function (this: MemberChanges) {
-          return { ...original.call(this), awaitsVoter: false };
-        };
-      }),
-    flavour: 'lastCopies',
-  },
-  'close-during-hand-over': {
-    text: 'C12: the heir of a last copy ends when its row changes, and the leader ends before it aborts the change',
-    install: () =>
-      replace(ShardWorker.prototype, 'status', (original) => {
-        return function (this: ShardWorker) {
-          return original.call(this).map((status) => ({ ...status, isEligible: false, joint: undefined }));
-        };
-      }),
-    flavour: 'spreadLifeCycles',
-    // The row must change twice within a round trip, which happens in one of some hundred schedules.
-    seed: 1_525_222_380,
-    isUnmixed: true,
   },
   'close-asks-only-shard-0': {
     text: 'C12: the only copy of a shard ends before the leader knows its successor, because shard 0 can spare it',

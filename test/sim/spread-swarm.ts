@@ -75,23 +75,6 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
   return {
     /** Members are added, removed and replaced, while processes crash, lose their disks and are cut off. */
     moves,
-    /** The same on peers without directories, which load a shard while it is encoded, and never restart. */
-    streamedMoves: (random: Random): Partial<Swarm> => ({
-      ...moves(random),
-      withoutDirectory: 1,
-      snapshotLogBytes: 3_000,
-      buggify: 0,
-      weights: only({
-        reshard: 3,
-        borrow: 0.3,
-        transfer: 0.5,
-        heal: 3,
-        replace: 0.3,
-        pause: 0.1,
-        isolate: 0.2,
-        cutPair: 0.2,
-      }),
-    }),
     /** Moves without faults. No call may fail. */
     calmMoves,
     /** The same with a shard that fills its part of the memory, so that removals are refused and moves wait (rule H10). */
@@ -170,15 +153,6 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       };
     },
     ...eventFlavours(moves, only),
-    /** Each shard has a single copy, which is only in the memory of processes that open and close. */
-    lastCopies: (random: Random): Partial<Swarm> => ({
-      ...lifeCycles(random),
-      spread: { copies: 1, zones: 0, membersMax: 0 },
-      storage: 'memory',
-      peers: 3,
-      shards: 3,
-      faultsMs: 2_000,
-    }),
     /** A platform replaces one process after the other, each with an empty directory, while shards move (rule C13). */
     deployedMoves: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),
@@ -187,10 +161,11 @@ export function spreadFlavours({ brisk, only, lifeCycles, anyFaults }: Parts) {
       peers: random.pick([4, 5]),
       shards: random.pick([3, 4]),
     }),
-    /** Like `lifeCycles`, where a closing process can have the last copy of a shard. */
+    /** Like `lifeCycles`, where a closing process can have the only copy of a shard. */
     spreadLifeCycles: (random: Random): Partial<Swarm> => ({
       ...lifeCycles(random),
       spread: { copies: random.pick([1, 2, 3, 3]), zones: 0, membersMax: 0 },
+      storage: random.pick(['keptDirectories', 'keptDirectories', 'newDirectories']),
       peers: random.pick([2, 3, 4, 5]),
       shards: random.pick([2, 3, 4]),
     }),

@@ -176,7 +176,6 @@ export class Spread {
       this.#countMoves(shard, next);
       for (const id of votersOf(before))
         this.#keptUntil.set(`${shard} ${id}`, this.#world.scheduler.now + KEPT_MS);
-      if (this.#world.swarm.storage !== undefined) return;
       const least = Math.min(votersOf(before).length, this.#fewestMembers);
       check(
         votersOf(next).length >= least,

@@ -236,7 +236,6 @@ test('a shard without a majority fails the reads that need it', async () => {
   await using cluster = await openSpread({
     names: ['a', 'b', 'c'],
     copies: 1,
-    durable: true,
     timeoutMs: 60_000,
   });
   await using guest = await openGuest(cluster, { failFast: true });

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { open, type Store } from 'holdfast';
 import { backupRdb, diffRdb, inspectRdb } from 'holdfast/rdb';
 import { Cluster, Redis } from 'ioredis';
-import { describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { run } from '../cli/run-cli.js';
-import { temporaryDirectory } from '../support/cluster.js';
+import { type TestCluster, temporaryDirectory } from '../support/cluster.js';
 import { redisVersion } from '../support/redis.js';
 import { startRedisCluster } from '../support/redis-cluster.js';
 import {
@@ -48,7 +48,7 @@ async function differences(before: string, after: string): Promise<unknown[]> {
   return found;
 }
 
-describe('backups with spread data', { timeout: 120_000 }, () => {
+describe('backups with spread data, during failures and moves', { timeout: 120_000 }, () => {
   it('rejects a save if the process cannot store a shard that it lacks, and saves again later', async () => {
     using dir = temporaryDirectory();
     await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
@@ -65,7 +65,7 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
 
   it('rejects a save if the leader cannot take a snapshot of a shard that the process lacks', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2, durable: true });
+    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
     await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
     const path = join(dir.path, 'all.rdb');
     await fill(guest);
@@ -77,7 +77,7 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
 
   it('completes a save after a single failed snapshot of the leader', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2, durable: true });
+    await using cluster = await openSpread({ ...SMALL, names: ['a'], shards: 2 });
     await using guest = await openGuest(cluster, { dir: join(dir.path, 'guest') });
     await fill(guest);
     await borrowAndDrop(guest);
@@ -86,40 +86,6 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
     leader.on('snapshotFailed', unblock);
     expect(await guest.save(join(dir.path, 'all.rdb'))).toMatchObject({ keys: KEYS.length });
     expect(unblock).toHaveBeenCalledOnce();
-  });
-
-  it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {
-    using dir = temporaryDirectory();
-    await using cluster = await openSpread(SMALL);
-    await using guest = await openGuest(cluster);
-    await fill(guest);
-    const path = join(dir.path, 'all.rdb');
-    // A deployment replaces the library after shard 0 was saved.
-    let replacing: Promise<unknown> | undefined;
-    const onProgress = () => {
-      replacing ??= guest.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
-    };
-    const saved = await guest.save(path, { onProgress });
-    await replacing;
-    expect(saved).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
-    expect(await inspectRdb(path)).toMatchObject({
-      bytes: saved.bytes,
-      checksum: 'right',
-      aux: [['holdfast-consistency', 'per-shard']],
-    });
-    expect(readdirSync(dir.path)).toEqual(['all.rdb']);
-
-    await using other = await openSpread({ ...SMALL, names: ['x', 'y'], shards: 3 });
-    await other.store('x').load(path);
-    expect(await valuesOf(other.store('y'))).toEqual(KEYS);
-    expect(await other.store('y').call('FCALL', 'reply', 1, tagOf(2, 3))).toBe(1);
-
-    await using single = await open({ shards: 4, dir: join(dir.path, 'single'), timeoutMs: 60_000 });
-    await single.load(path);
-    await single.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
-    const digest = await single.digest();
-    expect(await Promise.all([guest.digest(), cluster.store('a').digest()])).toEqual([digest, digest]);
-    await vi.waitFor(async () => expect(await heldShards(guest)).toEqual([0]), LONG);
   });
 
   it('keeps a shard that moves away while it is saved, and leaves no file after an abort or close()', async () => {
@@ -153,7 +119,7 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
 
   it('names a shard without a majority, and saves it with stale where it is held', async () => {
     using dir = temporaryDirectory();
-    const options = { ...SMALL, shards: 2, copies: 2, durable: true, resp: { port: 0 } };
+    const options = { ...SMALL, shards: 2, copies: 2, resp: { port: 0 } };
     await using cluster = await openSpread(options);
     await fill(cluster.store('a'));
     const [survivor = '', lost = ''] = (await cluster.store('a').status()).shards[1]?.copies ?? [];
@@ -171,10 +137,55 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
     expect(report).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
     expect(report.stalenessMs).toBeGreaterThan(0);
   });
+});
+
+describe('backups of a healthy cluster with spread data', { timeout: 120_000 }, () => {
+  let cluster: TestCluster;
+
+  beforeAll(async () => {
+    cluster = await openSpread({ ...SMALL, resp: { port: 0 } });
+  }, 120_000);
+  afterEach(async () => {
+    await cluster.store('a').flushall();
+    await cluster.store('a').call('FUNCTION', 'FLUSH');
+  });
+  afterAll(() => cluster[Symbol.asyncDispose]());
+
+  it('saves all shards from a guest, and loads them into another number of peers and shards', async () => {
+    using dir = temporaryDirectory();
+    await using guest = await openGuest(cluster);
+    await fill(guest);
+    const path = join(dir.path, 'all.rdb');
+    // A deployment replaces the library after shard 0 was saved.
+    let replacing: Promise<unknown> | undefined;
+    const onProgress = () => {
+      replacing ??= guest.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
+    };
+    const saved = await guest.save(path, { onProgress });
+    await replacing;
+    expect(saved).toMatchObject({ keys: KEYS.length, consistency: 'per-shard' });
+    expect(await inspectRdb(path)).toMatchObject({
+      bytes: saved.bytes,
+      checksum: 'right',
+      aux: [['holdfast-consistency', 'per-shard']],
+    });
+    expect(readdirSync(dir.path)).toEqual(['all.rdb']);
+
+    await using other = await openSpread({ ...SMALL, names: ['x', 'y'], shards: 3 });
+    await other.store('x').load(path);
+    expect(await valuesOf(other.store('y'))).toEqual(KEYS);
+    expect(await other.store('y').call('FCALL', 'reply', 1, tagOf(2, 3))).toBe(1);
+
+    await using single = await open({ shards: 4, dir: join(dir.path, 'single'), timeoutMs: 60_000 });
+    await single.load(path);
+    await single.call('FUNCTION', 'LOAD', 'REPLACE', library(2));
+    const digest = await single.digest();
+    expect(await Promise.all([guest.digest(), cluster.store('a').digest()])).toEqual([digest, digest]);
+    await vi.waitFor(async () => expect(await heldShards(guest)).toEqual([0]), LONG);
+  });
 
   it('serves SAVE, scheduled backups and the command line, and refuses Redis replicas', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, durable: true, resp: { port: 0 } });
     await fill(cluster.store('a'));
     // Only version 12 can store this.
     await cluster.store('a').hset(`${tagOf(3)}hash`, { field: 1 });
@@ -200,7 +211,6 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
 
   it.runIf(hasRedis)('restores a backup into a Redis Cluster', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'] });
     await using redis = await startRedisCluster();
     await fill(cluster.store('a'));
     const path = join(dir.path, 'all.rdb');
@@ -219,7 +229,6 @@ describe('backups with spread data', { timeout: 120_000 }, () => {
     'follows a Redis server from a guest, and all processes know whether the copy is complete',
     async () => {
       await using primary = await startPrimary(['--databases', '20']);
-      await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'] });
       await using guest = await openGuest(cluster);
       const a = cluster.store('a');
       await primary.client.mset(Object.fromEntries(KEYS.slice(0, 100).map((key) => [key, key])));

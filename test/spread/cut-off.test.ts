@@ -1,11 +1,13 @@
 /** A process that cannot reach the members of a shard, while the other processes can. */
+import { join } from 'node:path';
 import { open } from 'holdfast';
 import { it } from 'vitest';
 import { eventually } from '../console/support.js';
 import { TcpProxy } from '../net/tcp-proxy.js';
-import { freeAddress } from '../support/cluster.js';
+import { freeAddress, temporaryDirectory } from '../support/cluster.js';
 
 it('is not ready while it has lost a shard that works for the others', { timeout: 180_000 }, async () => {
+  using dir = temporaryDirectory();
   const members = [];
   for (const name of 'ab') {
     const listen = await freeAddress();
@@ -13,7 +15,9 @@ it('is not ready while it has lost a shard that works for the others', { timeout
   }
   const peers = Object.fromEntries(members.map(({ name, proxy }) => [name, proxy.address]));
   const options = { peers, shards: 3, copies: 1, openTimeoutMs: 120_000 };
-  const stores = await Promise.all(members.map(({ name, listen }) => open({ ...options, name, listen })));
+  const stores = await Promise.all(
+    members.map(({ name, listen }) => open({ ...options, name, listen, dir: join(dir.path, name) })),
+  );
   // The stores must close before the proxies do, or each would wait for the other one.
   await using _ = {
     async [Symbol.asyncDispose]() {

@@ -309,7 +309,7 @@ function guestOf(cluster: ProcessCluster, options: OpenOptions): Promise<Store> 
 
 it('loses and repeats no event when a leader is killed', async () => {
   const options = { shards: 4, copies: 3, timeoutMs: 60_000 };
-  await using cluster = await ProcessCluster.open({ ...options, durable: false });
+  await using cluster = await ProcessCluster.open({ ...options });
   await using guest = await guestOf(cluster, options);
   const check = await observe(guest, 'guest');
   for (let round = 0; round < 20; round++) {
@@ -326,7 +326,6 @@ it('continues subscriptions and waits after the recovery of a shard, and ends it
     ...OPTIONS,
     names: ['a', 'b', 'c'],
     shards: 2,
-    durable: true,
     closeTimeoutMs: 100,
   });
   await using guest = await openGuest(cluster);

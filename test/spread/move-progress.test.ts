@@ -150,17 +150,6 @@ describe('the reports of a leader', () => {
     expect(moves.replyWhileMoving(placed('a'), 'c', () => true)).toBeUndefined();
   });
 
-  it('show a restart, unless the row has gained the member', () => {
-    const reports = reportsOf();
-    const [events, moves] = [new MoveEvents(reports, () => {}), new Moves(reports)];
-    const gain = { shard: 1, to: 'b', isRunning: true };
-    reports.add(report({}));
-    events.observe(placed('a'), moves);
-    expect(events.isRestart(gain)).toBe(true);
-    events.observe({ ...placed('a'), copies: 2, placement: [[], ['a', 'b']] }, moves);
-    expect(events.isRestart(gain)).toBe(false);
-  });
-
   it('finish a move, unless the table has changed its target before', () => {
     const [reports, seen] = [reportsOf(), [] as string[]];
     const events = new MoveEvents(reports, ({ from, to, state }) => seen.push(`${from}${to} ${state}`));

@@ -47,8 +47,8 @@ function bytesIn(dir: string): number {
 }
 
 describe('moves', { timeout: 120_000 }, () => {
-  it.each([false, true])('grows and shrinks under load (directories: %s)', async (durable) => {
-    await using cluster = await openSpread({ names: ['a', 'b'], copies: 2, durable, timeoutMs: 60_000 });
+  it('grows and shrinks under load', async () => {
+    await using cluster = await openSpread({ names: ['a', 'b'], copies: 2, timeoutMs: 60_000 });
     const [a, b] = [cluster.store('a'), cluster.store('b')];
     const check = keepCounting(a);
     const c = await startSpare(cluster, 'c');
@@ -69,7 +69,6 @@ describe('moves', { timeout: 120_000 }, () => {
     await using cluster = await openSpread({
       names: ['a', 'b'],
       copies: 2,
-      durable: true,
       timeoutMs: 60_000,
       snapshotLogBytes: 1024 * 1024,
     });
@@ -88,8 +87,8 @@ describe('moves', { timeout: 120_000 }, () => {
     expect((await b.bytes.get(`${TAGS[3]}19`))?.equals(values[3] as Buffer)).toBe(true);
   });
 
-  it.each([false, true])('moves nothing when peers restart (directories: %s)', async (durable) => {
-    await using cluster = await openSpread({ durable });
+  it('moves nothing when peers restart', async () => {
+    await using cluster = await openSpread();
     await using guest = await openGuest(cluster);
     const check = keepCounting(guest);
     await vi.waitFor(async () => expect(await copiesOf(guest)).toHaveLength(4));
@@ -106,7 +105,6 @@ describe('moves', { timeout: 120_000 }, () => {
     await using cluster = await openSpread({
       names: ['a', 'b', 'c'],
       shards: 2,
-      durable: true,
       timeoutMs: 100_000,
       openTimeoutMs: 100_000,
       closeTimeoutMs: 100,
@@ -133,19 +131,10 @@ describe('moves', { timeout: 120_000 }, () => {
     await replacing;
   });
 
-  it('hands the last copy of a shard to another member when its process closes', async () => {
-    await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1 });
-    const a = cluster.store('a');
-    for (const tag of TAGS) await a.set(tag, 'kept');
-    await Promise.all([cluster.stop('b'), cluster.stop('c')]);
-    expect(await Promise.all(TAGS.map((tag) => a.get(tag)))).toEqual(TAGS.map(() => 'kept'));
-  });
-
   it('fails only the keys of a shard without a majority, and names its members', async () => {
     await using cluster = await openSpread({
       names: ['a', 'b', 'c'],
       copies: 1,
-      durable: true,
       timeoutMs: 2_000,
     });
     const [a, shard] = [cluster.store('a'), (await heldShards(cluster.store('c')))[1] as number];
@@ -157,7 +146,7 @@ describe('moves', { timeout: 120_000 }, () => {
   });
 
   it('adds and removes a member while a shard of another one has no majority', async () => {
-    await using cluster = await openSpread({ copies: 1, durable: true, timeoutMs: 60_000 });
+    await using cluster = await openSpread({ copies: 1, timeoutMs: 60_000 });
     const holders = await copiesOf(cluster.store('a'));
     const [lost, leaving, staying] = holders.slice(1) as [string, string, string];
     const store = cluster.store(staying);

@@ -19,7 +19,7 @@ function eventsOf<E extends keyof StoreEvents>(store: Store, event: E): StoreEve
 }
 
 it('shows a removal that waits for a stopped member, and completes it later', LONG, async () => {
-  await using cluster = await openSpread({ shards: 2, durable: true, timeoutMs: 60_000, zone: 'north' });
+  await using cluster = await openSpread({ shards: 2, timeoutMs: 60_000, zone: 'north' });
   const [leaving = '', staying = ''] = (await copiesOf(cluster.store('a')))[1] ?? [];
   const [store, peer] = [cluster.store(staying), ['--peer', cluster.address(staying)]];
   const row = (await copiesOf(store))[1] ?? [];
@@ -64,7 +64,6 @@ it('stays ready when one shard has lost its majority, and names the shard', LONG
     names: ['a', 'b', 'c'],
     shards: 2,
     copies: 2,
-    durable: true,
     timeoutMs: 60_000,
   });
   const [stopped = '', partner = ''] = (await copiesOf(cluster.store('a')))[1] ?? [];
@@ -131,7 +130,6 @@ it('shows the newest table and no past move after the restart of a minority', LO
   await using cluster = await openSpread({
     names: ['a', 'b', 'c'],
     copies: 1,
-    durable: true,
     timeoutMs: 60_000,
   });
   await cluster.store('a').members.remove('c');

@@ -1,9 +1,10 @@
 /** The options of spread data, and what `store.local` refuses with them in the tests of an application. */
 import { HoldfastError, type OpenOptions, open, optionsFromEnv, type Store } from 'holdfast';
 import { TestClock, testRedis } from 'holdfast/testing';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { NO_READS } from '../../dist/native/read-handle.js';
 import { failure } from '../api/suite/subject.js';
+import { temporaryDirectory } from '../support/cluster.js';
 
 const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2', c: '127.0.0.1:3' };
 
@@ -11,6 +12,8 @@ test.each<[OpenOptions, string]>([
   [{ name: 'a', peers, copies: 2 }, 'copies needs several shards'],
   [{ copies: 3 }, 'copies needs several shards'],
   [{ shards: 4, copies: 2, clock: new TestClock() }, 'omit shards, and keep copies and hold'],
+  [{ name: 'a', peers, shards: 4, copies: 3, openTimeoutMs: 100 }, 'copies needs dir'],
+  [{ shards: 4, copies: 3 }, 'Set dir (--dir)'],
   [{ shards: 4 }, 'shards need peers or dir'],
   [{ copies: 0 }, 'copies must be'],
   [{ hold: 'config' }, 'hold must contain hash tags'],
@@ -38,9 +41,15 @@ test('without copies, hold and zone have no effect', async () => {
 
 const SPREAD = { copies: 3, hold: ['{config}', '{flags}'] };
 
+function openWithShards(): Promise<Store> {
+  const dir = temporaryDirectory();
+  onTestFinished(dir.remove);
+  return open({ ...SPREAD, shards: 2, dir: dir.path });
+}
+
 describe.each<[string, () => Promise<Store>]>([
   ['a store with a test clock', () => open({ ...SPREAD, clock: new TestClock() })],
-  ['a store with shards but without peers', () => open({ ...SPREAD, shards: 2 })],
+  ['a store with shards but without peers', () => openWithShards()],
   ['the client of testRedis', async () => (await testRedis(SPREAD)).client],
 ])('store.local of %s', (_, openStore) => {
   test('reads the keys of hold', async () => {
@@ -93,6 +102,6 @@ test('each native function for reads refuses a key outside of hold', async () =>
 });
 
 test('a store with shards but without peers refuses keys of several shards', async () => {
-  await using store = await open({ ...SPREAD, shards: 2 });
+  await using store = await openWithShards();
   expect((await failure(() => store.mget(['a', 'b']))).code).toBe('CROSSSLOT');
 });

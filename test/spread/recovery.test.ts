@@ -10,7 +10,7 @@ import { heldShards, openGuest, openSpread, tagOf } from '../support/spread.js';
 
 const LONG = { timeout: 60_000, interval: 50 };
 const PATIENT = { timeoutMs: 60_000, openTimeoutMs: 100_000 };
-const DURABLE = { ...PATIENT, names: ['a', 'b', 'c'], durable: true, closeTimeoutMs: 100 };
+const SMALL = { ...PATIENT, names: ['a', 'b', 'c'], closeTimeoutMs: 100 };
 const TAGS = [0, 1, 2, 3].map((shard) => tagOf(shard));
 /** A key of shard 1 of 2. */
 const KEY = tagOf(1, 2);
@@ -40,7 +40,7 @@ const valuesOf = (store: Store) => Promise.all(TAGS.map((tag) => store.get(tag))
 
 describe('the recovery of a shard', { timeout: 180_000 }, () => {
   it('continues from a survivor that lags, although other processes have later writes', async () => {
-    await using cluster = await openSpread({ ...DURABLE, names: ['a', 'b', 'c', 'd', 'e'], shards: 2 });
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b', 'c', 'd', 'e'], shards: 2 });
     const [survivor = '', ...lost] = await copiesOf(cluster.store('a'));
     const [one, two] = cluster.stores.filter(({ name }) => name !== survivor && !lost.includes(name)) as [
       Store,
@@ -82,10 +82,11 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
     expect(await two.incr(KEY)).toBe(15);
   });
 
-  it('recovers several shards with one command after a process without a directory is killed', async () => {
-    await using cluster = await ProcessCluster.open({ ...PATIENT, durable: false, shards: 4, copies: 2 });
+  it('recovers several shards with one command after a machine is lost', async () => {
+    await using cluster = await ProcessCluster.open({ ...PATIENT, shards: 4, copies: 2 });
     for (const tag of TAGS) await cluster.peer('a').ask('call', 'SET', tag, 1);
     await cluster.peer('c').kill();
+    rmSync(cluster.dir('c'), { recursive: true });
     // The new process receives a vote in shard 0, but the shards of its rows have no majority for that.
     const opening = cluster.start('c');
     const { stdout } = await run(['recover', '--peer', cluster.address('a')]);
@@ -97,7 +98,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
   });
 
   it('continues from the directory of a member without a vote in the shard, and warns', async () => {
-    await using cluster = await openSpread({ ...DURABLE, shards: 2, copies: 1 });
+    await using cluster = await openSpread({ ...SMALL, shards: 2, copies: 1 });
     const [lost = ''] = await copiesOf(cluster.store('a'));
     const [{ name }, asked] = cluster.stores.filter(({ name }) => name !== lost) as [Store, Store];
     await asked.set(KEY, 1);
@@ -116,7 +117,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
 
   it('empties a shard without a copy only on request, and a backup fills it again', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...DURABLE, copies: 1 });
+    await using cluster = await openSpread({ ...SMALL, copies: 1 });
     await fill(cluster.store('a'));
     const [lost = ''] = await copiesOf(cluster.store('a'), 2);
     const [store] = cluster.stores.filter(({ name }) => name !== lost) as [Store];
@@ -141,7 +142,7 @@ describe('the recovery of a shard', { timeout: 180_000 }, () => {
 describe('the recovery of a whole cluster with spread data', { timeout: 180_000 }, () => {
   it('refuses a survivor that lacks a shard, running or stopped, and continues from a backup', async () => {
     using dir = temporaryDirectory();
-    await using cluster = await openSpread({ ...DURABLE, copies: 2 });
+    await using cluster = await openSpread({ ...SMALL, copies: 2 });
     const a = cluster.store('a');
     await fill(a);
     const held = await heldShards(a);
@@ -175,7 +176,7 @@ describe('the recovery of a whole cluster with spread data', { timeout: 180_000 
   });
 
   it.each(['running', 'stopped'])('continues from a %s survivor that holds all shards', async (state) => {
-    await using cluster = await openSpread({ ...DURABLE, names: ['a', 'b'], copies: 2 });
+    await using cluster = await openSpread({ ...SMALL, names: ['a', 'b'], copies: 2 });
     await fill(cluster.store('a'));
     await lose(cluster, 'b');
     rmSync(cluster.dir('b'), { recursive: true });

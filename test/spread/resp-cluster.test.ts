@@ -161,7 +161,7 @@ test('a redirection waits while the peer reads its status, so no write overtakes
 });
 
 test('WAIT needs only the shards of its connection, and a minority describes no slots', async () => {
-  const options = { copies: 1, durable: true, resp, timeoutMs: 60_000 };
+  const options = { copies: 1, resp, timeoutMs: 60_000 };
   await using cluster = await openSpread({ names: ['a', 'b', 'c'], ...options });
   await allKnow(cluster, 3);
   const a = cluster.store('a');
@@ -185,7 +185,7 @@ test('WAIT needs only the shards of its connection, and a minority describes no 
 });
 
 test('while a shard has no majority, new clients connect and use the other shards', async () => {
-  await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1, durable: true, resp });
+  await using cluster = await openSpread({ names: ['a', 'b', 'c'], copies: 1, resp });
   await allKnow(cluster, 3);
   const [a, lost = 0] = [cluster.store('a'), (await heldShards(cluster.store('c')))[1]];
   await cluster.stop('c');

@@ -30,7 +30,7 @@ describe('three members with two copies', () => {
   let cluster: TestCluster;
   let guest: Store;
   beforeAll(async () => {
-    const options = { copies: 2, durable: true, timeoutMs: 60_000, resp: { port: 0 } };
+    const options = { copies: 2, timeoutMs: 60_000, resp: { port: 0 } };
     cluster = await openSpread({ names: ['a', 'b', 'c'], ...options });
     guest = await openGuest(cluster);
   });
@@ -149,7 +149,7 @@ describe('three members with two copies', () => {
 });
 
 test('WAIT does not count a copy that lacks the write', async () => {
-  await using cluster = await openSpread({ durable: true, timeoutMs: 60_000 });
+  await using cluster = await openSpread({ timeoutMs: 60_000 });
   await using guest = await openGuest(cluster, { resp: { port: 0 } });
   const redis = connect(guest);
   await redis.set(TAG, 1);

@@ -9,9 +9,9 @@ import { SnapshotFiles } from '../../src/log/snapshot-files.js';
 import { native } from '../../src/native/addon.js';
 import { type ClusterOptions, freeAddress, TestCluster } from './cluster.js';
 
-/** Opens a cluster with `copies`. Defaults: the peers a to d, 4 shards and 3 copies. */
-export function openSpread(options: ClusterOptions = {}): Promise<TestCluster> {
-  return TestCluster.open({ names: ['a', 'b', 'c', 'd'], shards: 4, copies: 3, ...options });
+/** Opens a cluster with `copies` and directories. Defaults: the peers a to d, 4 shards and 3 copies. */
+export function openSpread(options: Omit<ClusterOptions, 'durable'> = {}): Promise<TestCluster> {
+  return TestCluster.open({ names: ['a', 'b', 'c', 'd'], shards: 4, copies: 3, ...options, durable: true });
 }
 
 /** Opens a process without a vote, which lacks all shards but shard 0. The caller closes it. */

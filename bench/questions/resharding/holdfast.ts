@@ -19,7 +19,8 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   const open = (name: string) => {
     const known = [...STAYING, name].map((one) => [one, `${address(one).host}:${address(one).port}`]);
     const options = { name, peers: Object.fromEntries(known), shards: SHARDS, copies: COPIES };
-    return processes.start(name, { kind: 'holdfast', options });
+    const storage = { dir: site.newDirectory(), fsync: 'everysec' } as const;
+    return processes.start(name, { kind: 'holdfast', options: { ...options, ...storage } });
   };
   const heldOn = async (machine: string) =>
     (await processes.on(machine).call('status')).shards
@@ -60,13 +61,13 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   };
 }
 
-/** holdfast without `dir`. */
+/** holdfast with a log that is synced once a second. */
 export const holdfast: Resizable = {
   describe: () => ({
     name: `holdfast, ${COPIES} copies`,
     version: holdfastVersion(),
-    setup: `a peer in each application process and on each further machine, with shards: ${SHARDS} and copies: ${COPIES}`,
-    acknowledged: `in memory on ${majorityOf(COPIES)} of ${COPIES} copies`,
+    setup: `a peer in each application process and on each further machine, with shards: ${SHARDS}, copies: ${COPIES}, dir and fsync: 'everysec'`,
+    acknowledged: `on ${majorityOf(COPIES)} of ${COPIES} copies, synced within a second`,
   }),
   unavailable: () => undefined,
   start,

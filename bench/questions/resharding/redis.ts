@@ -17,6 +17,9 @@ import {
 } from './cluster.js';
 
 const SETTINGS = [
+  // holdfast needs a directory for spread data, so both systems write a log and sync it once a second.
+  'appendonly yes',
+  'appendfsync everysec',
   // The default. With a shorter time, the load on this computer could cause a failover.
   'cluster-node-timeout 15000',
   'cluster-allow-replica-migration no',
@@ -115,14 +118,14 @@ async function start(site: Site, processes: Processes): Promise<Cluster> {
   };
 }
 
-/** Redis Cluster without persistence. */
+/** Redis Cluster with an append-only file that is synced once a second. */
 export const redis: Resizable = {
   describe: () => ({
     name: `Redis Cluster, ${COPIES} copies`,
     version: serverOf('Redis')?.version ?? '',
     setup:
-      'a master and two replicas on each machine, no persistence; CLUSTER MIGRATION, three at a time; ioredis',
-    acknowledged: "in one master's memory; a failover can lose it",
+      'a master and two replicas on each machine, appendfsync everysec; CLUSTER MIGRATION, three at a time; ioredis',
+    acknowledged: 'on one master, synced within a second; a failover can lose it',
   }),
   unavailable() {
     const isOld = (serverOf('Redis')?.version ?? '').localeCompare('8.4', 'en', { numeric: true }) < 0;

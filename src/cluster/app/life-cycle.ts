@@ -4,7 +4,6 @@
  */
 
 import type { LeaveRequest, MemberReply } from '../../engine/member-requests.js';
-import { MoveWatch } from '../../engine/moves.js';
 import type { Departure } from '../../raft/configuration.js';
 import type { Milliseconds } from '../../raft/types.js';
 import type { Clock } from '../clock.js';
@@ -29,8 +28,6 @@ export interface LeaveLimits {
   readonly timeoutMs: Milliseconds;
   /** How long the process may be cut off from the majority before it stops waiting. */
   readonly isolatedMs: Milliseconds;
-  /** Called whenever `timeoutMs` begins again, because another member is copying the last copy of a shard (rule H8). */
-  readonly onProgress?: () => void;
 }
 
 /**
@@ -59,11 +56,10 @@ export async function joined(deps: LifeCycleDeps): Promise<void> {
 export async function leave(
   deps: LifeCycleDeps,
   self: Departure,
-  { timeoutMs, isolatedMs, onProgress }: LeaveLimits,
+  { timeoutMs, isolatedMs }: LeaveLimits,
 ): Promise<string | undefined> {
   const { clock } = deps;
-  const watches = new Map<string, MoveWatch>();
-  let deadlineMs = clock.now() + timeoutMs;
+  const deadlineMs = clock.now() + timeoutMs;
   let reachedAtMs = clock.now();
   let reply: MemberReply = NO_REPLY;
   for (; ; await pause(deps)) {
@@ -84,13 +80,8 @@ export async function leave(
     if (late.hasMajority || waiting.some(mayAbort)) reachedAtMs = clock.now();
     else if (clock.now() - reachedAtMs >= isolatedMs || peers.every(({ id, up }) => id === self.id || !up))
       return hasVote && !self.isDurable ? 'no majority of the voters is connected' : undefined;
-    // Unlike `some`, `filter` shows each shard to its watch, which compares it with the previous round.
-    if (waiting.filter((shard) => handOverAdvances(shard, self, watches, clock.now())).length > 0) {
-      deadlineMs = clock.now() + timeoutMs;
-      onProgress?.();
-    }
     if (clock.now() >= deadlineMs) {
-      const reason = reply.done ? reasonOf(late, self) : reply.reason;
+      const reason = reply.done ? `shard ${late.shard} still changes its members` : reply.reason;
       return hasVote ? `${reason} after ${timeoutMs} ms` : undefined;
     }
     if (!reply.done) reply = await askUntil(deps, self, deadlineMs);
@@ -99,50 +90,15 @@ export async function leave(
 
 /**
  * Whether the process leads a shard in the middle of a change. If the new voters are lost, it soon aborts the change and has its
- * majority back (rule C11), or else resigns. It may have the only copy, so it must not end before that.
+ * majority back (rule C11), or else resigns. A later leader may not abort the change, so this one must not end before that.
  */
 function mayAbort({ role, joint }: HostStatus): boolean {
   return role === 'leader' && joint !== undefined;
 }
 
-function isLastCopy({ voters, awaitsVoter }: HostStatus, self: Departure): boolean {
-  return awaitsVoter === true && voters.every((id) => id === self.id);
-}
-
-/**
- * H8: whether another member has come further with a shard that would end with this process. Copying a large shard takes
- * longer than any sensible time limit.
- */
-function handOverAdvances(
-  status: HostStatus,
-  self: Departure,
-  watches: Map<string, MoveWatch>,
-  nowMs: Milliseconds,
-): boolean {
-  const { shard, term, copying = [] } = status;
-  if (self.isDurable || !isLastCopy(status, self)) return false;
-  const advancing = copying.filter((follower) => {
-    const key = `${shard}.${follower.id}`;
-    const watch = watches.get(key) ?? new MoveWatch();
-    watches.set(key, watch);
-    const transfer = follower.transfer === undefined ? undefined : `${term}.${follower.transfer}`;
-    return watch.advances({ ...follower, transfer }, nowMs);
-  });
-  return advancing.length > 0;
-}
-
-function reasonOf(status: HostStatus, self: Departure): string {
-  return isLastCopy(status, self)
-    ? `no other member has copied shard ${status.shard}`
-    : `shard ${status.shard} still changes its members`;
-}
-
-/**
- * Whether the process has a vote in a shard, or can receive one. The row is no proof of the opposite: the leader of the shard
- * may still follow an older table, and any process that has the log can receive a vote from it.
- */
-function concerns({ standing, voters, isEligible }: HostStatus, self: Departure): boolean {
-  return standing !== 'guest' || isEligible === true || voters.includes(self.id);
+/** Whether the process has a vote in a shard, or can receive one. The source of a move votes outside of its rows. */
+function concerns({ standing, voters }: HostStatus, self: Departure): boolean {
+  return standing !== 'guest' || voters.includes(self.id);
 }
 
 function askUntil(

@@ -494,9 +494,8 @@ export class Peer {
       const giveUp = () => resolve('its worker threads do not reply');
       timer = setTimeout(giveUp, Math.min(timeoutMs + STOP_MS, limits.timerMsMax));
     });
-    const onProgress = () => timer?.refresh();
     // A faulted store has closed its connections, and has reported the fault. For the others it has crashed.
-    const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs, onProgress }).catch(() => undefined);
+    const left = leave(this.#lifeCycle, self, { timeoutMs, isolatedMs }).catch(() => undefined);
     return Promise.race([left, hung]).finally(() => clearTimeout(timer));
   }
 

@@ -42,7 +42,6 @@ function withoutInternals(status: HostStatus) {
     copying,
     awaitsVoter,
     awaitsMove,
-    isEligible,
     logEnd,
     replaying,
     joint,

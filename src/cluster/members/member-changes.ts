@@ -393,7 +393,6 @@ export class MemberChanges {
   #nextOfRow(current: Configuration, decided: Configuration): readonly Member[] {
     const { shard, self, host, network } = this.#deps;
     return nextOfRow(current, decided, shard, {
-      leader: self.id,
       hasData: (id) => isCurrent(host.raft, id),
       isRunning: (id) => id === self.id || network.isUp(id),
     });

@@ -85,7 +85,7 @@ export function describeApplied({ machine, host }: SnapshotsDeps): {
 
 /**
  * Whether this process closes without a directory (rule C12). It may have the last copy of the shard, and waits only
- * `closeTimeoutMs` for a transfer to begin (rule H8). So it must not pause after a failed one.
+ * `closeTimeoutMs` for a transfer to begin. So it must not pause after a failed one.
  */
 export function isEnding({ host, self }: Pick<SnapshotsDeps, 'host' | 'self'>): boolean {
   const { departures = [] } = host.raft.members.configuration;

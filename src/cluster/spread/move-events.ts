@@ -1,5 +1,4 @@
 /** Turns the changes of the placement table, and the reports of the leaders, into the event `move`. */
-import type { MoveStatus } from '../../engine/cluster-status.js';
 import type { Configuration, PlacementTable } from '../../raft/configuration.js';
 import type { HostEvent } from '../protocol.js';
 import type { LeaderReports } from './leader-reports.js';
@@ -39,16 +38,6 @@ export class MoveEvents {
     };
     for (const { move, state } of earlier) if (state !== undefined) emit(move, state);
     for (const move of started) emit(move, 'started');
-  }
-
-  /**
-   * Whether a running move of the status is only the return of a member that was restarted without `dir`. The reports show
-   * the same as for a shard that gains a copy, but the row has not changed.
-   */
-  isRestart({ shard, from, to, isRunning }: MoveStatus): boolean {
-    return (
-      isRunning && from === undefined && !this.#running.some((move) => move.shard === shard && move.to === to)
-    );
   }
 
   /** Returns `undefined` while the move runs. */

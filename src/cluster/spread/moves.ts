@@ -1,5 +1,5 @@
 /**
- * Decides when the placement table changes, on the leader of shard 0 (rules H5 and H8). The
+ * Decides when the placement table changes, on the leader of shard 0 (rule H5). The
  * table is in the log, and the progress in the reports of the other leaders, so the next leader continues where this one ends.
  */
 import type { MoveStatus } from '../../engine/cluster-status.js';
@@ -19,7 +19,6 @@ import {
   targetOf,
   withMove,
 } from './placement-table.js';
-import { ends } from './row-members.js';
 import { RowRevisions } from './row-revisions.js';
 
 /** Whether a member has a running process that votes in shard 0 and does not close. */
@@ -51,8 +50,6 @@ export class Moves {
   next(current: Configuration, isAvailable: IsAvailable): Configuration | undefined {
     const { members, placement = [] } = current;
     this.#rowRevisions.observe(current);
-    const handOver = this.#handOver(current, isAvailable);
-    if (handOver !== undefined) return { ...current, placement: withMove(placement, handOver) };
     if (shardsOf(current).some((shard) => this.#isCopying(current, shard, isAvailable))) return undefined;
     const possible = this.#planned(current).filter(
       (one) => this.#obstacle(current, one, isAvailable) === undefined,
@@ -61,25 +58,6 @@ export class Moves {
     if (move !== undefined) return { ...current, placement: withMove(placement, move) };
     const done = members.find((member) => member.isLeaving && this.shardOf(current, member) === undefined);
     return done && { ...current, members: members.filter((member) => member !== done) };
-  }
-
-  /**
-   * H8: returns a move for a shard with a last copy that closes, if no member of its row can take over. That process waits
-   * for the move, so it does not wait for other ones.
-   */
-  #handOver(current: Configuration, isAvailable: IsAvailable): PlannedMove | undefined {
-    const { members, placement = [] } = current;
-    const shard = shardsOf(current).find((one) => {
-      const { voters = [] } = this.#reports.get(one) ?? {};
-      const isEnding =
-        voters.length > 0 && voters.every((id) => ends(current, id)) && !this.#reports.isSilent(one);
-      return isEnding && !membersOfRow(current, one).some(isAvailable);
-    });
-    if (shard === undefined) return undefined;
-    const rankOf = ({ name, isLeaving }: Member) =>
-      placement.filter((row) => row.includes(name)).length + (isLeaving ? placement.length : 0);
-    const [heir] = members.filter(isAvailable).sort((a, b) => rankOf(a) - rankOf(b));
-    return heir && { shard, from: placement[shard]?.[0], to: heir.name };
   }
 
   /**
@@ -108,7 +86,7 @@ export class Moves {
     const running = shardsOf(configuration).flatMap((shard) => {
       const row = rowOf(configuration, shard);
       const copies = this.#reports.get(shard)?.copies ?? row;
-      // A member without a process has no vote, but that is a restart and no move.
+      // After the recovery of a cluster, a member has no vote until its process returns. That is no move.
       const vacant = membersOfRow(configuration, shard).filter(
         ({ id, name }) => id === 0 && !copies.includes(name),
       );

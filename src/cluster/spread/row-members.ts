@@ -7,25 +7,16 @@ import {
   votersOf,
   withoutVote,
 } from '../../raft/configuration.js';
-import { type Electorate, majority } from '../../raft/quorum.js';
+import type { Electorate } from '../../raft/quorum.js';
 import type { MemberId } from '../../raft/types.js';
 import type { ShardReport } from '../protocol.js';
 import { membersOfRow, rowOf } from './placement-table.js';
 
 /** What the leader of a shard knows about the processes. */
 export interface LeaderView {
-  readonly leader: MemberId;
   /** Whether a follower has almost the whole log. */
   hasData(id: MemberId): boolean;
   isRunning(id: MemberId): boolean;
-}
-
-/** C12: whether a process closes without a directory, and has lost its vote in shard 0. */
-export function ends(decided: Configuration, id: MemberId): boolean {
-  return (
-    !votersOf(decided).includes(id) &&
-    (decided.departures ?? []).some((one) => one.id === id && !one.isDurable)
-  );
 }
 
 /**
@@ -41,7 +32,7 @@ export function nextOfRow(
   view: LeaderView,
 ): readonly Member[] {
   const voters = votersOf(current);
-  const staying = current.members.filter(({ id }) => id !== 0 && !ends(decided, id));
+  const staying = current.members.filter(({ id }) => id !== 0);
   const row = membersOfRow(decided, shard).map((member) => {
     if (member.id === 0 || voters.includes(member.id) || view.hasData(member.id)) return member;
     return staying.find(({ name }) => name === member.name) ?? withoutVote(member);
@@ -53,25 +44,7 @@ export function nextOfRow(
     .sort((a, b) => Number(view.isRunning(b.id)) - Number(view.isRunning(a.id)));
   const members = [...row, ...sources.slice(0, Math.max(0, missing))];
   const isCopyLeft = members.some(({ id }) => id !== 0 && view.isRunning(id));
-  if (!voters.some((id) => ends(decided, id))) return isCopyLeft ? members : current.members;
-  return isCopyLeft ? withMajority(members, view) : onlyLeader(members, current, view.leader);
-}
-
-/**
- * C12: of three voters, one has crashed and another one closes. The two that stay would have no majority, so the absent one
- * loses its vote in the same change.
- */
-function withMajority(members: readonly Member[], { isRunning }: LeaderView): readonly Member[] {
-  const voters = members.filter(({ id }) => id !== 0);
-  if (voters.filter(({ id }) => isRunning(id)).length >= majority(voters.length)) return members;
-  return members.map((member) => (isRunning(member.id) ? member : withoutVote(member)));
-}
-
-/** H8: all running copies close, so the leader stays the only voter until another process has the data. */
-function onlyLeader(members: readonly Member[], current: Configuration, leader: MemberId): readonly Member[] {
-  const last = current.members.find(({ id }) => id === leader);
-  if (last === undefined) return current.members;
-  return [...members.filter(({ name }) => name !== last.name).map(withoutVote), last];
+  return isCopyLeft ? members : current.members;
 }
 
 /** Whether a running process is due a vote in a shard and does not have it yet, or this process cannot know that yet. */
@@ -82,10 +55,6 @@ export function awaitsVoter(
   isRunning: (id: MemberId) => boolean,
 ): boolean {
   if (decided === undefined || revisionOf(decided) < revisionOf(committed)) return true;
-  // H8: any member that stays can take the last copy. The leader of shard 0 chooses it after the next report.
-  const stays = ({ id }: Member) =>
-    isRunning(id) && !decided.departures?.some((one) => one.id === id && !one.isDurable);
-  if (votersOf(committed).every((id) => ends(decided, id))) return decided.members.some(stays);
   return membersOfRow(decided, shard).some(
     ({ id }) => id !== 0 && isRunning(id) && !votersOf(committed).includes(id),
   );

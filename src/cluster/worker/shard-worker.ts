@@ -270,8 +270,6 @@ export class ShardWorker {
         ...(spread && {
           ...spread.status(),
           awaitsMove: spread.awaitsMove,
-          isEligible:
-            host.raft.holding.mayVote || (host.raft.holding.hasLog && this.#network.isUp(status.leader)),
           logEnd: logEndOf(host),
           attempts,
         }),
@@ -286,10 +284,7 @@ export class ShardWorker {
    * index can be of any age, and its differences from the present voters would look like moves.
    */
   #placementOf({ raft, ready }: ShardHost, moves: Moves): Pick<HostStatus, 'moves' | 'storedTable'> {
-    if (ready) {
-      const all = moves.status(raft.configurationAt(raft.status().commit));
-      return { moves: all.filter((move) => !this.#moveEvents.isRestart(move)) };
-    }
+    if (ready) return { moves: moves.status(raft.configurationAt(raft.status().commit)) };
     const { configuration } = raft.members;
     return {
       moves: [],
