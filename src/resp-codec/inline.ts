@@ -15,16 +15,16 @@ const ESCAPES = new Map([
 const HEX_ESCAPE = /^\\x([0-9a-fA-F]{2})/;
 
 /**
- * Returns the arguments in a line. A line of spaces has none.
+ * Returns the arguments in a line. A line of spaces has none. The rest of the line after `countMax` arguments is not read.
  *
  * @throws ProtocolError if a quote is not closed, or a closing quote is not followed by a space.
  */
-export function splitInline(line: Buffer): Buffer[] {
+export function splitInline(line: Buffer, countMax = Infinity): Buffer[] {
   const argv: Buffer[] = [];
   let at = 0;
   for (;;) {
     while (at < line.length && isSpace(line[at])) at++;
-    if (at >= line.length) return argv;
+    if (at >= line.length || argv.length === countMax) return argv;
     const argument: number[] = [];
     at = readArgument(line, at, argument);
     argv.push(Buffer.from(argument));

@@ -115,7 +115,8 @@ export class RequestParser {
   }
 
   /**
-   * Returns the next request, or `undefined` if it is not complete. With `isAnonymous`, it must be small.
+   * Returns the next request, or `undefined` if it is not complete. With `isAnonymous`, it must be small, and an
+   * empty request is returned instead of skipped, so that the caller can limit the work for a flood of them.
    *
    * @throws ProtocolError if it is invalid. The parser cannot be used any more.
    */
@@ -126,15 +127,24 @@ export class RequestParser {
       if (this.#argvLength > 0) {
         if (!this.#readArgument()) return undefined;
         if (this.#argv.length === this.#argvLength) return this.#take();
-      } else if (this.#buffer[this.#position] === STAR) {
-        if (!this.#readHeader()) return undefined;
       } else {
-        const line = this.#line(LINE_FEED, 'too big inline request');
-        if (line === undefined) return undefined;
-        const argv = splitInline(line);
-        if (argv.length > 0) return argv;
+        const argv = this.#readStart();
+        if (argv === undefined || argv.length > 0 || (isAnonymous && this.#argvLength === 0)) return argv;
       }
     }
+  }
+
+  /** Reads the first line of a request, if it is complete. Returns its arguments, of which the header of an array has none. */
+  #readStart(): Buffer[] | undefined {
+    if (this.#buffer[this.#position] === STAR) return this.#readHeader() ? [] : undefined;
+    const line = this.#line(LINE_FEED, 'too big inline request');
+    if (line === undefined) return undefined;
+    if (!this.#isAnonymous) return splitInline(line);
+    // Unlike a bulk string, a line is read byte by byte. So all its arguments share the limit of one.
+    if (line.length > ANONYMOUS_BULK_BYTES_MAX) throw new ProtocolError('unauthenticated bulk length');
+    const argv = splitInline(line, ANONYMOUS_ARGUMENTS_MAX + 1);
+    if (argv.length > ANONYMOUS_ARGUMENTS_MAX) throw new ProtocolError('unauthenticated multibulk length');
+    return argv;
   }
 
   /** Whether `#minBytes` are available. If so, the pieces are joined as necessary. */

@@ -38,9 +38,10 @@ export interface ClientConnection {
   readonly descriptor: number;
   /**
    * Sends a message that is not a reply. It follows the replies of all accepted requests, except that of a
-   * blocking command. A client with too much unread output is disconnected instead.
+   * blocking command, and the last ones for which `overtakes` returns true.
+   * A client with too much unread output is disconnected instead.
    */
-  push(message: Encoded): void;
+  push(message: Encoded, overtakes?: Overtakes): void;
   /** Resolves when the socket accepts more output, or is closed. */
   drained(): Promise<void>;
   /** Dispatches a deferred request again. */
@@ -54,6 +55,9 @@ export interface ClientConnection {
   /** Returns whether the client has disconnected, even before the event loop notices. If so, its wait ends. */
   hasGone(): boolean;
 }
+
+/** Returns whether a message may be sent before the reply to a request. */
+export type Overtakes = (argv: readonly Buffer[]) => boolean;
 
 /** Where a client connects from. The server sets this before the first request. */
 interface ClientOrigin {
@@ -100,6 +104,10 @@ interface ClusterMode {
   readsAnyShard: boolean;
   /** When such a read has last received `MOVED`, because this peer had no copy of its shard. */
   readMovedAtMs: number;
+  /** The topology when the client connected. Its list of masters may be as old: see `topology/coverage.ts`. */
+  firstTopology?: Topology | undefined;
+  /** The topology at its last `DBSIZE`. */
+  countedTopology?: Topology;
 }
 
 /** The part of a client in `MONITOR`: as a monitor, and as the sender of the commands that monitors see. */

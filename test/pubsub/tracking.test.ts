@@ -4,6 +4,7 @@ import { open } from 'holdfast';
 import { createRedis } from 'holdfast/ioredis';
 import { expect, test } from 'vitest';
 import { RawClient } from '../resp/raw-client.js';
+import { temporaryDirectory } from '../support/cluster.js';
 import { PATIENT } from './support.js';
 
 test('invalidations are redirected to a client of the other thread, until it leaves', async () => {
@@ -34,4 +35,30 @@ test('a client with too many keys starts again with an empty cache', { timeout: 
   for (const letter of 'abcdefgh') received += await client.ask(['EXISTS', letter.repeat(1 << 24)], ':0\r\n');
   expect(received).toBe(`${':0\r\n'.repeat(7)}>2\r\n$10\r\ninvalidate\r\n_\r\n:0\r\n`);
   expect(await client.ask(['INFO', 'stats'], '\r\n\r\n')).toContain('tracking_total_keys:1\r');
+});
+
+const INVALIDATION = '>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n';
+
+test.each(['without a log', 'with a log'])('an invalidation precedes the later replies, %s', async (kind) => {
+  using dir = temporaryDirectory();
+  const hasLog = kind === 'with a log';
+  const memory = { maxMemory: 8 << 20, maxMemoryPolicy: 'volatile-lru' } as const;
+  await using store = await open({ resp: { port: 0 }, ...memory, ...(hasLog && { dir: dir.path }) });
+  using client = await RawClient.connect(store.respAddress);
+  client.command('HELLO', '3');
+  await client.ask(['CLIENT', 'TRACKING', 'ON'], '+OK\r\n');
+  const run = (...lines: string[]) => {
+    client.send(lines.map((line) => `${line}\r\n`).join(''));
+    return client.ask(['ECHO', 'end'], 'end\r\n');
+  };
+  await run('EXISTS k');
+  expect(await run('SET k 1', 'INCR other')).toContain(`+OK\r\n${INVALIDATION}:1\r\n`);
+
+  for (const next of hasLog ? ['INCR n'] : ['INCR n', 'EXISTS big']) {
+    await run('DEL big');
+    await store.set('k', Buffer.alloc(5 << 20), { ex: 1_000 });
+    await run('EXISTS k');
+    const replies = (await run(`SETBIT big ${32 << 20} 1`)) + (await run(next));
+    expect(replies, next).toMatch(/invalidate\r\n\*1\r\n\$1\r\nk\r\n.*:1\r\n/s);
+  }
 });

@@ -116,3 +116,9 @@ test('random bytes end in requests or a refusal', () => {
     }
   }
 });
+
+test.each(['\n', '*0\r\n'])('before the login, each %j is a step that the connection can count', (empty) => {
+  const parser = new RequestParser();
+  parser.push(Buffer.from(empty.repeat(3)));
+  expect([parser.next(true), parser.bufferedBytes]).toEqual([[], 2 * empty.length]);
+});

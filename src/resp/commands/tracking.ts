@@ -1,16 +1,18 @@
 /**
  * Invalidates the cache of a client after `CLIENT TRACKING ON`. Keys are tracked before they are read, so that no
- * concurrent change is missed. An invalidation follows the replies of all earlier reads.
+ * concurrent change is missed. An invalidation follows the pending replies that may contain its key, because the client
+ * would otherwise cache a value that is no longer tracked. It precedes the others, which may already reflect the change.
  */
 
+import { keyId } from '../../commands/api/watch.js';
 import { factOf } from '../../commands/facts.js';
 import { RUNS_SCRIPT } from '../../commands/script-caller.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
 import { decodeReplies } from '../../resp-codec/reply.js';
-import type { Client, ServerContext } from '../client.js';
-import { nameOf } from '../command.js';
+import type { Client, Overtakes, ServerContext } from '../client.js';
+import { descriptionOf, keysOf, nameOf } from '../command.js';
 import type { Dispatched } from '../connection/supervisor.js';
 import { onEveryThread } from '../threads.js';
 import { Inbox } from './inbox.js';
@@ -26,6 +28,12 @@ export interface TrackingOptions {
 
 /** An encoded array of keys, or `null` for all keys. */
 type Invalidation = string | null;
+
+const invalidationOf = (keys: readonly Buffer[]): Invalidation =>
+  keys.length === 0 ? null : encode.array(keys.map(encode.bulk));
+
+/** How many invalidations of a batch each receive their own place among the pending replies. */
+const PLACEMENTS_MAX = 16;
 
 /** In RESP2, only subscribers can receive invalidations. */
 function encodeFor({ protocol, subscriptions }: Client, invalidations: readonly Invalidation[]): string {
@@ -55,6 +63,16 @@ export async function redirect(
 const isCaching = ([name, subcommand]: readonly Buffer[]): boolean =>
   nameOf(name) === 'CLIENT' && nameOf(subcommand) === 'CACHING';
 
+/** Returns the ids of the keys that a reply depends on, or `undefined` if no invalidation may overtake the reply. */
+function keysInReply(argv: readonly Buffer[]): string[] | undefined {
+  const command = descriptionOf(argv);
+  // A script can read any key.
+  if (command === undefined || RUNS_SCRIPT.test(command.name)) return undefined;
+  // Other commands of the connection, such as `HELLO`, can change how the client reads an invalidation.
+  const isPlain = factOf(nameOf(argv[0])) !== undefined || ['ping', 'echo', 'multi'].includes(command.name);
+  return isPlain ? keysOf(argv, command).map(keyId) : undefined;
+}
+
 export class Tracking {
   options: TrackingOptions = { redirect: 0, flags: new Set(), prefixes: [] };
   /** Whether `CLIENT CACHING` applies to the next command. */
@@ -67,6 +85,8 @@ export class Tracking {
   #queued: (readonly Buffer[])[] = [];
   /** Whether the keys of the request that is being dispatched are tracked. */
   #isWanted = false;
+  /** The result of {@link keysInReply} for the requests that the connection still has. */
+  readonly #replyKeys = new WeakMap<readonly Buffer[], readonly string[]>();
 
   constructor(client: Client, server: ServerContext) {
     this.#client = client;
@@ -112,14 +132,29 @@ export class Tracking {
     const reply = dispatch();
     this.#inbox.subscriber.mute(false);
     if (reply === undefined) return undefined;
+    if (reply instanceof Promise || this.#client.connection.isBusy) this.#notePending(argv, name);
     if (this.#client.transaction.queued > queued) this.#queued.push(argv);
     if (this.#client.transaction.queued < 0 || name === 'EXEC') {
       this.#queued = [];
       this.caching &&= name === 'CLIENT';
     }
-    return reply instanceof Promise
-      ? reply.finally(() => this.#inbox.flush())
-      : this.#withInvalidations(reply);
+    if (reply instanceof Promise) return reply.finally(() => this.#inbox.flush());
+    const output = this.#withInvalidations(reply);
+    // Messages keep their order, also if they have become a part of a reply.
+    if (output !== reply) this.#replyKeys.delete(argv);
+    return output;
+  }
+
+  #notePending(argv: readonly Buffer[], name: string): void {
+    const keys = (name === 'EXEC' ? this.#queued : [argv]).map(keysInReply);
+    if (keys.every((some) => some !== undefined)) this.#replyKeys.set(argv, keys.flat());
+  }
+
+  /** Returns which replies the invalidations for `changes` overtake. A change without keys affects all replies. */
+  #overtakes(changes: readonly Buffer[][]): Overtakes {
+    if (changes.some((keys) => keys.length === 0)) return () => false;
+    const changed = new Set(changes.flat().map(keyId));
+    return (argv) => this.#replyKeys.get(argv)?.every((key) => !changed.has(key)) ?? false;
   }
 
   close(): void {
@@ -150,7 +185,20 @@ export class Tracking {
       asPush: () => false,
       onMessages: (messages) => {
         const changes = this.#combine(decodeReplies(messages, true) as Buffer[][]);
-        this.#send(changes.map((keys) => (keys.length === 0 ? null : encode.array(keys.map(encode.bulk)))));
+        const {
+          connection,
+          protocol,
+          messages: { held },
+        } = this.#client;
+        const mayOvertake = connection.isBusy && protocol === 3 && this.options.redirect === 0 && !held;
+        if (!mayOvertake) return this.#send(changes.map(invalidationOf));
+        // Each placement searches the pending replies, so the rest of a burst is placed together.
+        const single = changes.slice(0, PLACEMENTS_MAX);
+        for (const keys of single)
+          connection.push(encodeFor(this.#client, [invalidationOf(keys)]), this.#overtakes([keys]));
+        const rest = changes.slice(PLACEMENTS_MAX);
+        if (rest.length > 0)
+          connection.push(encodeFor(this.#client, rest.map(invalidationOf)), this.#overtakes(rest));
       },
     });
     inbox.joinInboxesOf(this.#receiver);

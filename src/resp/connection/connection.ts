@@ -11,14 +11,21 @@ import * as encode from '../../resp-codec/encode.js';
 import { ProtocolError } from '../../resp-codec/protocol-error.js';
 import { RequestParser } from '../../resp-codec/request-parser.js';
 import { clearTimeout, setImmediate, setTimeout } from '../../timers.js';
-import type { ClientConnection } from '../client.js';
+import type { ClientConnection, Overtakes } from '../client.js';
 import type { Dispatcher } from './dispatcher.js';
 
 /** The replies to a request or a pipeline that cannot be sent yet. `undefined` until they have run. */
 interface PendingReply {
   replies: readonly Encoded[] | undefined;
   readonly count: number;
+  /** The request. Empty for a pipeline or a message. */
+  argv: readonly Buffer[];
 }
+
+const sizeOf = (argv: readonly Buffer[]): number => argv.reduce((sum, { length }) => sum + length, 0);
+
+/** No limit counts the bytes of a request that has run, so a large one is not kept until its reply is sent. */
+const unlessLarge = (argv: readonly Buffer[]) => (sizeOf(argv) > limits.respLineBytesMax ? [] : argv);
 
 /** The events of a {@link Connection}. */
 export interface ConnectionEvents {
@@ -127,12 +134,17 @@ export class Connection implements ClientConnection {
     return descriptorOf(this.#socket);
   }
 
-  push(message: Encoded): void {
+  push(message: Encoded, overtakes?: Overtakes): void {
     if (!this.#ended) this.#events.checkPush();
     if (this.#ended) return;
     if (this.#dispatcher.blocked && this.#pendingCount === 1) this.#send(message);
-    else this.#addReply(message, []);
+    else this.#addReply(message, [], overtakes && this.#placeBefore(overtakes));
     this.#advanceSoon();
+  }
+
+  /** Returns the position in `#replies` after the last one that a message has to follow. */
+  #placeBefore(overtakes: Overtakes): number {
+    return this.#replies.findLastIndex(({ argv }) => argv.length === 0 || !overtakes(argv)) + 1;
   }
 
   async drained(): Promise<void> {
@@ -271,6 +283,7 @@ export class Connection implements ClientConnection {
     if (this.#deferred === undefined && this.#acceptPipeline()) return true;
     const argv = this.#deferred ?? this.#nextRequest();
     if (argv === undefined) return false;
+    if (argv.length === 0) return true;
     const reply = this.#dispatcher.dispatch(argv);
     this.#deferred = reply === undefined ? argv : undefined;
     if (reply === undefined) return false;
@@ -302,7 +315,7 @@ export class Connection implements ClientConnection {
     const pipeline = this.#parser.offer(this.#dispatcher.startPipeline);
     if (pipeline === undefined) return false;
     const { replies, count, bytes } = pipeline;
-    if (replies instanceof Promise) this.#addPromise(replies, count, bytes);
+    if (replies instanceof Promise) this.#addPromise(replies, count, bytes, []);
     else this.#addReply(replies, []);
     return true;
   }
@@ -320,20 +333,24 @@ export class Connection implements ClientConnection {
   }
 
   /** Sends a reply, or adds it to `#replies` if earlier ones are missing. */
-  #addReply(reply: Encoded | Promise<Encoded>, argv: readonly Buffer[]): void {
+  #addReply(reply: Encoded | Promise<Encoded>, argv: readonly Buffer[], at = this.#replies.length): void {
     if (reply instanceof Promise) {
-      const requestBytes = argv.reduce((sum, argument) => sum + argument.length, 0);
-      this.#addPromise(reply, 1, requestBytes);
+      this.#addPromise(reply, 1, sizeOf(argv), argv);
     } else if (this.#pendingCount === 0) this.#send(reply);
     else {
-      this.#replies.push({ replies: [reply], count: 1 });
+      this.#replies.splice(at, 0, { replies: [reply], count: 1, argv: unlessLarge(argv) });
       this.#pendingCount++;
       this.#waitingBytes += reply.length;
     }
   }
 
-  #addPromise(promise: Promise<Encoded | Encoded[]>, count: number, requestBytes: number): void {
-    const pending: PendingReply = { replies: undefined, count };
+  #addPromise(
+    promise: Promise<Encoded | Encoded[]>,
+    count: number,
+    requestBytes: number,
+    argv: readonly Buffer[],
+  ): void {
+    const pending: PendingReply = { replies: undefined, count, argv };
     this.#replies.push(pending);
     this.#pendingCount += count;
     this.#requestBytes += requestBytes;
@@ -341,6 +358,7 @@ export class Connection implements ClientConnection {
       pending.replies = Array.isArray(value) ? value : [value];
       for (const reply of pending.replies) this.#waitingBytes += reply.length;
       this.#requestBytes -= requestBytes;
+      pending.argv = unlessLarge(argv);
       this.#advanceSoon();
     });
   }
@@ -363,6 +381,7 @@ export class Connection implements ClientConnection {
       }
       // The entry stays in `#replies` for a while, and must not keep the memory.
       pending.replies = [];
+      pending.argv = [];
       this.#pendingCount -= pending.count;
       this.#first++;
     }
