@@ -3,17 +3,15 @@ import { randomUUID } from 'node:crypto';
 import { HoldfastError } from '../errors.js';
 import type { Health } from '../health.js';
 import type { StoreInside } from '../monitoring/health-source.js';
-import { Permissions } from '../resp/acl/permissions.js';
+import { type Grant, Permissions } from '../resp/acl/permissions.js';
 import { TRUSTED } from '../resp/acl/users.js';
 import type { Store } from '../store.js';
 import { Connection, isDenial } from './connection.js';
 import type { ConsoleOptions } from './options.js';
+import { scopeOf } from './read-only.js';
 
 /** The parts of a store that the console reads. */
 export type Inside = StoreInside<Store>;
-
-/** What a request shows without regard to the patterns of its user. */
-export type Scope = 'keys' | 'channels' | 'keys and channels';
 
 /** Returns the newest store of `health`, which may still be opening. */
 export function insideOf(health: Health): Inside | undefined {
@@ -97,27 +95,35 @@ export class Access {
     return closedBy(signal, await this.#openAs(undefined, signal));
   }
 
-  /** Returns a function that returns whether the user may subscribe to a channel. */
+  /** Returns a function that returns whether the user may see a channel in the list. */
   async channelFilter(signal: AbortSignal): Promise<(channel: Buffer) => boolean> {
     const permissions = await this.permissions();
-    if (permissions !== undefined)
-      return (channel) => permissions.denialOf([Buffer.from('SUBSCRIBE'), channel]) === undefined;
+    const grants = permissions?.grantsOf([Buffer.from('PUBSUB'), Buffer.from('CHANNELS')]);
+    if (grants !== undefined) return (channel) => grants.some((grant) => grant.readsChannel(channel));
     // A request for each channel would fill the ACL log of the server, so a restricted user sees none.
     const [reply] = await (await this.connect(signal)).pipeline([['SUBSCRIBE', randomUUID()]]);
     return () => !isDenial(reply);
   }
 
   /**
-   * Rejects with `NOPERM` unless the user may read all of `scope`. A rule such as `+@all ~app:*` allows `MONITOR`, `SLOWLOG`
+   * Rejects with `NOPERM` unless one selector allows `request` and all that it shows.
+   * A rule such as `+@all ~app:*` allows `MONITOR`, `SLOWLOG`
    * and `KEYS`, but they show the data of all other users. Even a name can be a secret, such as the id of a session.
    */
-  async requireAll(scope: Scope, signal: AbortSignal): Promise<void> {
-    const permissions = await this.permissions();
-    const hasKeys = async () =>
-      permissions?.readablePatterns.includes('*') ?? readsAllKeys(await this.connect(signal));
-    const hasChannels = async () => (await this.channelFilter(signal))(Buffer.from(randomUUID()));
-    if ((scope === 'channels' || (await hasKeys())) && (scope === 'keys' || (await hasChannels()))) return;
-    const reason = `this shows the data of other users, so it needs a user that may read all ${scope}`;
+  async requireAll(request: readonly (string | Buffer)[], signal: AbortSignal): Promise<void> {
+    const argv = request.map((word) => Buffer.from(word));
+    const scope = scopeOf(argv);
+    if (scope === undefined) return;
+    const anyChannel = Buffer.from(randomUUID());
+    const coversScope = (grant: Grant) =>
+      (scope === 'channels' || grant.readablePatterns.includes('*')) &&
+      (scope === 'keys' || grant.readsChannel(anyChannel));
+    // Another server does not show its selectors, so the console can only try single requests there.
+    const tryRequests = async () =>
+      (scope === 'channels' || (await readsAllKeys(await this.connect(signal)))) &&
+      (scope === 'keys' || (await this.channelFilter(signal))(anyChannel));
+    if ((await this.permissions())?.grantsOf(argv).some(coversScope) ?? (await tryRequests())) return;
+    const reason = `this shows the data of other users, so it needs a user that may run it and read all ${scope}`;
     throw new HoldfastError('NOPERM', `NOPERM ${reason}`);
   }
 }

@@ -51,7 +51,7 @@ function shownArguments(argv: readonly Argument[]): Pick<LiveCommand, 'argv' | '
 }
 
 export async function slowLog(access: Access, signal: AbortSignal): Promise<SlowLog> {
-  await access.requireAll('keys and channels', signal);
+  await access.requireAll(['SLOWLOG', 'GET'], signal);
   const reply = await (await access.connect(signal)).call('SLOWLOG', 'GET', SLOW_ENTRIES);
   const entries = itemsOf(reply).map((entry) => {
     const [id, atSeconds, micros, argv, client] = itemsOf(entry);
@@ -162,7 +162,7 @@ function monitored(line: string): LiveCommand {
 
 /** The stream `monitor`. */
 export async function* liveCommands(access: Access, signal: AbortSignal): AsyncIterable<Batch<LiveCommand>> {
-  await access.requireAll('keys and channels', signal);
+  await access.requireAll(['MONITOR'], signal);
   const collector = new Collector<LiveCommand>();
   await collector.follow(subscriber(access, signal, 'MONITOR'), (reply) => {
     const line = String(reply);
@@ -175,7 +175,7 @@ export async function* liveCommands(access: Access, signal: AbortSignal): AsyncI
     collector.add(0, () => ({ atMs: native.wallMs(), db: 0, client: 'store', ...shownArguments(argv) })),
   );
   try {
-    yield* collector.lines(signal, () => access.requireAll('keys and channels', signal));
+    yield* collector.lines(signal, () => access.requireAll(['MONITOR'], signal));
   } finally {
     stop();
   }

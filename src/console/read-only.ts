@@ -2,8 +2,10 @@
 import { factOf } from '../commands/facts.js';
 import { descriptionOf, excerpt, nameOf } from '../resp/command.js';
 import { CATALOG, type Description } from '../resp/reference/catalog.js';
-import type { Scope } from './access.js';
 import type { CommandHelp } from './protocol.js';
+
+/** What a request shows without regard to the patterns of its user. */
+export type Scope = 'keys' | 'channels' | 'keys and channels';
 
 /** Commands with the flag `admin` that only report. `CONFIG GET` and `ACL LIST` are missing, because they show passwords. */
 const REPORTS =

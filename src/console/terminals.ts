@@ -63,6 +63,8 @@ class Terminal {
   isInTransaction = false;
   isWatching = false;
   idleTimer: NodeJS.Timeout | undefined;
+  /** The queued requests that show foreign data, by their first words. `EXEC` checks their permissions again. */
+  readonly queuedListings = new Map<string, readonly Buffer[]>();
   /** The databases that the open transaction selects. */
   readonly #queuedDbs = new Set<number>();
 
@@ -82,12 +84,14 @@ class Terminal {
     const name = nameOf(argv[0]);
     if (name === 'SELECT' && reply === 'OK') connection.db = Number(String(argv[1]));
     if (name === 'SELECT' && reply === 'QUEUED') this.#queuedDbs.add(Number(String(argv[1])));
+    if (reply === 'QUEUED' && scopeOf(argv)) this.queuedListings.set(`${name} ${nameOf(argv[1])}`, argv);
     if (name === 'MULTI' && reply === 'OK') this.isInTransaction = true;
     if ((name === 'WATCH' || name === 'UNWATCH') && reply === 'OK') this.isWatching = name === 'WATCH';
     if (this.isInTransaction && (name === 'EXEC' || (name === 'DISCARD' && reply === 'OK'))) {
       // A `SELECT` can fail inside `EXEC`. So the next command selects the database of the prompt again.
       if (this.#queuedDbs.size > 0) connection.db = undefined;
       this.#queuedDbs.clear();
+      this.queuedListings.clear();
       [this.isInTransaction, this.isWatching] = [false, false];
     }
     return reply;
@@ -149,7 +153,7 @@ export class Terminals {
       const reply = await terminal.run(argv, db).catch(tooLargeAsReply);
       if (STREAMS.includes(nameOf(argv[0])) && !(reply instanceof HoldfastError)) {
         yield lineOf(reply, terminal, true);
-        for (;;) yield lineOf((await terminal.connection.read())[0] ?? null, terminal, true);
+        for (;;) yield lineOf(await this.#nextMessage(terminal, argv, signal), terminal, true);
       }
       signal.removeEventListener('abort', close);
       yield lineOf(reply, this.#keep(name, terminal));
@@ -159,6 +163,14 @@ export class Terminals {
     }
   }
 
+  /** Returns the next message of the stream that `argv` has started, if the user may still see it. */
+  async #nextMessage({ connection }: Terminal, argv: Buffer[], signal: AbortSignal): Promise<ReplyValue> {
+    const [message = null] = await connection.read();
+    // On another server, the check sends requests. Each of them would cause a further line of `MONITOR`.
+    if (this.#access.opened().engine.data !== undefined) await this.#access.requireAll(argv, signal);
+    return message;
+  }
+
   /** Returns the request, or an error reply if it would show the user foreign data, or stall another process. */
   async #askStore(
     argv: Buffer[],
@@ -166,9 +178,9 @@ export class Terminals {
     db: number,
     signal: AbortSignal,
   ): Promise<Buffer[] | HoldfastError> {
-    const scope = scopeOf(argv);
+    const queued = nameOf(argv[0]) === 'EXEC' ? this.#idle.get(name)?.queuedListings : undefined;
     try {
-      if (scope !== undefined) await this.#access.requireAll(scope, signal);
+      for (const request of queued?.values() ?? [argv]) await this.#access.requireAll(request, signal);
       const refusal = await this.#estimateElsewhere(argv, name, db, signal);
       return refusal === undefined ? argv : refuse(refusal);
     } catch (error) {

@@ -52,7 +52,12 @@ describe('authentication', () => {
 
   test('requests are small before AUTH, and can be large directly after it', async () => {
     const { store } = await setUp();
-    for (const start of ['*11\r\n', '*1\r\n$16385\r\n']) {
+    for (const start of [
+      '*11\r\n',
+      '*1\r\n$16385\r\n',
+      `${'a '.repeat(11)}\nQUIT\n`,
+      `${'a'.repeat(16_385)}\nQUIT\n`,
+    ]) {
       using client = await RawClient.connect(store.respAddress);
       client.send(start);
       expect(await client.rest()).toMatch(/^-ERR Protocol error: unauthenticated/);
@@ -210,6 +215,7 @@ describe('permissions', () => {
     ['PSUBSCRIBE app:*', 'ACL SETUSER app resetchannels &app:1'],
     ['BLPOP app:1 0', 'ACL SETUSER app resetkeys'],
     ['CLIENT TRACKING ON BCAST PREFIX app:', 'ACL SETUSER app resetkeys'],
+    ['CLIENT TRACKING ON', 'ACL SETUSER app -client'],
   ])('after %s, %s disconnects', async (line, change) => {
     const store = await storeWith(USERS);
     const admin = createRedis(store);
@@ -220,6 +226,44 @@ describe('permissions', () => {
     expect(await ask(admin, 'CLIENT LIST')).toContain('user=app');
     await ask(admin, change);
     await client.rest();
+  });
+
+  test('a permission must hold when it is used', async () => {
+    const store = await storeWith({ users: { default: 'on nopass ~* &* +@all', none: 'on nopass' } });
+    const login = 'ACL SETUSER me on nopass ~* &* +@all; AUTH me x';
+    const run = async (lines: string) => (await repliesOf(portOf(store), `${login}; ${lines}`)).join(' ');
+    for (const change of ['ACL SETUSER me -@all', 'ACL DELUSER me', 'AUTH none x', 'HELLO 2 AUTH none x']) {
+      expect
+        .soft(await run(`MULTI; ${change}; CONFIG GET databases; EXEC`), change)
+        .toMatch(/-NO(PERM|AUTH)/);
+      await run(`MULTI; ${change}; SET k 1; EXEC`);
+      expect.soft(await store.del('k'), change).toBe(0);
+    }
+    await run('MULTI; ACL SETUSER other; SET k 1; ACL SETUSER me -@all; EXEC');
+    expect(await store.del('k')).toBe(1);
+    for (const start of ['HELLO 3; SUBSCRIBE news', 'MONITOR', 'CLIENT TRACKING ON BCAST'])
+      expect.soft(await run(`${start}; AUTH none x; PING`), `${start} disconnects`).not.toContain('NOPERM');
+  });
+
+  test('a waiting feed receives no change after it has lost its permission', async () => {
+    const { store, admin, app } = await setUp();
+    const [position] = (await ask(app, 'HOLDFAST.CHANGES app:*')) as string[];
+    using client = await RawClient.connect(store.respAddress);
+    client.send(`AUTH app pw\r\n${request('HOLDFAST.CHANGES', 'app:*', String(position))}QUIT\r\n`);
+    await client.bytes(5);
+    await ask(admin, 'ACL SETUSER app resetkeys');
+    await store.set('app:secret', 1);
+    expect(await client.rest()).not.toContain('secret');
+  });
+
+  test('one selector must allow a command and all its prefixes', async () => {
+    const u = 'on nopass +scan +client ~a:* (+get %R~private:*) (+scan +client ~b:*)';
+    const client = await clientOf(portOf(await storeWith({ users: { u } })), 'u', '');
+    const track = 'CLIENT TRACKING ON BCAST PREFIX';
+    for (const line of ['HOLDFAST.CHANGES private:*', `${track} private:`, `${track} a: PREFIX b:`])
+      expect.soft(await ask(client, line), line).toBe(NO_KEY);
+    expect(await ask(client, 'HOLDFAST.CHANGES b:*')).toHaveLength(1);
+    expect(await ask(client, `${track} b:`)).toBe('OK');
   });
 
   test('denials are counted and logged', async () => {

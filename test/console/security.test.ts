@@ -12,6 +12,7 @@ import { Api } from '../../dist/console/api.js';
 import { EDIT_ACTIONS } from '../../dist/console/keys/edits.js';
 import { REQUEST_BYTES_MAX, TOKEN_HEADER } from '../../dist/console/protocol.js';
 import { CATALOG } from '../../dist/resp/reference/catalog.js';
+import { repliesOf } from '../resp/raw-client.js';
 import { Client, consoleOf, eventually, itemsUntil } from './support.js';
 
 const api = new Api(new Health(), {});
@@ -272,6 +273,31 @@ describe.each(['on a peer', 'on a light client'])('a restricted user %s', (place
     expect(await client.run('SLOWLOG GET')).toMatch(/^NOPERM/);
     const first = await (await client.stream('command', { terminal: 't', db: 0, line: 'MONITOR' })).next();
     expect(first.value?.reply).toMatchObject({ type: 'error' });
+  });
+
+  // Only a peer knows the selectors. The console of a light client can only try single requests.
+  if (place === 'on a peer')
+    test('cannot combine the command of one selector with the patterns of another', async () => {
+      const { client } = await start('~shop:* +@all (+get +subscribe ~* &*)');
+      expect.soft(await client.folder()).toMatchObject({ count: 1 });
+      for (const line of ['KEYS *', 'PUBSUB CHANNELS', 'SLOWLOG GET'])
+        expect.soft(String(await client.run(line)), line).toMatch(/^NOPERM/);
+      await expect(client.stream('monitor')).rejects.toMatchObject(denied);
+    });
+
+  test('loses its streams and queued commands with the patterns that they need', async () => {
+    const { peer, client } = await start('~* &* +@all');
+    const typed = await client.stream('command', { terminal: 'other', db: 0, line: 'MONITOR' });
+    const screen = await client.stream('monitor');
+    for (const line of ['MULTI', 'KEYS *']) await client.run(line);
+    await repliesOf(peer.respAddress?.port, 'ACL SETUSER shop resetkeys; GET secret:key');
+    expect.soft(String(await client.run('EXEC'))).toMatch(/^NOPERM/);
+    for (const stream of place === 'on a peer' ? [typed, screen] : []) {
+      const findSecret = async () => {
+        for await (const line of stream) if (JSON.stringify(line).includes('secret:key')) return;
+      };
+      await expect.soft(findSecret()).rejects.toMatchObject({ code: 'NOPERM' });
+    }
   });
 
   test('cannot list foreign names on the command line', async () => {

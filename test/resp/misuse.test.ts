@@ -26,7 +26,7 @@ test.each(['RESET', 'AUTH root', 'CLIENT REPLY ON'])(
   },
 );
 
-test('a monitor that has lost its user is disconnected at the next change of the users', async () => {
+test('a monitor that has lost its user is disconnected', async () => {
   const store = await storeWith({ password: 'root' });
   const admin = createRedis(store);
   const redis = createRedis(store).on('error', () => {});
@@ -34,9 +34,7 @@ test('a monitor that has lost its user is disconnected at the next change of the
   // ioredis sends no commands for a monitor, and must not see these replies.
   const socket = redis.stream.removeAllListeners('data');
   socket.resume().write('MONITOR\r\nAUTH wrong\r\n');
-  await expect.poll(() => ask(admin, 'CLIENT LIST'), PATIENT).toMatch(/flags=O.*cmd=auth/);
-  await ask(admin, 'ACL SETUSER other');
-  expect(socket.destroyed).toBe(true);
+  await expect.poll(() => socket.destroyed, PATIENT).toBe(true);
 });
 
 test('the script after SCRIPT DEBUG does not run', async () => {

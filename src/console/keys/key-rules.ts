@@ -2,23 +2,35 @@
 import { HoldfastError } from '../../errors.js';
 import { limits } from '../../limits.js';
 import { describeDenial } from '../../resp/acl/gate.js';
-import type { Permissions } from '../../resp/acl/permissions.js';
+import type { Grant, Permissions } from '../../resp/acl/permissions.js';
 import { badRequest } from '../input.js';
 import type { Database, KeyType } from '../protocol.js';
 import { type Key, READS } from './source.js';
 
 /** For sources that do not read as the user. They ask the ACL about a command with the same result. */
 export class KeyRules {
-  readonly permissions: Permissions;
+  readonly #permissions: Permissions;
+  /** The selectors that allow `SCAN`. Only their keys are listed and counted. */
+  readonly #listing: readonly Grant[];
   readonly #username: string;
 
   constructor(permissions: Permissions, username: string) {
-    this.permissions = permissions;
+    this.#permissions = permissions;
+    this.#listing = permissions.grantsOf([Buffer.from('SCAN'), Buffer.from('0')]);
     this.#username = username;
   }
 
   get readsAllKeys(): boolean {
-    return this.permissions.readablePatterns.includes('*');
+    return this.listedPatterns.includes('*');
+  }
+
+  /** The glob patterns of the keys that a scan may show, with one character for each byte. */
+  get listedPatterns(): string[] {
+    return this.#listing.flatMap((grant) => grant.readablePatterns);
+  }
+
+  isListed(name: Buffer): boolean {
+    return this.#listing.some((grant) => grant.readsKey(name));
   }
 
   /** Returns the databases that the user may select. `sizes` has the number of keys in each database. */
@@ -44,7 +56,7 @@ export class KeyRules {
   }
 
   #denialOf(...argv: readonly (string | Buffer)[]) {
-    return this.permissions.denialOf(argv.map((word) => Buffer.from(word)));
+    return this.#permissions.denialOf(argv.map((word) => Buffer.from(word)));
   }
 
   #require(db: number, ...argv: readonly (string | Buffer)[]): void {

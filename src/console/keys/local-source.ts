@@ -86,7 +86,7 @@ export class LocalSource implements KeySource {
 
   async *scan({ db, prefix, pattern, type }: Selection, visit: Visit): AsyncIterable<number> {
     this.#rules.requireScan(db);
-    const allowed = this.#rules.permissions.readablePatterns;
+    const allowed = this.#rules.listedPatterns;
     const query: KeyQuery = {
       database: db,
       prefix,

@@ -47,8 +47,8 @@ export class SpreadSource extends RemoteSource {
   }
 
   protected override async readableFilter(): Promise<NameFilter> {
-    const { readsAllKeys, permissions } = this.#rules;
-    return async (names) => (readsAllKeys ? names : names.filter((name) => permissions.readsKey(name)));
+    const { readsAllKeys } = this.#rules;
+    return async (names) => (readsAllKeys ? names : names.filter((name) => this.#rules.isListed(name)));
   }
 
   override async details(key: Key): ReturnType<KeySource['details']> {

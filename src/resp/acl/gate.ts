@@ -3,7 +3,7 @@ import { REDACTED } from '../../errors.js';
 import type { Denial } from '../../native/addon-activity.js';
 import * as encode from '../../resp-codec/encode.js';
 import type { Client, ServerContext } from '../client.js';
-import { descriptionOf, excerpt, SYNTAX_ERROR } from '../command.js';
+import { descriptionOf, excerpt, nameOf, SYNTAX_ERROR } from '../command.js';
 import type { Gate } from '../connection/gates.js';
 import { onEveryThread } from '../threads.js';
 import { logDenial } from './log.js';
@@ -16,6 +16,9 @@ export const PROTECTED = encode.error(
   'DENIED holdfast is running in protected mode, because the default user has no password. It only serves clients ' +
     'on the loopback interface. Set a password, require client certificates, or set resp.protectedMode to false.',
 );
+
+/** The request that a client needs for as long as it tracks keys. */
+export const TRACKING_REQUEST = ['CLIENT', 'TRACKING', 'ON'].map((word) => Buffer.from(word));
 
 const SUBSCRIBING = [
   ['channel', 'SUBSCRIBE'],
@@ -41,7 +44,7 @@ function refuse(denial: Denial, client: Client, server: ServerContext): string {
   );
 }
 
-export const ACL_GATE: Gate = {
+export const ACL_GATE = {
   isOpen: (client, { users }) => users.permissionsOf(client)?.isUnrestricted === true,
   refusalOf({ name, argv, queued }, client, server) {
     const command = descriptionOf(argv, name);
@@ -54,18 +57,49 @@ export const ACL_GATE: Gate = {
       const denial = permissions.denialOf(request);
       if (denial !== undefined) return refuse(denial, client, server);
     }
-    return name === 'HOLDFAST.CHANGES' ? prefixRefusal(argv.slice(1, 2), client, server) : undefined;
+    return name === 'HOLDFAST.CHANGES' ? prefixRefusal(argv, argv.slice(1, 2), client, server) : undefined;
   },
-};
+} satisfies Gate;
 
-/** Returns an error reply unless the client may read all keys that start with one of the prefixes. */
+/** Checks a request again that has passed the gate earlier, and takes effect now. Returns an error reply if it is denied. */
+export function lateRefusal(
+  argv: readonly Buffer[],
+  client: Client,
+  server: ServerContext,
+): string | undefined {
+  if (ACL_GATE.isOpen(client, server)) return undefined;
+  return ACL_GATE.refusalOf({ name: nameOf(argv[0]), argv, queued: [] }, client, server);
+}
+
+/** Whether a request can change the permissions of the client that sends it. */
+export function changesOwnUser(argv: readonly Buffer[], { user }: Client): boolean {
+  const isOwn = (name: Buffer) => user !== TRUSTED && name.toString('latin1') === user?.name;
+  switch (descriptionOf(argv)?.name) {
+    case 'auth':
+    case 'acl|load':
+      return true;
+    case 'hello':
+      return argv.some((word) => nameOf(word) === 'AUTH');
+    case 'acl|setuser':
+      return argv.slice(2, 3).some(isOwn);
+    case 'acl|deluser':
+      return argv.slice(2).some(isOwn);
+    default:
+      return false;
+  }
+}
+
+/** Returns an error reply unless one selector allows `request`, and to read all keys that start with one of the prefixes. */
 export function prefixRefusal(
+  request: readonly Buffer[],
   prefixes: readonly Buffer[],
   client: Client,
   server: ServerContext,
 ): string | undefined {
-  const denied = prefixes.find((prefix) => !server.users.permissionsOf(client)?.readsPrefix(prefix));
-  return denied && refuse(['key', excerpt(denied)], client, server);
+  const grants = server.users.permissionsOf(client)?.grantsOf(request) ?? [];
+  if (grants.some(({ readsPrefix }) => prefixes.every(readsPrefix))) return undefined;
+  const denied = prefixes.find((prefix) => !grants[0]?.readsPrefix(prefix));
+  return refuse(['key', excerpt(denied)], client, server);
 }
 
 /** Changes the user of a client. Returns an error reply if the credentials are wrong. */
@@ -78,6 +112,7 @@ export function logIn(
   const user = server.users.verify(name, password);
   // An in-process client with a wrong password must not keep more permissions than the right one would grant.
   if (user !== undefined || client.user === TRUSTED) client.user = user;
+  if (isReceiving(client) && !mayStay(client, server)) client.kill(client.id);
   if (user !== undefined) return undefined;
   // An unknown name may be a password in the wrong place.
   logDenial(['auth', client.lastCommand.toUpperCase()], client, server, {
@@ -112,20 +147,23 @@ function mayContinue(
     for (const name of subscriptions?.names[kind] ?? [])
       requests.push([Buffer.from(command), Buffer.from(name, 'latin1')]);
   }
+  if (tracking) requests.push(TRACKING_REQUEST);
+  const grants = tracking ? permissions.grantsOf(TRACKING_REQUEST) : [];
   const prefixes = tracking?.options.prefixes ?? [];
   return (
     requests.every((argv) => !permissions.denialOf(argv)) &&
-    prefixes.every((prefix) => permissions.readsPrefix(prefix))
+    prefixes.every((prefix) => grants.some((grant) => grant.readsPrefix(prefix)))
   );
 }
 
+function mayStay(client: Client, { users }: ServerContext): boolean {
+  const permissions = users.permissionsOf(client);
+  // A client can lose its user while it still receives something, for example an in-process subscriber that sends a
+  // wrong password. It has no permissions left. Other clients without a user may still log in.
+  return permissions ? mayContinue(client, permissions) : !client.user && !isReceiving(client);
+}
+
 /** After a change of users, disconnects the clients that have lost their user or a permission that they are using. */
-export const disconnectDenied = onEveryThread('disconnectDenied', ({ clients, users }, caller: number) => {
-  for (const client of clients.values()) {
-    const permissions = users.permissionsOf(client);
-    // A client can lose its user while it still receives something, for example an in-process subscriber that sends a
-    // wrong password. It has no permissions left. Other clients without a user may still log in.
-    const mayStay = permissions ? mayContinue(client, permissions) : !client.user && !isReceiving(client);
-    if (!mayStay) client.kill(caller);
-  }
+export const disconnectDenied = onEveryThread('disconnectDenied', (server, caller: number) => {
+  for (const client of server.clients.values()) if (!mayStay(client, server)) client.kill(caller);
 });

@@ -63,13 +63,30 @@ function equivalentOf(argv: readonly Buffer[]): readonly Buffer[] {
   }
 }
 
+function coversPrefix(pattern: string, prefix: Buffer): boolean {
+  return (
+    /^[^*?[\\]*\*$/.test(pattern) && prefix.toString('latin1', 0, pattern.length - 1) === pattern.slice(0, -1)
+  );
+}
+
+/** The patterns of one selector that allows a request. */
+export interface Grant {
+  /** The glob patterns of the keys that may be read, with one character for each byte. */
+  readonly readablePatterns: readonly string[];
+  /** Whether all keys that start with `prefix` may be read. */
+  readsPrefix(prefix: Buffer): boolean;
+  readsKey(key: Buffer): boolean;
+  readsChannel(channel: Buffer): boolean;
+}
+
 export class Permissions {
   /** Whether the user may run every request, including those of internal commands. */
   readonly isUnrestricted: boolean;
   readonly #selectors: readonly Selector[];
   #forClients: Buffer | undefined;
   #forScripts: Buffer | undefined;
-  #forKeys: Buffer | undefined;
+  #forPatterns: Buffer | undefined;
+  #parts: readonly Permissions[] | undefined;
 
   /** Returns the permissions of a user. They are cached, because a change replaces the whole user. */
   static of(user: User): Permissions {
@@ -81,7 +98,7 @@ export class Permissions {
     return permissions;
   }
 
-  private constructor({ selectors }: User) {
+  private constructor({ selectors }: Pick<User, 'selectors'>) {
     this.#selectors = selectors;
     this.isUnrestricted = selectors.some(
       (one) => one.commands.every((rule) => rule[0] === '+') && hasAllKeys(one) && one.channels[0] === '*',
@@ -109,28 +126,32 @@ export class Permissions {
     return denial?.[0] === 'command' ? ['command', command.name] : (denial ?? undefined);
   }
 
-  /** Whether the user may read all keys that start with `prefix`. */
-  readsPrefix(prefix: Buffer): boolean {
-    const covers = ({ pattern, mode }: Selector['keys'][number]) =>
-      mode !== 'W' &&
-      /^[^*?[\\]*\*$/.test(pattern) &&
-      prefix.toString('latin1', 0, pattern.length - 1) === pattern.slice(0, -1);
-    return this.#selectors.some(({ keys }) => keys.some(covers));
+  /**
+   * Returns each selector that allows `request`. Some requests show keys or channels that they do not name, and the same
+   * selector must allow these too. So there is no way to ask for the patterns of a user without a request.
+   */
+  grantsOf(request: readonly Buffer[]): Grant[] {
+    this.#parts ??= this.#selectors.map((selector) => new Permissions({ selectors: [selector] }));
+    return this.#parts.filter((part) => !part.denialOf(request)).map((part) => part.#asGrant());
   }
 
-  /** Whether one of {@link readablePatterns} matches `key`, whichever commands the user may run. */
-  readsKey(key: Buffer): boolean {
-    this.#forKeys ??= encodeSelectors(
+  #asGrant(): Grant {
+    const keys = this.#selectors.flatMap((selector) => selector.keys);
+    const readablePatterns = keys.filter(({ mode }) => mode !== 'W').map(({ pattern }) => pattern);
+    return {
+      readablePatterns,
+      readsPrefix: (prefix) => readablePatterns.some((pattern) => coversPrefix(pattern, prefix)),
+      readsKey: (key) => this.#patternsAllow('get', key),
+      readsChannel: (channel) => this.#patternsAllow('subscribe', channel),
+    };
+  }
+
+  #patternsAllow(command: string, name: Buffer): boolean {
+    this.#forPatterns ??= encodeSelectors(
       this.#selectors.map((selector) => ({ ...selector, commands: ['+@all'] })),
       COMMAND_LIST,
     );
-    return !native.denialOf(this.#forKeys, [Buffer.from('get'), key]);
-  }
-
-  /** The glob patterns of the keys that the user may read, with one character for each byte. */
-  get readablePatterns(): string[] {
-    const keys = this.#selectors.flatMap((selector) => selector.keys);
-    return keys.filter(({ mode }) => mode !== 'W').map(({ pattern }) => pattern);
+    return !native.denialOf(this.#forPatterns, [Buffer.from(command), name]);
   }
 
   /** Adds the permissions to a request that runs a script, so that all peers deny the same commands. */

@@ -6,6 +6,7 @@ import { limits } from '../../limits.js';
 import { Topic } from '../../native/addon-subscriber.js';
 import * as encode from '../../resp-codec/encode.js';
 import { clearTimeout, setTimeout } from '../../timers.js';
+import { lateRefusal } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { withOwnEvents } from '../topology/per-node.js';
 import { Inbox } from './inbox.js';
@@ -121,15 +122,20 @@ const leaderPagesOf = new WeakMap<Client, LeaderPages>();
 
 /** `HOLDFAST.CHANGES pattern [position]`, for light clients. Returns a page, after a short wait if it is empty. */
 export async function changesPage(
-  [, pattern = Buffer.alloc(0), after]: readonly Buffer[],
+  argv: readonly Buffer[],
   client: Client,
-  { keyspaces, executor }: ServerContext,
+  server: ServerContext,
 ): Promise<string> {
+  const [, pattern = Buffer.alloc(0), after] = argv;
+  const { keyspaces, executor } = server;
   if (executor.leaderReads !== undefined && !leaderPagesOf.has(client))
     leaderPagesOf.set(client, new LeaderPages(executor.leaderReads.requestBytes));
   const reader = new Reader(keyspaces, leaderPagesOf.get(client));
   const timer = setTimeout(() => reader.wake(), limits.respChangesWaitMs);
-  const read = async () => (await reader.wholePage(pattern, after?.toString('latin1'))).toString('latin1');
+  const read = async () => {
+    const page = await reader.wholePage(pattern, after?.toString('latin1'));
+    return lateRefusal(argv, client, server) ?? page.toString('latin1');
+  };
   try {
     const page = await read();
     if (after === undefined || !page.startsWith('*1\r')) return page;

@@ -2,7 +2,7 @@
 
 import { TOO_MANY_SUBSCRIPTIONS } from '../../feeds/sources.js';
 import * as encode from '../../resp-codec/encode.js';
-import { prefixRefusal } from '../acl/gate.js';
+import { prefixRefusal, TRACKING_REQUEST } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { integerOf, nameOf } from '../command.js';
 import { redirect, Tracking, type TrackingOptions } from './tracking.js';
@@ -74,7 +74,7 @@ function enable(options: TrackingOptions, client: Client, server: ServerContext)
   if (tracksAll && prefixes.every(({ length }) => length > 0)) options.prefixes.push(Buffer.alloc(0));
   // A command can end after its connection.
   if (!server.clients.has(client.id)) return '';
-  const refusal = prefixRefusal(options.prefixes, client, server);
+  const refusal = prefixRefusal(TRACKING_REQUEST, options.prefixes, client, server);
   if (refusal !== undefined) return refusal;
   client.tracking ??= new Tracking(client, server);
   if (client.tracking.configure(options)) return encode.OK;

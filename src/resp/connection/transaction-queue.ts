@@ -5,6 +5,7 @@ import { limits } from '../../limits.js';
 import { type Encoded, native } from '../../native/addon.js';
 import { bytesOf, nilArray } from '../../resp-codec/encode.js';
 import { splitArray } from '../../resp-codec/reply.js';
+import { changesOwnUser, lateRefusal } from '../acl/gate.js';
 import type { Client, ServerContext } from '../client.js';
 import { nameOf } from '../command.js';
 import { type BoundCommand, databaseOf } from '../commands/connection-commands.js';
@@ -44,8 +45,13 @@ export class TransactionQueue {
   /** The database of the next command. A queued `SELECT` changes that of the client only at EXEC. */
   #database: number;
   readonly #origin: number | undefined;
+  readonly #client: Client;
+  /** Whether a queued command can change the permissions for the commands after it. */
+  #changesUser = false;
 
-  constructor({ database, tracking }: Client, { clientSettings }: ServerContext) {
+  constructor(client: Client, { clientSettings }: ServerContext) {
+    const { database, tracking } = client;
+    this.#client = client;
     this.#bytesMax = Math.min(clientSettings.get().maxInputBytes, limits.respTransactionBytesMax);
     this.#origin = tracking?.origin;
     this.#database = database;
@@ -60,8 +66,12 @@ export class TransactionQueue {
     return this.requests.some(({ command }) => command.write);
   }
 
-  /** Queues a command of the store or the connection. Returns the text of an error if the transaction is too large. */
+  /** Queues a command of the store or the connection. Returns the text of an error if it cannot be queued. */
   add(argv: readonly Buffer[], step: Request['command'] | BoundCommand): string | undefined {
+    // The commands of the store run first, as one entry of the log. They would still have the earlier permissions.
+    if (typeof step === 'function') this.#changesUser ||= changesOwnUser(argv, this.#client);
+    else if (this.#changesUser)
+      return 'ERR a transaction cannot use data after a change of its own user; send that change before MULTI';
     this.#bytes += requestBytes(argv);
     if (this.#bytes > this.#bytesMax) {
       const canRise = this.#bytesMax < limits.respTransactionBytesMax;
@@ -103,11 +113,11 @@ export class TransactionQueue {
     if (bytes[0] !== ARRAY) return stored;
     const replies = splitArray(bytes).values();
     const parts: Buffer[] = [Buffer.from(`*${this.length}\r\n`)];
-    for (const run of this.#steps) {
+    for (const [at, run] of this.#steps.entries()) {
       const reply =
         run === undefined
           ? native.transcodeReply(replies.next().value ?? Buffer.alloc(0), client.protocol)
-          : await run(client, server);
+          : (lateRefusal(this.argvs[at] ?? [], client, server) ?? (await run(client, server)));
       parts.push(bytesOf(reply));
     }
     return Buffer.concat(parts);
