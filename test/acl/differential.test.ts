@@ -82,9 +82,10 @@ test.skipIf(!redisVersion()?.startsWith('7.0'))(
     await using server = await startRedis();
     const [ours, theirs] = [await clientOf(portOf(await storeWith({}))), await clientOf(server.port)];
     const known = (await theirs.call('COMMAND', 'LIST')) as string[];
-    // Unlike in Redis, PUBSUB HELP has the category of its group.
+    // Unlike in Redis, PUBSUB HELP has the category of its group. WAIT is in @blocking, as in Redis 8.8.
     const commands = [...CATALOG.values()].filter(
-      ({ name, subcommands }) => known.includes(name) && subcommands.length === 0 && name !== 'pubsub|help',
+      ({ name, subcommands }) =>
+        known.includes(name) && subcommands.length === 0 && !['pubsub|help', 'wait'].includes(name),
     );
     expect(commands.length).toBeGreaterThan(300);
     const property = fc.asyncProperty(

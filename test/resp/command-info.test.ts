@@ -110,20 +110,20 @@ test('random arguments of server commands cause no exception', async () => {
   ).toEqual([]);
 });
 
-describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', () => {
+const cli = async (port: number | undefined, ...args: string[]) =>
+  (await promisify(execFile)('redis-cli', ['-p', String(port), ...args])).stdout;
+
+describe.runIf(redisVersion('redis-server-8'))('beside redis-server 8.8', () => {
   let server: RedisServer;
   let theirs: Redis;
   beforeAll(async () => {
-    server = await startRedis();
+    server = await startRedis([], undefined, 'redis-server-8');
     theirs = new Redis(server.port);
   });
   afterAll(() => {
     theirs.disconnect();
     return server[Symbol.asyncDispose]();
   });
-
-  const cli = async (port: number | undefined, ...args: string[]) =>
-    (await promisify(execFile)('redis-cli', ['-p', String(port), ...args])).stdout;
 
   type Row = [string, number, string[], number, number, number, string[], string[], object[], Row[]];
 
@@ -159,8 +159,7 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
       expect.soft(grows, name).toBe(flags.includes('denyoom'));
       // In Redis, only the subcommands have further facts. The next test compares them.
       if (subcommands.length > 0) continue;
-      // Redis 7.2 has added WITHSCORE.
-      if (!/^z(rev)?rank$/.test(name)) expect.soft(arity, name).toBe(theirArity);
+      expect.soft(arity, name).toBe(theirArity);
       // Messages and scripts go through the log.
       const isLogged = flags.includes('write') || /^(s?publish|eval|evalsha|fcall)$/.test(name);
       expect.soft(write, name).toBe(isLogged);
@@ -173,19 +172,31 @@ describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', ()
     const shared = [...own.keys()].filter((fact) => other.has(fact));
     expect(shared.length).toBeGreaterThan(1_700);
     const intended = [
-      // As in Redis 7.2.
-      ...['zrank', 'zrevrank', 'command|getkeys', 'command|getkeysandflags'].map((name) => `${name} arity`),
-      ...['blpop', 'brpop', 'blmove', 'brpoplpush', 'bzpopmin', 'bzpopmax'].map((name) => `${name} flags`),
-      // The subcommands of DEBUG have its flags, and the slow log contains EXEC.
-      ...['debug flags', 'debug categories', 'exec flags'],
+      // Scripts cannot wait, subscriptions work at the memory limit, and the slow log contains EXEC.
+      ...['wait', 'waitaof', 'subscribe', 'psubscribe', 'ssubscribe', 'exec'].map((name) => `${name} flags`),
+      // A comparison reveals the value, so it needs the right to read.
+      'delex specs',
       // Each key of LCS has a specification, and HELP has the category of its group.
       ...['lcs specs', 'pubsub|help categories'],
-      // PFCOUNT only reads, SINTERSTORE overwrites, and the key after STORE has a specification.
-      ...['pfcount specs', 'sinterstore specs', 'sort specs', 'sort_ro specs', 'sort_ro flags'],
+      // PFCOUNT only reads, and the key after STORE has a specification.
+      ...['pfcount specs', 'sort specs', 'sort_ro specs'],
       // They have the options REPLACE and FORCE.
       ...['replicaof arity', 'slaveof arity'],
     ];
     expect(shared.filter((fact) => own.get(fact) !== other.get(fact)).sort()).toEqual(intended.sort());
+  });
+});
+
+describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server 7.0', () => {
+  let server: RedisServer;
+  let theirs: Redis;
+  beforeAll(async () => {
+    server = await startRedis();
+    theirs = new Redis(server.port);
+  });
+  afterAll(() => {
+    theirs.disconnect();
+    return server[Symbol.asyncDispose]();
   });
 
   test('keys, filters and errors are the same', async () => {

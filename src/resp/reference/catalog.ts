@@ -115,7 +115,8 @@ function describeCommand({ name, group, syntax, entry, row, traits }: Declaratio
   const flags = [...(row ? rowFlags(row, traits) : []), ...traits.flags];
   const uses = traits.keyUses.length > 0 ? traits.keyUses : READS_KEYS;
   const keySpecs = row ? rowKeySpecs(row, uses) : keySpecsOf(parameters, start, uses);
-  if (keySpecs.some(isMovable)) flags.push('movablekeys');
+  // The patterns of `SORT_RO` name further keys, which no specification can describe.
+  if (row?.keys === 'found' || keySpecs.some(isMovable)) flags.push('movablekeys');
   const fewest = start + fewestArguments(parameters);
   return {
     name,
@@ -154,6 +155,8 @@ function describeParent(parent: Declaration, children: readonly Declaration[]): 
   // Only COMMAND also runs without a subcommand.
   if (parent.name === 'command')
     return { ...description, arity: -1, tips: ['nondeterministic_output_order'] };
+  // In Redis, DEBUG is a single command.
+  if (parent.name === 'debug') return { ...description, arity: -2 };
   return { ...description, arity: -2, flags: [], categories: ['@slow'], tips: [] };
 }
 

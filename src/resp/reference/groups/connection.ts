@@ -74,8 +74,13 @@ export const CONNECTION: Entries = {
   'CLIENT|SETINFO <LIB-NAME name|LIB-VER version>': {
     since: '7.2.0',
     summary: 'Records the library of this client.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
   },
-  'CLIENT|SETNAME name': { since: '2.6.9', summary: 'Names this client.' },
+  'CLIENT|SETNAME name': {
+    since: '2.6.9',
+    summary: 'Names this client.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+  },
   'CLIENT|TRACKING <ON|OFF> [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] [OPTOUT] [NOLOOP]': {
     since: '6.0.0',
     summary: 'Requests invalidations for a cache in the client.',
@@ -116,7 +121,7 @@ export const CONNECTION: Entries = {
   'WAIT replicas milliseconds': {
     since: '3.0.0',
     summary: 'Waits until a number of followers have the earlier writes.',
-    flags: ['noscript'],
+    flags: ['noscript', 'blocking'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     dispatch: ['ordered', 'waits'],
   },
@@ -124,7 +129,7 @@ export const CONNECTION: Entries = {
     since: '7.2.0',
     summary:
       'Waits until the earlier writes are synced to the disks of the store and of a number of followers.',
-    flags: ['noscript'],
+    flags: ['noscript', 'blocking'],
     tips: ['request_policy:all_shards', 'response_policy:agg_min'],
     dispatch: ['ordered', 'waits'],
   },

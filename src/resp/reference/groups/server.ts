@@ -9,7 +9,11 @@ export const SERVER: Entries = {
     dispatch: ['ordered'],
   },
   'ACL|CAT [category]': { summary: 'Lists the categories, or the commands of a category.' },
-  'ACL|DELUSER user...': { summary: 'Removes users, and disconnects their clients.', flags: ['admin'] },
+  'ACL|DELUSER user...': {
+    summary: 'Removes users, and disconnects their clients.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    flags: ['admin'],
+  },
   'ACL|DRYRUN user command [argument...]': {
     since: '7.0.0',
     summary: 'Returns OK if a user may run a request, otherwise the reason.',
@@ -30,9 +34,14 @@ export const SERVER: Entries = {
     summary: 'Returns or forgets the recent denials and failed logins.',
     flags: ['admin'],
   },
-  'ACL|SAVE': { summary: 'Writes all users to the ACL file.', flags: ['admin'] },
+  'ACL|SAVE': {
+    summary: 'Writes all users to the ACL file.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    flags: ['admin'],
+  },
   'ACL|SETUSER user [rule...]': {
     summary: 'Creates or changes a user.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
     flags: ['admin'],
     history: [
       ['6.2.0', 'New: rules for channels.'],
@@ -93,8 +102,15 @@ export const SERVER: Entries = {
     summary: 'Returns the settings with matching names.',
     history: [['7.0.0', 'One call can name several settings.']],
   },
-  'CONFIG|RESETSTAT': { summary: 'Resets the statistics of INFO.' },
-  'CONFIG|REWRITE': { since: '2.8.0', summary: 'Returns OK if the directory keeps the changed settings.' },
+  'CONFIG|RESETSTAT': {
+    summary: 'Resets the statistics of INFO.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+  },
+  'CONFIG|REWRITE': {
+    since: '2.8.0',
+    summary: 'Returns OK if the directory keeps the changed settings.',
+    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+  },
   'CONFIG|SET <name value>...': {
     summary: 'Changes settings.',
     tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
@@ -182,7 +198,7 @@ export const SERVER: Entries = {
   },
   'LATENCY|RESET [event...]': {
     summary: 'Forgets the spikes.',
-    tips: ['request_policy:all_nodes', 'response_policy:all_succeeded'],
+    tips: ['request_policy:all_nodes', 'response_policy:agg_sum'],
   },
   'LOLWUT [VERSION count]': {
     since: '5.0.0',
